@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
 import { hasStoredLog, isInMemory } from './schema.ts';
 import { segmentsSchema } from './search/protocol.ts';
 import { allSeries } from './service.ts';
@@ -36,7 +37,7 @@ export function copyTargets(
   role: string | undefined,
 ): readonly HostView[] {
   const ranked = hosts
-    .filter((host) => host.id !== self && takesCopies(host, role))
+    .filter((host) => host.id !== self && !isWitness(host) && takesCopies(host, role))
     .map((host) => ({ host, rank: hash('sha256', `${self} ${host.id}`) }))
     .toSorted((a, b) => (a.rank < b.rank ? -1 : 1))
     .map(({ host }) => host);

@@ -9,7 +9,13 @@ import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts
 import type { EditSession } from '../../daemon/node-api.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hashOf, manifestBytesMax, referencedBlobs } from '../docker/images/manifest.ts';
-import { manifestMediaType, refuse, sendFile, sendJson } from '../docker/images/registry.ts';
+import {
+  headersMsMax,
+  manifestMediaType,
+  refuse,
+  sendFile,
+  sendJson,
+} from '../docker/images/registry.ts';
 import { basicLogins } from './logins.ts';
 import type { Uploads } from './uploads.ts';
 
@@ -70,7 +76,8 @@ export function registryMount(host: HostContext, uploads: Uploads): Mount {
       if (response.headersSent) return void response.destroy();
       const invalid = request.url?.includes('/manifests/') ? 'MANIFEST_INVALID' : 'DIGEST_INVALID';
       // Docker hides the message of a 5xx response.
-      const status = code === 'DISK_FULL' ? 413 : code === 'BUSY' ? 429 : errorTable[code].http;
+      const visible = { DISK_FULL: 413, BUSY: 429, TIMED_OUT: 429 }[code as string];
+      const status = visible ?? errorTable[code].http;
       const named = { 400: invalid, 401: 'UNAUTHORIZED', 429: 'TOOMANYREQUESTS' }[status as number];
       refuse(response, status, named ?? 'DENIED', message);
     });
@@ -123,16 +130,37 @@ async function read(call: Call, kind: string): Promise<void> {
   const isOwn = hash && (isBlob ? referencedBlobs(host.blobs, manifests) : manifests).has(hash);
   if (!isOwn || (isProbe && !host.blobs.has(hash)))
     return refuse(response, 404, isBlob ? 'BLOB_UNKNOWN' : 'MANIFEST_UNKNOWN', `no ${item} here`);
-  const path = await host.blobs.fetch(hash, { signal });
-  if (isProbe) uploads.remember(item, { hash, sizeBytes: (await stat(path)).size });
+  const path = host.blobs.fetch(hash, { signal });
+  if (isProbe) uploads.remember(item, { hash, sizeBytes: (await stat(await path)).size });
   const mediaType = isBlob ? 'application/octet-stream' : manifestMediaType;
-  await sendFile(path, { hash, mediaType, request, response });
+  await sendFile(host, path, { hash, mediaType, request, response });
+}
+
+/** Cancels slow work before containerd gives up. It repeats a request after status 429, while other clients just wait. */
+async function inTime<T>(
+  call: Call,
+  what: string,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  if (!/containerd|buildkit/.test(call.request.headers['user-agent'] ?? ''))
+    return await work(call.signal);
+  const late = new AbortController();
+  const timer = call.host.clock.setTimer(headersMsMax, () => late.abort());
+  try {
+    return await work(AbortSignal.any([call.signal, late.signal]));
+  } catch (error) {
+    if (!late.signal.aborted) throw error;
+    throw new ClusterError('TIMED_OUT', { what, seconds: headersMsMax / 1000, todo: 'push again' });
+  } finally {
+    timer.cancel();
+  }
 }
 
 async function upload(call: Call): Promise<void> {
-  const { uploads, request, response, url, signal, item } = call;
+  const { uploads, request, response, url, item } = call;
   call.allowUpload();
-  const one = request.method === 'POST' ? await uploads.begin(signal) : uploads.open.get(item);
+  const begin = () => inTime(call, 'waiting for other uploads', (signal) => uploads.begin(signal));
+  const one = request.method === 'POST' ? await begin() : uploads.open.get(item);
   if (one === undefined)
     return refuse(response, 404, 'BLOB_UPLOAD_UNKNOWN', 'the upload was interrupted; push again');
   const status = (code: number): void => {
@@ -154,7 +182,7 @@ async function upload(call: Call): Promise<void> {
 
 /** A manifest without a tag is only kept for the index that follows it. */
 async function putManifest(call: Call): Promise<void> {
-  const { request, response, item, session, address, signal } = call;
+  const { request, response, item, session, address } = call;
   if (!(Number(request.headers['content-length']) <= manifestBytesMax))
     return refuse(response, 413, 'SIZE_INVALID', 'a manifest must have a length of up to 4 MiB');
   const stored = await call.host.blobs.put(request.iterator({ destroyOnReturn: false }));
@@ -163,6 +191,8 @@ async function putManifest(call: Call): Promise<void> {
     return refuse(response, 400, 'DIGEST_INVALID', `the manifest has digest ${digest}`);
   call.uploads.remember(digest, stored);
   const tag = { group: 'image', command: 'tag', params: { image: `${call.name}:${item}`, digest } };
-  if (item !== digest) await call.bus.run(tag, { via: 'https', session, address }, { signal });
+  const caller = { via: 'https', session, address } as const;
+  if (item !== digest)
+    await inTime(call, 'copying the image', (signal) => call.bus.run(tag, caller, { signal }));
   response.writeHead(201, { location: call.url.pathname, 'Docker-Content-Digest': digest }).end();
 }

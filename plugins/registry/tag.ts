@@ -2,7 +2,7 @@
 import { imageNameError, imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
+import { regularMembers } from '../../daemon/exclusive/members.ts';
 import { replicaHostsOf } from '../../daemon/member/blob-replicas.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
@@ -30,7 +30,7 @@ export async function tagImage(
   const fault = imageNameError(image);
   if (fault !== null) throw new ClusterError('INVALID', { reason: `${image} ${fault}` });
   const node = nodeOf(context);
-  const architectures = envMembers(node).map(({ processors }) => processors?.[0]);
+  const architectures = regularMembers(node).map(({ processors }) => processors?.[0]);
   const converted = await convertImage(context.blobs, uploads, digest, architectures);
   const row = { reference: image, ...converted };
   const users = [...node.envView().services.values()].filter((one) => one.image === image);
@@ -45,7 +45,9 @@ export async function tagImage(
 
 async function copyToOtherHost(context: OperationContext, manifest: Hash): Promise<void> {
   const node = nodeOf(context);
-  const others = envMembers(node).filter((host) => host.id !== node.self.host && !isRented(host));
+  const others = regularMembers(node).filter(
+    (host) => host.id !== node.self.host && !isRented(host),
+  );
   if (others.length === 0) return;
   const call = { group: 'image', command: 'keep', params: { blobs: [manifest] } };
   let why = 'no other host is online';
@@ -53,6 +55,7 @@ async function copyToOtherHost(context: OperationContext, manifest: Hash): Promi
     try {
       return void (await context.remote(host, call));
     } catch (error) {
+      context.signal.throwIfAborted();
       why = reasonOf(error);
     }
   }

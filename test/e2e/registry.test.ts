@@ -1,6 +1,6 @@
 /** Tests a site for Trellis itself with real Docker, skopeo and haproxy: the registry, joining, the rendezvous, and `near`. */
 import { createHash } from 'node:crypto';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { InviteAnswer } from '../../daemon/operations/cluster/invite-answers.ts';
 import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
@@ -42,15 +42,16 @@ afterAll(() => cluster?.destroy());
 const images = (index = 0): Promise<ImageRow[]> => cluster.ask(index, 'image/ls');
 const names = async (index = 0): Promise<string[]> =>
   (await images(index)).map(({ reference }) => reference);
-const runs = (host: LocalHost, id: string): Promise<unknown> =>
+/** The image's ID depends on the image store, so this checks the text that the image serves. */
+const runs = (host: LocalHost, text: string): Promise<unknown> =>
   eventually(
     async () => {
       const shown = await host.mustExec(
-        `docker inspect -f '{{.Image}}' $(docker ps -q -f label=trellis.service=shop)`,
+        'docker exec $(docker ps -q -f label=trellis.service=shop) cat /www/index.html',
       );
-      return shown.trim() === id;
+      return shown.trim() === text;
     },
-    { ...soon, what: `${host.name} runs ${id}` },
+    { ...soon, what: `${host.name} runs ${text}` },
   );
 const responders = async (site: string): Promise<string[]> => {
   const text = await client.mustExec(
@@ -87,21 +88,26 @@ function addAttestation(dir: string): void {
 
 describe('a site for Trellis itself', { timeout: 300_000 }, () => {
   it('accepts a push after a login, and other hosts run the image', async () => {
-    const id = await webImage(client, prod, 'one');
-    expect((await client.docker(['push', prod])).stderr).toContain('no basic auth');
+    await webImage(client, prod, 'one');
+    const inspect = `docker inspect -f '{{.Created}} {{.RootFS}} {{json .Config}}' ${prod}`;
+    const built = await client.mustExec(inspect);
+    expect.soft((await client.docker(['push', prod])).stderr).toContain('no basic auth');
     expect
       .soft((await client.exec(`docker login -u nobody -p wrong ${domain}`)).stderr)
       .toContain('401');
     await dockerLogin(cluster, client);
     await client.mustExec(`docker push ${prod}`);
-    const hash = id.slice(7);
+    const hash = (await images())[0]!.imageId.slice(7);
     const file = `/var/lib/trellis/blobs/sha256/${hash.slice(0, 2)}/${hash}`;
     expect([h1, h2, h3].filter((host) => host.exists(file))).toHaveLength(2);
-    expect(await client.mustExec(`docker push ${prod}`)).toContain('Layer already exists');
+    expect
+      .soft(await client.mustExec(`docker push ${prod}`))
+      .toMatch(/Layer already exists|Already exists/);
     await h1.mustExec('trellis host set h1 dc=east && trellis host set h2 dc=east');
     await cluster.mustApply(0, shop);
-    await Promise.all([runs(h2, id), runs(h3, id)]);
-    await client.mustExec(`docker rmi ${prod} && docker pull ${prod} && docker inspect ${id}`);
+    await Promise.all([runs(h2, 'one'), runs(h3, 'one')]);
+    await client.mustExec(`docker rmi ${prod} && docker pull ${prod}`);
+    expect(await client.mustExec(inspect)).toBe(built);
     expect(JSON.stringify(await cluster.json(0, ['audit']))).toContain('"command":"tag"');
     expect(cluster.log(0)).toContain(`"command":"tag","via":"https","address":"${client.ip}"`);
   });
@@ -158,13 +164,38 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     expect((await outside.visit(blob, h1, ['-u', login])).status).toBe(401);
   });
 
+  it('responds to containerd within 30 seconds on a slow link, and copies the image meanwhile', async () => {
+    const make = (tag: string): string =>
+      `cd /srv; head -c 9M /dev/urandom >data; tar -c data | docker import - ${domain}/slow:${tag}`;
+    for (const index of [1, 2]) await cluster.bed.switch.slow(index, 2_000);
+    onTestFinished(() => cluster.bed.switch.healAll());
+    await client.mustExec(`${make('1')}; docker push ${domain}/slow:1`, { timeoutMs: 150_000 });
+    expect(await names()).toContain(`${domain}/slow:1`);
+
+    // Debian's Docker has no time limit yet, so curl sends the manifest with the limit of Docker 29.7.
+    const digest =
+      await client.mustExec(`set -e; ${make('2')} >&2; docker save -o slow.tar ${domain}/slow:2
+      ${skopeo} copy -q docker-archive:slow.tar dir:slow; sha256sum slow/manifest.json`);
+    await client.mustExec(
+      `${skopeo} copy --preserve-digests dir:/srv/slow docker://${domain}/slow@sha256:${digest.slice(0, 64)}`,
+    );
+    const auth = /"auth": "(.*)"/.exec(client.readFile('/root/.docker/config.json'))![1];
+    const put = `curl -sS -m 30 -A containerd/2.3.0 -H 'Authorization: Basic ${auth}' -w '%{http_code}' -T /srv/slow/manifest.json https://${domain}/v2/slow/manifests/2`;
+    expect(await client.mustExec(put, { timeoutMs: 40_000 })).toMatch(/push again.*429$/);
+    const hash = /"layers".*sha256:(\w+)/s.exec(client.readFile('/srv/slow/manifest.json'))![1]!;
+    const file = `/var/lib/trellis/blobs/sha256/${hash.slice(0, 2)}/${hash}`;
+    await eventually(() => h2.exists(file) || h3.exists(file), soon);
+    expect(await names()).not.toContain(`${domain}/slow:2`);
+    expect(await client.mustExec(put)).toBe('201');
+  });
+
   it('moves a tag on every host, including one that was off and finds the others only through the domain', async () => {
     await h3.powerCut();
     await eventually(
       async () => (await cluster.hosts(0)).some(({ state }) => state === 'dead'),
       soon,
     );
-    const id = await webImage(client, prod, 'two');
+    await webImage(client, prod, 'two');
     await client.mustExec(`docker push ${prod}`);
     for (const host of [h1, h2]) {
       await host.changeAddress(`10.44.0.${101 + host.index}`);
@@ -179,8 +210,8 @@ describe('a site for Trellis itself', { timeout: 300_000 }, () => {
     await h3.startEngine();
     await cluster.startDaemon(2);
     await cluster.waitReady(3);
-    await runs(h3, id);
-    await runs(h2, id);
+    await runs(h3, 'two');
+    await runs(h2, 'two');
     expect(cluster.log(2)).toContain('rendezvous.found');
   });
 

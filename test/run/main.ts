@@ -25,7 +25,10 @@ import { runVitest } from './vitest.ts';
 
 const options = readOptions();
 const allTests = globSync('test/**/*.test.ts', { cwd: root });
-const store = new ResultStore(path.join(root, 'dist/test-results'), options.size, contentId);
+/** Results with another container engine are kept apart. */
+const resultsId = (): string | null =>
+  contentId()?.concat(process.env['TRELLIS_TEST_ENGINE'] ?? '') ?? null;
+const store = new ResultStore(path.join(root, 'dist/test-results'), options.size, resultsId);
 const isRoot = process.getuid?.() === 0;
 const interrupt = new AbortController();
 const startMs = performance.now();

@@ -95,11 +95,9 @@ export async function imagesOf(
       .filter((image) => looks[image] !== 'later' && !Object.hasOwn(uploaded ?? {}, image)),
   );
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
-  const formerIds = new Set(
-    (node.committedPlan()?.inputs.changes ?? [])
-      .flatMap(previousVersionsOf)
-      .map(({ formerImage }) => formerImage?.imageId),
-  );
+  const previous = (node.committedPlan()?.inputs.changes ?? [])
+    .flatMap(previousVersionsOf)
+    .flatMap(({ formerImage }) => formerImage ?? []);
   const unseen = (): string[] =>
     [...images]
       .filter((image) => !held.has(image) && !running.has(image) && !here.includes(image))
@@ -122,8 +120,7 @@ export async function imagesOf(
       if (isPulled && hasRegistry(image) && look !== 'built') continue;
       const id = await runtime.localImageId(image);
       if (id !== null) {
-        const isFormer = formerIds.has(id);
-        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look, isFormer })))
+        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look, previous })))
           continue;
         here.push(image);
         const platform = await runtime.imagePlatform(image);
@@ -207,14 +204,14 @@ async function shouldPushLocalImage(
     id,
     entry,
     look,
-    isFormer,
+    previous,
   }: {
     readonly image: string;
     readonly id: string;
     readonly entry: ImageEntry | undefined;
     readonly look: PullPolicies[string] | undefined;
-    /** Whether this host's local version of the image is one that a service ran before its last rollout. */
-    readonly isFormer: boolean;
+    /** The images that services ran before their last rollouts. */
+    readonly previous: readonly ImageEntry[];
   },
 ): Promise<boolean> {
   if (entry === undefined) return true;
@@ -230,7 +227,9 @@ async function shouldPushLocalImage(
     return false;
   }
   // Do not push a newer local image if a service was deliberately rolled back from it.
-  if (how === 'newer' && isFormer) {
+  for (const one of how === 'newer' ? previous : []) {
+    const isSame = one.reference === image && (await runtime.compareImage(image, one)) === 'same';
+    if (!isSame && one.imageId !== id) continue;
     context.progress(
       `this host's ${image} is the version that was rolled back, so the cluster's version is kept; run \`trellis image push ${image}\` to deploy it again`,
     );

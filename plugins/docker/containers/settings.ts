@@ -42,6 +42,8 @@ export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
   const logs = {
     'max-size': logSize === undefined ? logSizeDefault : String(logSize),
     'max-file': String(logFiles ?? logFilesDefault),
+    // Otherwise Docker takes this from daemon.json, and the stored log cannot read compressed files.
+    compress: 'false',
   };
   return {
     LogConfig: { Type: 'json-file', Config: logs },

@@ -155,7 +155,7 @@ export interface Product {
 /** Detects container engines that respond but lack something that Trellis needs. */
 export function findEngineProblems(
   { name, version }: Product,
-  { FirewallBackend }: Pick<EngineInfo, 'FirewallBackend'>,
+  { FirewallBackend, DockerRootDir }: Partial<EngineInfo>,
 ): readonly EngineProblem[] {
   const faults: EngineProblem[] = [];
   // These versions reject instance addresses, which are outside the range that the engine assigns automatically.
@@ -174,6 +174,11 @@ export function findEngineProblems(
     faults.push({
       text: 'Docker uses the nftables firewall backend, which blocks other hosts from reaching services on this host',
       todo: 'set `"firewall-backend": "iptables"` in /etc/docker/daemon.json and restart Docker',
+    });
+  if (DockerRootDir?.startsWith('/var/snap/') === true)
+    faults.push({
+      text: 'Docker is installed as a snap, which cannot mount storage or files from /srv and /var/lib',
+      todo: 'save any data in its volumes, then run `snap remove docker` and `apt-get install docker.io`',
     });
   return faults;
 }

@@ -1,5 +1,6 @@
 /** Reads the manifests of images stored in the cluster, and compares those images with local images of the same name. */
 import { readFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
 import type { Blobs, PluginContext } from '../../api.ts';
 import type { ContainerRuntime } from '../../container-runtime.ts';
 import type { Engine } from '../engine/engine.ts';
@@ -43,25 +44,36 @@ export async function compareWithClusterImage(
   reference: string,
   held: ClusterImage,
 ): ReturnType<ContainerRuntime['compareImage']> {
-  const { Id, Created } = await inspectImage(engine, reference);
+  const { Id, Created, Config, RootFS } = await inspectImage(engine, reference);
   if (Id === held.imageId || Id === (await local.idOf(local.ownName(held.manifest)))) return 'same';
-  const laterMs = Date.parse(Created) - (await createdMs(context, reference, held));
+  const stored = await storedConfig(context, reference, held);
+  const laterMs = Date.parse(Created) - Date.parse(stored.created ?? '');
+  // In the containerd store, the ID also depends on compression and attestations, so compare the contents.
+  const isSame =
+    isDeepStrictEqual(RootFS.Layers, stored.rootfs?.diff_ids) &&
+    isDeepStrictEqual(settingsOf(Config), settingsOf(stored.config));
+  if (laterMs === 0 && isSame) return 'same';
   return laterMs < 0 ? 'older' : laterMs > 0 ? 'newer' : 'other';
 }
 
-/** Returns the creation time of an image that is stored in the cluster, or NaN if it cannot be determined. */
-async function createdMs(
+/** Omits what engines report differently: empty fields and the ID of the parent image. */
+function settingsOf(config: object | undefined): Map<string, unknown> {
+  return new Map(Object.entries(config ?? {}).filter(([key, value]) => value && key !== 'Image'));
+}
+
+/** Returns the configuration of an image that is stored in the cluster, which is empty if it cannot be read. */
+async function storedConfig(
   context: Here['context'],
   reference: string,
   held: ClusterImage,
-): Promise<number> {
+): Promise<{ created?: string; config?: object; rootfs?: { diff_ids?: unknown } }> {
   const signal = AbortSignal.timeout(createdLookupMsMax);
   try {
     const { config } = await fetchManifest(context.blobs, reference, held, signal);
     const text = await readFile(await context.blobs.fetch(config.hash, { signal }), 'utf8');
-    return Date.parse((JSON.parse(text) as { created?: string }).created ?? '');
+    return { ...(JSON.parse(text) as object) };
   } catch (error) {
     context.log.info('docker.image-age-unknown', { reference, reason: reasonOf(error) });
-    return Number.NaN;
+    return {};
   }
 }

@@ -49,11 +49,7 @@ export async function exportImage(
   const layers: BlobRef[] = [];
   for (const hash of diffIds) {
     const sizeBytes = seen.layers.get(hash) ?? (await sizeOf(options.blobs, hash));
-    if (sizeBytes === null)
-      throw imageUnavailable(
-        options.image,
-        `layer ${hash.slice(0, 12)} is missing from the container engine's export`,
-      );
+    if (sizeBytes === null) throw incompleteExport(options.image, `layer ${hash.slice(0, 12)}`);
     layers.push({ hash, sizeBytes });
   }
   const config = await options.blobs.put(configBytes);
@@ -199,7 +195,12 @@ function findConfig(
     const found = diffIdsOf(config)?.map((hash) => `sha256:${hash}`);
     if (found?.join(' ') === wanted) return config;
   }
-  throw imageUnavailable(image, "its configuration is missing from the container engine's export");
+  throw incompleteExport(image, 'its configuration');
+}
+
+function incompleteExport(image: string, part: string): Error {
+  const reason = `${part} is missing from the container engine's export, as happens with the containerd image store when images share layers`;
+  return imageUnavailable(image, `${reason}; run \`trellis image push\` on another machine`);
 }
 
 async function sizeOf(blobs: Store, hash: Hash): Promise<number | null> {

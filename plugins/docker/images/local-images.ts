@@ -24,6 +24,9 @@ import { StateFile } from '../state-files.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
+/** Stands for the time since which a tag has been unused, while it is in use. */
+const inUse = Number.MAX_SAFE_INTEGER;
+
 interface Parts {
   readonly engine: Engine;
   readonly context: PluginContext;
@@ -36,12 +39,13 @@ export class LocalImages {
   readonly #parts: Parts;
   readonly #file: StateFile;
   /** The wall-clock time since which each tag has been unused. It is saved so that restarts do not delay the removal. */
-  #unusedSince: ReadonlyMap<string, number>;
+  readonly #unusedSince: Map<string, number>;
+  #isPurged = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#file = new StateFile(join(parts.context.stateDir, 'unused-images.json'), 'since');
-    this.#unusedSince = this.#file.readMap<number>(Number.isFinite);
+    this.#unusedSince = new Map(this.#file.readMap<number>(Number.isFinite));
   }
 
   /** Returns an image's ID in the engine, or null if the engine does not have it. */
@@ -64,14 +68,14 @@ export class LocalImages {
 
   /** Implements `ContainerRuntime.runningImages`. */
   async running(): ReturnType<ContainerRuntime['runningImages']> {
-    const { engine } = this.#parts;
-    const built = new Map(
-      (await listImages(engine)).map(({ Id, Created }) => [Id, Created * 1_000]),
-    );
-    return (await queryContainers(engine, { all: false })).flatMap(({ ImageID, Labels }) => {
-      const [service, builtMs] = [Labels[label.service], built.get(ImageID)];
-      return service === undefined || builtMs === undefined ? [] : { service, builtMs };
-    });
+    const found: { service: string; builtMs: number }[] = [];
+    for (const { ImageID, Labels } of await queryContainers(this.#parts.engine, { all: false })) {
+      const service = Labels[label.service];
+      if (service === undefined) continue;
+      const builtMs = Date.parse((await this.inspect(ImageID))?.Created ?? '');
+      if (!Number.isNaN(builtMs)) found.push({ service, builtMs });
+    }
+    return found;
   }
 
   /** Implements `ContainerRuntime.imagePorts`. */
@@ -114,15 +118,23 @@ export class LocalImages {
   async keepAs(reference: string, tag: string): Promise<void> {
     await tagImage(this.#parts.engine, reference, tag);
     await this.remove(reference);
+    await this.#file.write(this.#unusedSince.set(tag, inUse));
   }
 
+  /** Includes the recorded tags, because the containerd store may not list an image that reuses another's layers. */
   async #listOwn(): Promise<{ tag: string; id: string; manifest: Hash }[]> {
-    return (await listImages(this.#parts.engine)).flatMap(({ Id: id, RepoTags }) =>
-      (RepoTags ?? []).flatMap((tag) => {
-        const [repo, name] = splitTag(tag);
-        return repo === this.#parts.repository ? [{ tag, id, manifest: name as Hash }] : [];
-      }),
-    );
+    const ids = new Map<string, string>();
+    for (const { Id, RepoTags } of await listImages(this.#parts.engine))
+      for (const tag of RepoTags ?? []) ids.set(tag, Id);
+    for (const tag of this.#unusedSince.keys()) {
+      const id = ids.get(tag) ?? (await this.idOf(tag));
+      if (id === null) this.#unusedSince.delete(tag);
+      else ids.set(tag, id);
+    }
+    return [...ids].flatMap(([tag, id]) => {
+      const [repo, name] = splitTag(tag);
+      return repo === this.#parts.repository ? [{ tag, id, manifest: name as Hash }] : [];
+    });
   }
 
   /** Returns the Trellis tag for an image that is stored in the cluster. */
@@ -141,23 +153,24 @@ export class LocalImages {
     const removed: string[] = [];
     const { context, config, names } = this.#parts;
     const nowMs = context.clock.wallMs();
-    const unusedSince = new Map<string, number>();
+    const [unusedSince, before] = [this.#unusedSince, new Map(this.#unusedSince)];
     for (const { tag, id, manifest } of await this.#listOwn()) {
-      if (used.isWanted(manifest) || used.imageIds.has(id)) continue;
-      const sinceMs = Math.min(this.#unusedSince.get(tag) ?? nowMs, nowMs);
+      const isUsed = used.isWanted(manifest) || used.imageIds.has(id);
+      const sinceMs = isUsed ? inUse : Math.min(unusedSince.get(tag) ?? nowMs, nowMs);
       if (nowMs - sinceMs >= config.imageGraceMs && (await this.remove(tag))) {
         removed.push(tag);
+        unusedSince.delete(tag);
         await names.takeBack(id);
       } else unusedSince.set(tag, sinceMs);
     }
-    const isChanged = !isDeepStrictEqual(unusedSince, this.#unusedSince);
-    this.#unusedSince = unusedSince;
-    if (isChanged) await this.#file.write(unusedSince);
+    if (!this.#isPurged && !isDeepStrictEqual(unusedSince, before))
+      await this.#file.write(unusedSince);
     return removed;
   }
 
   /** Removes all Trellis tags. Images that also have another tag are kept. */
   async purge(): Promise<void> {
+    this.#isPurged = true;
     for (const { tag } of await this.#listOwn()) await this.remove(tag);
     await this.#parts.names.takeBack();
   }

@@ -6,6 +6,7 @@
  * images that are currently being pulled are served, under a path that other local users cannot guess. See ADR 3.
  */
 import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from 'node:http';
@@ -13,6 +14,7 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Hash } from '../../../crdt/ids.ts';
+import type { Clock } from '../../../daemon/ports.ts';
 import type { Blobs, PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
@@ -21,6 +23,9 @@ export const manifestMediaType = 'application/vnd.oci.image.manifest.v1+json';
 
 /** The maximum number of open connections. An engine opens about four per pull. */
 const connectionsMax = 64;
+
+/** Clients that are based on containerd wait only 30 seconds for the headers of a response. */
+export const headersMsMax = 25_000;
 
 export interface Offer {
   /** The reference that the engine must pull: '127.0.0.1:PORT/SECRET@sha256:...'. */
@@ -37,10 +42,9 @@ interface OfferedImage {
   readonly onProgress: (hash: Hash, doneBytes: number, totalBytes: number) => void;
 }
 
-interface Options {
+interface Options extends Pick<PluginContext, 'log' | 'stateDir'> {
+  readonly clock: Clock;
   readonly fetch: Blobs['fetch'];
-  readonly log: PluginContext['log'];
-  readonly stateDir: string;
 }
 
 export class Registry {
@@ -108,8 +112,12 @@ export class Registry {
       const match = /^\/v2\/([0-9a-f]{32})\/(manifests|blobs)\/sha256:([0-9a-f]{64})$/.exec(path);
       if (match === null || match[1] !== this.#name) return refuse(response, 404, 'NAME_UNKNOWN');
       const hash = match[3] as Hash;
-      if (match[2] === 'manifests') await this.#sendManifest(hash, request, response);
-      else await this.#sendBlob(hash, request, response);
+      if (match[2] === 'blobs') return await this.#sendBlob(hash, request, response);
+      if (![...this.#offered].some(({ manifest }) => manifest === hash))
+        return refuse(response, 404, 'MANIFEST_UNKNOWN');
+      const file = this.#options.fetch(hash, {});
+      const mediaType = manifestMediaType;
+      await sendFile(this.#options, file, { hash, mediaType, request, response });
     } catch (error) {
       this.#options.log.warn('docker.registry', {
         path: request.url?.replace(this.#name, '…'),
@@ -120,44 +128,35 @@ export class Registry {
     }
   }
 
-  async #sendManifest(
-    hash: Hash,
-    request: IncomingMessage,
-    response: ServerResponse,
-  ): Promise<void> {
-    if (![...this.#offered].some(({ manifest }) => manifest === hash))
-      return refuse(response, 404, 'MANIFEST_UNKNOWN');
-    const path = await this.#options.fetch(hash, {});
-    await sendFile(path, { hash, mediaType: manifestMediaType, request, response });
-  }
-
   async #sendBlob(hash: Hash, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const entry = [...this.#offered].findLast(({ contents }) => contents.includes(hash));
     if (entry === undefined) return refuse(response, 404, 'BLOB_UNKNOWN');
-    const path = await this.#options.fetch(hash, {
+    const path = this.#options.fetch(hash, {
       signal: entry.signal,
       onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
     });
-    await sendFile(path, { hash, mediaType: 'application/octet-stream', request, response });
+    const mediaType = 'application/octet-stream';
+    await sendFile(this.#options, path, { hash, mediaType, request, response });
   }
 }
 
 async function listen(server: Server, port: number): Promise<number> {
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen({ host: '127.0.0.1', port, exclusive: true }, () => {
-      server.removeListener('error', reject);
-      resolve();
-    });
-  });
+  await once(server.listen({ host: '127.0.0.1', port, exclusive: true }), 'listening');
   return (server.address() as AddressInfo).port;
 }
 
+/** If the file takes long to arrive from another host, the headers are sent ahead of it, without a length. */
 export async function sendFile(
-  path: string,
+  { clock }: Pick<Options, 'clock'>,
+  arriving: Promise<string>,
   options: { hash: Hash; mediaType: string; request: IncomingMessage; response: ServerResponse },
 ): Promise<void> {
   const { request, response } = options;
+  response.setHeader('Content-Type', options.mediaType);
+  const timer =
+    request.method === 'GET' ? clock.setTimer(headersMsMax, () => response.flushHeaders()) : null;
+  const path = await arriving.finally(() => timer?.cancel());
+  if (response.headersSent) return await pipeline(createReadStream(path), response);
   const { size } = await stat(path);
   const range = parseRange(request.headers.range, size);
   if (range === 'unsatisfiable') {
@@ -166,17 +165,13 @@ export async function sendFile(
   }
   const { start, end } = range ?? { start: 0, end: size - 1 };
   response.writeHead(range === null ? 200 : 206, {
-    'Content-Type': options.mediaType,
     'Content-Length': end - start + 1,
     'Docker-Content-Digest': `sha256:${options.hash}`,
     'Accept-Ranges': 'bytes',
     ETag: `"sha256:${options.hash}"`,
     ...(range === null ? {} : { 'Content-Range': `bytes ${start}-${end}/${size}` }),
   });
-  if (request.method === 'HEAD' || size === 0) {
-    response.end();
-    return;
-  }
+  if (request.method === 'HEAD' || size === 0) return void response.end();
   await pipeline(createReadStream(path, { start, end }), response);
 }
 

@@ -32,7 +32,7 @@ describe('containers', { timeout: 60_000 }, () => {
 
   beforeAll(async () => {
     host = await createTestHost('dc');
-    await host.startEngine();
+    await host.startEngine({ 'log-opts': { compress: 'true', 'max-size': '1m', 'max-file': '2' } });
     await importBusybox(host, 'base:1');
     plugin = await startPlugin(host, h1, { config: fast });
   });
@@ -297,7 +297,10 @@ describe('containers', { timeout: 60_000 }, () => {
       MemorySwap: 64 << 20,
       NanoCpus: 5e8,
       RestartPolicy: { Name: 'unless-stopped' },
-      LogConfig: { Type: 'json-file', Config: { 'max-size': '10m', 'max-file': '3' } },
+      LogConfig: {
+        Type: 'json-file',
+        Config: { 'max-size': '10m', 'max-file': '3', compress: 'false' },
+      },
       SecurityOpt: ['no-new-privileges'],
       Init: true,
     });
@@ -614,7 +617,8 @@ describe('container engine failures', () => {
     await importBusybox(host, 'base:1');
     await eventually(async () => (await plugin.call.counts()).requested > 0, { withinMs: 5_000 });
     expect((await plugin.call.reconcile(view(h1, wanted))).failures).toEqual([]);
-    expect(await plugin.call.engine()).toMatchObject({ state: 'ok', version: '20.10.24+dfsg1' });
+    const { Version: version } = await host.docker.version();
+    expect(await plugin.call.engine()).toMatchObject({ state: 'ok', version });
     await eventually(async () => (await plugin.fact('web-0')).state === 'running', {
       withinMs: 10_000,
     });

@@ -140,3 +140,12 @@ test.each([
     expect(faults?.[0]?.text ?? '').toContain(reported);
   },
 );
+
+test.each([
+  ['/var/snap/docker/common/var-lib-docker', [{ todo: expect.stringContaining('snap remove') }]],
+  ['/var/snapshots/docker', []],
+])('recognizes whether Docker with its data in %s is a snap', (DockerRootDir, problems) => {
+  expect(
+    findEngineProblems({ name: 'Engine', version: '28.4.0' }, { DockerRootDir }),
+  ).toMatchObject(problems);
+});

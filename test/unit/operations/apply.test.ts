@@ -787,6 +787,11 @@ services:
     [id, how] = ['sha256:1', 'newer'];
     expect((await apply(file(), {}, options)).pushed).toEqual([]);
     expect(reported.at(-1)).toContain('is the version that was rolled back');
+    // The containerd image store has another ID for that image.
+    id = 'sha256:4';
+    const compareImage: typeof runtime.compareImage = async (_, { imageId }) =>
+      imageId === 'sha256:1' ? 'same' : 'newer';
+    expect((await apply(file(), {}, { runtime: { ...runtime, compareImage } })).pushed).toEqual([]);
   });
 
   test('--wait returns once all hosts have the edit and all of its services are healthy', async () => {
