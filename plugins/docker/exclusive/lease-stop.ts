@@ -5,6 +5,7 @@
 import { stopStages } from '../../../crdt/containers/stop-order.ts';
 import type { PluginContext } from '../../api.ts';
 import { type Observed, isActive } from '../containers/diff.ts';
+import { inspectContainer } from '../engine/calls.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isUnreachable, reasonOf, unreachable } from '../engine/errors.ts';
 import { terminateGate } from './gate-processes.ts';
@@ -94,6 +95,8 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
   for (const stage of stopStages(found))
     await Promise.all(stage.map(({ container }) => stopOne(container)));
   if (failures.length > 0) throw failures[0];
-  const left = (await parts.list()).filter(isOfLease).find(isActive);
-  if (left !== undefined) throw new Error(`${left.names[0] ?? left.id} is still running`);
+  // Docker may respond to a stop before it has updated its list of containers.
+  for (const { id, names } of (await parts.list()).filter(isOfLease).filter(isActive))
+    if ((await inspectContainer(parts.engine, id))?.State.Running === true)
+      throw new Error(`${names[0] ?? id} is still running`);
 }

@@ -16,11 +16,13 @@ import { registryMount } from '../../../plugins/registry/server.ts';
 import { Uploads, uploadsKey } from '../../../plugins/registry/uploads.ts';
 import type { Chained } from '../../page/chained.ts';
 import { cli, deployed, withShop } from '../promotion/fixture.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
+import { eventually } from '../../await.ts';
 
 const domain = 'trellis.example.com';
 
-/** Serves production's registry on loopback, and returns a function that pushes an image like Docker. */
-async function registryOf(chain: Chained) {
+/** Serves production's registry on loopback, and returns functions that push an image like Docker, or send one request. */
+async function registryOf(chain: Chained, timers: ManualClock = new ManualClock()) {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-registry-'));
   const freeBytes = async () => Infinity;
   const store = new BlobStore({ dir, diskFloorBytes: 1, chunkBytes: 1, log, freeBytes });
@@ -30,7 +32,6 @@ async function registryOf(chain: Chained) {
   const session = chain.world.session({});
   const { node, roster } = chain.world.host(0);
   const member = { node, roster, sessions: { get: () => session } };
-  const timers = { setTimer: () => undefined };
   const host = { member, blobs, log, clock: timers } as unknown as HostContext;
   const mount = registryMount(host, uploads);
   const run = async ({
@@ -62,7 +63,13 @@ async function registryOf(chain: Chained) {
   });
   const { port } = server.address() as AddressInfo;
   const send = async (method: string, path: string, body: string) => {
-    const options = { host: '127.0.0.1', port, method, auth: 'anna:x', headers: { host: domain } };
+    const options = {
+      host: '127.0.0.1',
+      port,
+      method,
+      auth: 'anna:x',
+      headers: { host: domain, 'user-agent': 'containerd/2.3.0' },
+    };
     const sent = request({ ...options, path: `/v2/shop/${path}` }).end(body);
     const [response] = (await once(sent, 'response')) as [IncomingMessage];
     return { status: response.statusCode, body: await text(response) };
@@ -72,19 +79,20 @@ async function registryOf(chain: Chained) {
     await send('POST', `blobs/uploads/?digest=${digest}`, body);
     return { digest, size: body.length };
   };
-  return async (tag: string, content: string) => {
+  const push = async (tag: string, content: string) => {
     const layer = await upload(content);
     const rootfs = { diff_ids: [layer.digest] };
     const config = await upload(JSON.stringify({ os: 'linux', architecture: 'amd64', rootfs }));
     return await send('PUT', `manifests/${tag}`, JSON.stringify({ config, layers: [layer] }));
   };
+  return { push, send };
 }
 
 test('replacing a tag that a service uses is refused with steps that work', async () => {
   const chain = await deployed();
   const sites = { [domain]: { service: 'trellis', lb: 'web' } };
   await chain.apply('prod', { sites }, { source: 'sites.yaml' });
-  const push = await registryOf(chain);
+  const { push } = await registryOf(chain);
   expect(await push('1', 'first')).toMatchObject({ status: 201 });
   await chain.apply('prod', withShop({ image: `${domain}/shop:1` }));
 
@@ -100,4 +108,17 @@ test('replacing a tag that a service uses is refused with steps that work', asyn
   for (const line of [update, 'promote fix --yes --confirm-env prod'])
     expect(await cli(chain, line)).toMatchObject({ exit: 0 });
   expect(chain.view().services.get('shop')?.image).toBe(`${domain}/shop:2`);
+});
+
+test('containerd is told to retry while it waits for other uploads', async () => {
+  const [chain, timers] = [await deployed(), new ManualClock()];
+  const sites = { [domain]: { service: 'trellis', lb: 'web' } };
+  await chain.apply('prod', { sites }, { source: 'sites.yaml' });
+  const { send } = await registryOf(chain, timers);
+  for (let count = 0; count < 8; count++) await send('POST', 'blobs/uploads/', '');
+  const before = timers.pending().length;
+  const ninth = send('POST', 'blobs/uploads/', '');
+  await eventually(() => timers.pending().length > before, { withinMs: 10_000 });
+  await timers.advance(29_000);
+  expect(await ninth).toMatchObject({ status: 429, body: expect.stringContaining('push again') });
 });
