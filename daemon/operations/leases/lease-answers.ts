@@ -70,7 +70,7 @@ export interface CandidateReason {
     | 'yielded'
     | 'unfit';
   readonly text: string;
-  /** A shorter text, without figures that change constantly. */
+  /** The cause, without figures that change constantly. */
   readonly summary?: string;
   /** Set if the host is only preparing, for example creating its containers, and needs no help. */
   readonly isPreparing?: true;

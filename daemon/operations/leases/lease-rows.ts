@@ -197,11 +197,14 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const engine = hostFactOf(world.node, host)?.engine;
   if (subject.services.length > 0 && engine !== undefined && engine !== 'ok')
     add('engine-down', `its container engine is ${engine}`);
-  const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host);
-  if (stale !== null) reasons.push(stale);
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
   const local = own?.mayAcquire === false ? { why: own.why, code: own.whyCode } : undefined;
   const unfit = fact?.unfit.find((one) => one.name === subject.name) ?? local;
+  const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host);
+  if (stale !== null) {
+    const summary = unfit?.code === 'storage' ? unfit.why : 'its replica is not in sync';
+    reasons.push({ code: 'not-in-sync', text: stale, summary });
+  }
   // A host that is trying to take over as the last resort reports what else keeps it from doing so.
   const yielded = (unfit?.code ?? 'yielded') === 'yielded' ? formatYield(world.node, host) : null;
   if (yielded !== null) add('yielded', yielded);
@@ -218,11 +221,7 @@ function hasGate(subject: LeaseSubject): boolean {
 }
 
 /** Returns why a host's replica is not in sync, or null if it is or if the storage is not replicated. */
-function replicaProblem(
-  world: LeaseWorld,
-  storage: string,
-  host: HostView,
-): CandidateReason | null {
+function replicaProblem(world: LeaseWorld, storage: string, host: HostView): string | null {
   if (world.view.storage.get(storage)?.driver !== 'sync') return null;
   const copy = storageFactOf(world.node, host)?.storage.find(({ name }) => name === storage);
   if (copy?.isInSync === true) return null;
@@ -232,9 +231,7 @@ function replicaProblem(
     copy?.reason ??
     (copy?.state === 'replica' ? 'its lag is unknown' : 'it has no data yet');
   const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
-  const text = `its replica of ${storage} is not in sync: ${detail}`;
-  const isFailed = copy?.state === 'failed' && detail === copy.reason;
-  return { code: 'not-in-sync', text, summary: isFailed ? detail : 'its replica is not in sync' };
+  return `its replica of ${storage} is not in sync: ${detail}`;
 }
 
 /**
