@@ -2,7 +2,6 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Hash } from '../../crdt/ids.ts';
-import { systemClock } from '../../daemon/clock.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import {
   PluginError,
@@ -184,7 +183,6 @@ async function open(
   const base = { ...given, engine };
   const registry: Registry = await Registry.open({
     ...context,
-    clock: systemClock,
     fetch: (hash, options) => fetchLayer(parts, hash, options),
   });
   const repository = `trellis.internal/${self.clusterId.slice(0, 8)}-${self.hostId.slice(0, 4)}`;

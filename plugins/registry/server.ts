@@ -133,7 +133,7 @@ async function read(call: Call, kind: string): Promise<void> {
   const path = host.blobs.fetch(hash, { signal });
   if (isProbe) uploads.remember(item, { hash, sizeBytes: (await stat(await path)).size });
   const mediaType = isBlob ? 'application/octet-stream' : manifestMediaType;
-  await sendFile(host, path, { hash, mediaType, request, response });
+  await sendFile(path, { hash, mediaType, request, response });
 }
 
 /** Cancels slow work before containerd gives up. It repeats a request after status 429, while other clients just wait. */

@@ -182,12 +182,8 @@ export class ImagePulls {
     const startedMs = this.#parts.context.clock.monotonicMs();
     const stop = new AbortController();
     const signal = AbortSignal.any([stop.signal, this.#parts.stopping]);
-    const content = await fetchManifest(
-      this.#parts.context.blobs,
-      image,
-      { manifest, imageId },
-      signal,
-    );
+    const { blobs } = this.#parts.context;
+    const content = await fetchManifest(blobs, image, { manifest, imageId }, signal);
     let touch: () => void = () => undefined;
     const offer = this.#parts.registry.offer({
       manifest,

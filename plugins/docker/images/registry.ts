@@ -14,7 +14,6 @@ import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { Clock } from '../../../daemon/ports.ts';
 import type { Blobs, PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
@@ -43,7 +42,7 @@ interface OfferedImage {
 }
 
 interface Options extends Pick<PluginContext, 'log' | 'stateDir'> {
-  readonly clock: Clock;
+  readonly headersMs?: number;
   readonly fetch: Blobs['fetch'];
 }
 
@@ -116,8 +115,7 @@ export class Registry {
       if (![...this.#offered].some(({ manifest }) => manifest === hash))
         return refuse(response, 404, 'MANIFEST_UNKNOWN');
       const file = this.#options.fetch(hash, {});
-      const mediaType = manifestMediaType;
-      await sendFile(this.#options, file, { hash, mediaType, request, response });
+      await sendFile(file, { hash, mediaType: manifestMediaType, request, response });
     } catch (error) {
       this.#options.log.warn('docker.registry', {
         path: request.url?.replace(this.#name, '…'),
@@ -136,7 +134,7 @@ export class Registry {
       onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
     });
     const mediaType = 'application/octet-stream';
-    await sendFile(this.#options, path, { hash, mediaType, request, response });
+    await sendFile(path, { hash, mediaType, request, response }, this.#options.headersMs);
   }
 }
 
@@ -147,15 +145,14 @@ async function listen(server: Server, port: number): Promise<number> {
 
 /** If the file takes long to arrive from another host, the headers are sent ahead of it, without a length. */
 export async function sendFile(
-  { clock }: Pick<Options, 'clock'>,
   arriving: Promise<string>,
   options: { hash: Hash; mediaType: string; request: IncomingMessage; response: ServerResponse },
+  headersMs: number = headersMsMax,
 ): Promise<void> {
   const { request, response } = options;
   response.setHeader('Content-Type', options.mediaType);
-  const timer =
-    request.method === 'GET' ? clock.setTimer(headersMsMax, () => response.flushHeaders()) : null;
-  const path = await arriving.finally(() => timer?.cancel());
+  const timer = setTimeout(() => request.method === 'GET' && response.flushHeaders(), headersMs);
+  const path = await arriving.finally(() => clearTimeout(timer));
   if (response.headersSent) return await pipeline(createReadStream(path), response);
   const { size } = await stat(path);
   const range = parseRange(request.headers.range, size);

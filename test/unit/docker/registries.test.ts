@@ -9,7 +9,6 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { loginFor } from '../../../plugins/docker/images/registry-credentials.ts';
 import { Registry } from '../../../plugins/docker/images/registry.ts';
-import { ManualClock } from '../reconcile/manual-clock.ts';
 
 let dir: string;
 const path = process.env['PATH'];
@@ -21,13 +20,12 @@ afterEach(() => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-const clock = new ManualClock();
 const quiet = (): void => undefined;
 
 test('sends an HTTP error to an engine that tries TLS first', async () => {
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const fetch = (): Promise<string> => Promise.reject(new Error('nothing is offered'));
-  const registry = await Registry.open({ clock, log, stateDir: dir, fetch });
+  const registry = await Registry.open({ log, stateDir: dir, fetch });
   try {
     const offer = registry.offer({
       manifest: 'a'.repeat(64) as never,
@@ -47,22 +45,16 @@ test('sends an HTTP error to an engine that tries TLS first', async () => {
   }
 });
 
-test('sends the headers within 30 seconds while a layer is still arriving from another host', async () => {
+test('sends the headers while a layer is still arriving from another host', async () => {
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
-  const [asked, arrival] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
-  const fetch = (): Promise<string> => {
-    asked.resolve();
-    return arrival.promise;
-  };
-  const registry = await Registry.open({ clock, log, stateDir: dir, fetch });
+  const arrival = Promise.withResolvers<string>();
+  const fetch = (): Promise<string> => arrival.promise;
+  const registry = await Registry.open({ headersMs: 1, log, stateDir: dir, fetch });
   onTestFinished(() => registry.close());
   const [hash, { signal }] = ['a'.repeat(64) as never, new AbortController()];
   const offer = registry.offer({ manifest: hash, contents: [hash], signal, onProgress: quiet });
   const request = get(`http://${offer.reference.replace('/', '/v2/').replace('@', '/blobs/')}`);
-  await asked.promise;
-  const responded = once(request, 'response');
-  await clock.advance(29_000);
-  const [response] = (await responded) as [IncomingMessage];
+  const [response] = (await once(request, 'response')) as [IncomingMessage];
   writeFileSync(join(dir, 'layer'), 'late');
   arrival.resolve(join(dir, 'layer'));
   expect([response.statusCode, await text(response)]).toEqual([200, 'late']);
