@@ -37,10 +37,11 @@ export class CounterProject {
     this.#cluster = cluster;
   }
 
-  static async apply(cluster: SystemdCluster): Promise<CounterProject> {
+  /** `more` is appended to the Compose file. */
+  static async apply(cluster: SystemdCluster, more = ''): Promise<CounterProject> {
     const files = { '/www/cgi-bin/count': count, '/www/index.html': 'ok\n', '/bin/serve': serve };
     await makeImage(cluster.host(0), 'demo/counter:1', { files, command: ['/bin/serve'] });
-    cluster.host(0).writeFile('/root/counter/compose.yaml', compose);
+    cluster.host(0).writeFile('/root/counter/compose.yaml', compose + more);
     await cluster.json(0, ['apply', '-f', '/root/counter/compose.yaml', '--wait']);
     return new CounterProject(cluster);
   }

@@ -35,11 +35,28 @@ export class MetalGuest {
     const guest = new MetalGuest(bed, number);
     guest.disks = Object.keys(disks);
     await mustRun('mkdir', [guest.dir]);
-    await guest.beside(`cp /usr/share/OVMF/OVMF_VARS_4M.fd vars
+    await guest.beside(`
       ${Object.entries(disks)
         .map(([name, size]) => `truncate -s ${size} ${name}`)
         .join('\n')}
       ip tuntap add $tap mode tap; ip link set $tap master br0 up`);
+    return guest;
+  }
+
+  /** Starts a machine with the CPU of a Raspberry Pi 4 instead. `system` is the result of `arm64System`. */
+  static async bootArm64(bed: Testbed, number: number, system: string): Promise<MetalGuest> {
+    const guest = await MetalGuest.create(bed, number, {});
+    const options = [
+      '-machine virt,accel=tcg -cpu cortex-a72 -smp 2 -m 1024 -nodefaults -display none -serial stdio',
+      `-device virtio-rng-pci -kernel ${system}/vmlinuz -initrd ${system}/initrd`,
+      `-drive file=${system}/disk.img,format=raw,if=virtio,snapshot=on`,
+      `-netdev tap,id=lan,ifname=${guest.#tap},script=no,downscript=no`,
+      `-device virtio-net-pci,netdev=lan,mac=${guest.mac},romfile=`,
+    ];
+    // Address randomization turns on page table isolation, which is slow to emulate.
+    const kernel =
+      'console=ttyAMA0 quiet apparmor=0 selinux=0 mitigations=off nokaslr kpti=0 init_on_alloc=0 cryptomgr.notests';
+    await guest.#start('qemu-system-aarch64', options, ['-append', kernel]);
     return guest;
   }
 
@@ -63,6 +80,7 @@ export class MetalGuest {
   /** With `network`, the firmware tries the network before the disk. All guests have the same SMBIOS UUID. */
   async powerOn({ isUefi = false, network = false, more = [] as string[] } = {}): Promise<void> {
     await this.powerCut();
+    if (isUefi) await this.beside('[ -e vars ] || cp /usr/share/OVMF/OVMF_VARS_4M.fd vars');
     const flash = ['/usr/share/OVMF/OVMF_CODE_4M.fd,readonly=on', 'vars'].map(
       (file) => `-drive if=pflash,format=raw,file=${file}`,
     );
@@ -77,6 +95,14 @@ export class MetalGuest {
       ),
       ...(isUefi ? flash : []),
     ];
+    await this.#start('qemu-system-x86_64', options, more);
+  }
+
+  async #start(
+    program: string,
+    options: readonly string[],
+    more: readonly string[],
+  ): Promise<void> {
     this.output = '';
     this.#qemu = spawn(
       'nsenter',
@@ -85,7 +111,7 @@ export class MetalGuest {
         '-n',
         'setpriv',
         '--pdeathsig=KILL',
-        'qemu-system-x86_64',
+        program,
         ...options.join(' ').split(' '),
         ...more,
       ],
