@@ -7,6 +7,7 @@ import { formatChange, kindOf } from '../format.ts';
 import { changesBetween, encodeListing, loadListing, type Listing } from '../listing.ts';
 import { checkingHosts, reportOf } from '../status.ts';
 import { failed, passed, type Outcome } from './outcome.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export async function storeListing(blobs: Blobs, listing: Listing): Promise<string> {
   const bytes = encodeListing(listing);
@@ -28,12 +29,12 @@ export async function compareListing(
   return { ...failed(counts.join(', '), changes.map(formatChange).join('\n')), isCertain: true };
 }
 
-/** Returns the listings of this host and of the two that follow it by name. */
+/** Returns the listings of this host and, unless it is a witness, of the two that follow it by name. */
 export function listingsToKeep(node: NodeApi): readonly Hash[] {
   const hosts = checkingHosts(node);
   const index = hosts.findIndex(({ id }) => id === node.self.host);
   const results = [...hosts, ...hosts]
-    .slice(index, index + 3)
+    .slice(index, index + (isWitness(hosts[index] ?? {}) ? 1 : 3))
     .flatMap((host) => [...reportOf(node, host).results.values()]);
   return [...new Set(results.flatMap(({ accepted, current }) => [accepted, current]))].filter(
     Boolean,
