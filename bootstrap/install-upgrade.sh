@@ -22,7 +22,8 @@ done
 old=${here%/share}
 work=$prefix/.upgrade
 health=$run/upgrade-health
-limit_seconds=60
+factor=$(sed -n 's/^TRELLIS_TIMEOUT_FACTOR=["'\'']*\([1-9][0-9]*\).*/\1/p' "$etc/daemon.env" 2>/dev/null | tail -n 1)
+limit_seconds=$((60 * ${factor:-1}))
 
 give_up() {
   printf '%s\n' "$*" >"$work/failure"
