@@ -75,6 +75,8 @@ export const fullPackages = [
 /** Additional packages for building and running the QEMU virtual machine that some end-to-end tests use. */
 export const guestPackages = [
   { name: 'qemu-system-x86', has: () => onPath('qemu-system-x86_64') },
+  { name: 'qemu-system-arm', has: () => onPath('qemu-system-aarch64') },
+  { name: 'kmod', has: () => onPath('depmod') },
   { name: 'e2fsprogs', has: () => onPath('mke2fs') },
   { name: 'squashfs-tools', has: () => onPath('mksquashfs') },
   { name: 'dnsmasq-base', has: () => onPath('dnsmasq') },

@@ -46,11 +46,14 @@ test('from level 8, two members cannot have the same block of aliases', () => {
   expect(assign(members[1]!, 7).address).toBe(preferred);
 });
 
-test('from level 8, a held host is not a relay', () => {
-  const [x, y] = [member('x', { indirect: ['y'] }), member('y')];
-  const all = [x, y, { ...member('a'), meta: { [heldKey]: 'yes' } }, member('b')];
-  expect([7, 8].map((level) => relayOf(x, y, all, level))).toEqual(['a', 'b']);
-});
+test.each<Record<string, string>>([{ [heldKey]: 'yes' }, { witness: 'true' }])(
+  'from level 8, a host with %j is not a relay',
+  (meta) => {
+    const [x, y] = [member('x', { indirect: ['y'] }), member('y')];
+    const all = [x, y, { ...member('a'), roles: [], meta }, member('b')];
+    expect([7, 8].map((level) => relayOf(x, y, all, level))).toEqual(['a', 'b']);
+  },
+);
 
 test('a missing status keeps a peer, and a removal deletes it', () => {
   const [self, silent] = [member('a'), { ...member('b'), tunnel: noTunnel }];

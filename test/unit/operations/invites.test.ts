@@ -12,6 +12,8 @@ import { levelPut } from '../../../crdt/levels.ts';
 import { replicaHostsOf } from '../../../daemon/member/blob-replicas.ts';
 import { hostsFor } from '../../../daemon/operations/images/image-hosts.ts';
 import { spareHosts } from '../../../daemon/plan/explain/advice.ts';
+import { copyTargets } from '../../../plugins/logs/copies.ts';
+import { sendersOf } from '../../../plugins/notifications/service.ts';
 import { vaultHosts } from '../../../plugins/secrets/service.ts';
 import { apiPool } from '../../../plugins/sites/plan/api-pool.ts';
 import { eventually } from '../../await.ts';
@@ -124,6 +126,8 @@ describe('a witness', () => {
     'copies of images': () => replicaHostsOf('ab' as Hash, node.hosts()),
     'the platform of an image': () => hostsFor(node, []),
     'advice about spare hosts': () => spareHosts(node.planInputs()),
+    'copies of logs': () => copyTargets(node.self.host, node.hosts(), undefined),
+    'sending notifications': () => sendersOf(node.planInputs(), {} as never),
     'a site for the API': () =>
       apiPool({ hosts: node.hosts(), facts: () => node.facts('host') } as never).candidates,
   };
