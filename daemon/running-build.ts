@@ -16,9 +16,9 @@ export interface Build {
   readonly installedBy: InstalledBy;
 }
 
-/** Where the packages and the `Dockerfile` put the bundle. Only the RPM package has a directory of licenses. */
+/** Where the packages and the `Dockerfile` put the bundle. */
 const packagedHomes = new Map<string, InstalledBy>([
-  ['/usr/lib/trellis', existsSync('/usr/share/licenses/trellis') ? 'rpm' : 'deb'],
+  ['/usr/lib/trellis', 'deb'],
   ['/usr/local/lib/trellis/current', 'container'],
 ]);
 
@@ -37,5 +37,8 @@ export function buildAt(home: string): Build {
     return { ...build, content: null, installedBy };
   }
   const { content } = JSON.parse(readFileSync(manifest, 'utf8')) as { content: string };
-  return { ...build, content, installedBy: packagedHomes.get(home) ?? 'bundle' };
+  const installedBy = packagedHomes.get(home) ?? 'bundle';
+  // Only the RPM package has this directory.
+  const isRpm = installedBy === 'deb' && existsSync('/usr/share/licenses/trellis');
+  return { ...build, content, installedBy: isRpm ? 'rpm' : installedBy };
 }
