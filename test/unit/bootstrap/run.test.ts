@@ -42,7 +42,7 @@ test('a run without tests fails and still prints the summary', () => {
 
 test('a test run ends with a summary line', () => {
   const { status, stdout } = run('test', 'test/unit/house/await.test.ts');
-  expect(stdout.trimEnd().split('\n').at(-1)).toBe('5 passed, 0 failed');
+  expect(stdout.trimEnd().split('\n').at(-1)).toBe('7 passed, 0 failed');
   expect(status).toBe(0);
 });
 

@@ -1,6 +1,6 @@
 /** Tests which archives an upgrade accepts, and how the installer unpacks one. */
 import { execFileSync } from 'node:child_process';
-import { createWriteStream, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { createWriteStream, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -66,10 +66,8 @@ test('a host checks the archive that it has downloaded', async () => {
 
 test("the installer drops an archive's owners and unsafe modes", async () => {
   await archiveWith({ name, mode: 0o6777, uid: 1234 });
-  const [unpack] = /^unpack\(\).*?^\}/ms.exec(
-    readFileSync(`${bootstrap}/install-common.sh`, 'utf8'),
-  )!;
-  execFileSync('sh', ['-euc', `${unpack}; umask 0; staging=$0 work=$0; unpack "$1"`, dir, file]);
+  const script = `. ${bootstrap}/install-common.sh; umask 0; staging=$0 work=$0; unpack "$1"`;
+  execFileSync('sh', ['-euc', script, dir, file]);
   const { mode, uid } = statSync(`${dir}/${name}`);
   expect([mode & 0o7777, uid]).toEqual([0o755, process.getuid!()]);
 });
