@@ -2,6 +2,7 @@
 import { networkInterfaces } from 'node:os';
 import { PluginError } from '../../api.ts';
 import { launch, type CommandResult } from '../../shared/launcher.ts';
+import { timeoutFactor } from '../../shared/timeout-factor.ts';
 import { checkVersion } from '../../shared/installation.ts';
 import { notFound, toolMissing } from '../../shared/tools.ts';
 import type { Interface } from './policy.ts';
@@ -14,7 +15,7 @@ export interface Machine {
   interfaces(): readonly Interface[];
 }
 
-const limits = { timeoutMs: 20_000, charsMax: 64 << 20 };
+const limits = { timeoutMs: 20_000 * (timeoutFactor() ?? 1), charsMax: 64 << 20 };
 const reasonCharsMax = 300;
 
 export function thisMachine(): Machine {
