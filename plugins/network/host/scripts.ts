@@ -1,5 +1,6 @@
 /** Generates the files from which the tunnel is set up, both by the daemon and at boot without it. No side effects. */
 import { aliasBlockOf, probePort, tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
+import { zoneScript } from '../../shared/firewalld-zone.ts';
 import { keepDomainLine } from '../../shared/selinux.ts';
 import { routeProtocol } from './routes.ts';
 
@@ -83,11 +84,7 @@ rule() {
   iptables -w 5 -t "$table" -C "$@" 2>/dev/null || iptables -w 5 -t "$table" -I "$@"
 }
 ${rules(name)}
-
-# firewalld's own table rejects probes and relayed packets despite these rules. A zone that is already assigned is kept.
-if zones=$(nft -t list table inet firewalld 2>/dev/null) && ! echo "$zones" | grep -q '"${name}"'; then
-  firewall-cmd -q --zone=trusted --add-interface=${name} || echo 'could not add ${name} to a firewalld zone' >&2
-fi
+${zoneScript(name, 'trusted')}
 `;
 }
 
