@@ -36,6 +36,7 @@ install -D -m 644 -t %{buildroot}/usr/share/licenses/trellis %{buildroot}/usr/li
 
 %post
 mkdir -p /etc/trellis
+[ ! -e /sys/fs/selinux/enforce ] || restorecon -R /usr/lib/trellis/bin /usr/bin/trellis || true
 # Fill the compile cache first. Other hosts consider a daemon or guard dead if it is slow to restart.
 rm -rf /var/cache/trellis
 for program in '' daemon guard; do trellis $program --version >/dev/null; done

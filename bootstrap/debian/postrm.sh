@@ -44,11 +44,11 @@ remove_chains() {
 purge() {
   if [ -d "$prefix" ]; then
     # A bundle was installed after the package was removed. The state and the enabled units are now the bundle's.
-    ! have deb-systemd-helper || find /var/lib/systemd/deb-systemd-helper-enabled -name 'trellis*' -delete
+    find /var/lib/systemd/deb-systemd-helper-enabled -name 'trellis*' -delete
     say "$state is kept, because the installation in $prefix uses it"
     return 0
   fi
-  ! have deb-systemd-helper || deb-systemd-helper purge @UNITS@ >/dev/null
+  deb-systemd-helper purge @UNITS@ >/dev/null
   [ ! -e "$state/cluster.json" ] || remove_services
   stop_service
   stop_servers

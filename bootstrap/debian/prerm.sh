@@ -8,9 +8,7 @@ if [ -e /var/lib/trellis/cluster.json ]; then
   rm -f /var/lib/trellis/safe-to-purge
   if trellis host sole-copies >/var/lib/trellis/sole-copies.txt 2>&1; then : >/var/lib/trellis/safe-to-purge; fi
 fi
-if ! command -v deb-systemd-invoke >/dev/null; then
-  systemctl disable --quiet --now @UNITS@ || true
-elif [ -d /run/systemd/system ]; then
+if [ -d /run/systemd/system ]; then
   deb-systemd-invoke stop @UNITS@ >/dev/null || true
 fi
 [ ! -e /var/lib/trellis/cluster.json ] ||
