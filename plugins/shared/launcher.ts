@@ -7,6 +7,7 @@
 import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Readable, Writable } from 'node:stream';
+import { keepDomainLine } from './selinux.ts';
 
 export interface Launch {
   /** The command's standard input, as complete lines. */
@@ -59,6 +60,7 @@ class Shell {
     this.#child.on('exit', () => this.#gone('the shell that was running the command exited'));
     // Ignore the broken pipe when the shell exits, which the handler above reports.
     this.#child.stdin.on('error', () => undefined);
+    this.#child.stdin.write(`${keepDomainLine}\n`);
     this.#child.stdout.setEncoding('utf8');
     this.#child.stderr.setEncoding('utf8');
     this.#hold(false);

@@ -6,8 +6,11 @@
  * These networks are internal. A container's default route stays on the Trellis bridge network, where the forwarding
  * rules apply.
  */
+import { existsSync } from 'node:fs';
 import type { ContainerInspectInfo, NetworkInspectInfo } from 'dockerode';
 import type { DesiredInstance, DesiredView, PluginContext } from '../../api.ts';
+import { zoneScript } from '../../shared/firewalld-zone.ts';
+import { runTool } from '../../shared/tools.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, conflict } from '../engine/errors.ts';
 import { type SharedNetwork, endpointOf } from '../containers/namespaces.ts';
@@ -83,7 +86,16 @@ export class SharedNetworks {
    * once.
    */
   async learnBridges(): Promise<void> {
-    this.#bridges ??= new Map((await this.#list()).map(({ Name, Id }) => [Name, bridgeOf(Id)]));
+    if (this.#bridges !== null) return;
+    this.#bridges = new Map((await this.#list()).map(({ Name, Id }) => [Name, bridgeOf(Id)]));
+    for (const bridge of this.#bridges.values()) await this.#addToZone(bridge);
+  }
+
+  /** Docker before 25 leaves internal networks out of its firewalld zone, so their containers cannot communicate. */
+  async #addToZone(bridge: string): Promise<void> {
+    if (!existsSync('/etc/firewalld')) return;
+    const { stderr } = await runTool('sh', ['-c', zoneScript(bridge, 'docker')]);
+    if (stderr !== '') this.#context.log.warn('docker.zone-failed', { reason: stderr.trim() });
   }
 
   /**
@@ -281,6 +293,7 @@ export class SharedNetworks {
     if ('refusal' in made) return made.refusal;
     this.#subnets.set(name, subnet);
     this.#bridges?.set(name, bridgeOf(made.id));
+    await this.#addToZone(bridgeOf(made.id));
     return null;
   }
 
