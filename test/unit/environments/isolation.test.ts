@@ -1,6 +1,7 @@
 /** Runs commands across environments on simulated hosts: h1 is in prod, and h2 and h3 are in staging. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterError } from '../../../daemon/errors.ts';
+import { eventually } from '../../await.ts';
 import { PageWorld } from '../../page/world.ts';
 
 const env = 'staging';
@@ -28,6 +29,11 @@ beforeAll(async () => {
   await world.call('desired/apply', { text: fileOf('live'), noPush: true, wait: true });
   await world.call('env/chain', { names: [env, 'prod'] });
   await world.call('desired/apply', { text: fileOf('next'), noPush: true, wait: true, env });
+  for (const params of [{ service: 'site' }, { service: 'site', env }])
+    await eventually(
+      async () => /\bh\d\b/.test(JSON.stringify(await world.call('service/load', params))),
+      { withinMs: 60_000, what: 'the first sample of the load' },
+    );
 }, 120_000);
 
 afterAll(() => world.stop());
