@@ -121,7 +121,7 @@ install_host() {
   begin
   if [ -x "$link" ] && daemon_answers; then
     [ -z "$name" ] || fail 3 'Trellis is already running on this host; check it with: trellis info'
-    fail 3 "Trellis is already running on this host. To install another release, run \`trellis upgrade --to BUNDLE\`, or stop the daemon (containers keep running) and run this again: $(how_to_stop)"
+    fail 3 "Trellis is already running on this host. To install another release, run \`trellis upgrade --release latest\` or \`trellis upgrade --to BUNDLE\`, or stop the daemon (containers keep running) and run this again: $(how_to_stop)"
   fi
   check_advertise
   require_minimums

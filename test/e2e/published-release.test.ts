@@ -96,6 +96,12 @@ describe('the installer', () => {
     expect(cluster.host(0).exists('/usr/local/lib/trellis')).toBe(false);
   });
 
+  test("downloads with BusyBox's wget if curl is missing", async () => {
+    const withoutCurl = `mkdir /root/bin; cd /root/bin; ln -s /usr/bin/* .; rm curl; ln -sf busybox wget; PATH=$PWD`;
+    const script = `${withoutCurl}; sh ${served}/latest/download/install.sh --nmae`;
+    expect(await failure(0, script)).toContain('unknown option --nmae');
+  });
+
   test('refuses a bundle that was unpacked over another', async () => {
     await run(
       0,

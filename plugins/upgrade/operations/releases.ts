@@ -39,9 +39,9 @@ export async function downloadRelease(
   const wanted = release.replace(/^v/, '');
   const base = wanted === 'latest' ? `${url}/latest/download` : `${url}/download/v${wanted}`;
   const invalid = (name: string, problem: string): ClusterError =>
-    new ClusterError('FILE_INVALID', {
-      file: `${base}/${name}`,
-      reason: `${problem}; no host was changed`,
+    new ClusterError('CONFLICT', {
+      reason: `${base}/${name} was refused: ${problem}`,
+      todo: 'try again, and tell the publisher if it persists; no host was changed',
     });
   const sums = await readFile(await download(`${base}/SHA256SUMS`, 64 << 10, dir, context.signal));
   const signature = await readFile(

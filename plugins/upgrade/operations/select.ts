@@ -42,7 +42,7 @@ export function chooseUpgrade(
     if (!mayDowngrade && isDowngrade(fact, build))
       return (
         obstacle(member) ??
-        `it runs the newer release ${fact.version}; run this command there, or name a bundle with --to`
+        `it runs the newer release ${fact.version}; to downgrade it, name a version with --release or a bundle with --to`
       );
   }
   return obstacle(member) ?? build ?? `there is no bundle for ${fact?.arch}; add one with --to`;
