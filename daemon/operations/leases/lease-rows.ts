@@ -202,7 +202,11 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const unfit = fact?.unfit.find((one) => one.name === subject.name) ?? local;
   const stale = subject.storage === null ? null : replicaProblem(world, subject.storage, host);
   if (stale !== null) {
-    const summary = unfit?.code === 'storage' ? unfit.why : 'its replica is not in sync';
+    // A host that cannot use the storage's path reports no replica, but its guard knows the cause.
+    const summary =
+      unfit?.code === 'storage' || unfit?.code === 'passed-over'
+        ? unfit.why
+        : 'its replica is not in sync';
     reasons.push({ code: 'not-in-sync', text: stale, summary });
   }
   // A host that is trying to take over as the last resort reports what else keeps it from doing so.
