@@ -10,6 +10,6 @@ export const systemClock: Clock = {
   setTimer: (delayMs, fire) => {
     // Node timers can fire up to 1 ms early relative to hrtime, so round up to guarantee that they never do.
     const timeout = setTimeout(fire, Math.min(Math.max(0, Math.ceil(delayMs) + 1), delayMsMax));
-    return { cancel: () => clearTimeout(timeout) };
+    return { cancel: () => clearTimeout(timeout), unref: () => timeout.unref() };
   },
 };

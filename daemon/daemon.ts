@@ -64,6 +64,7 @@ import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { shortfalls } from '../crdt/facts/minimums.ts';
 import { mountKey } from './api/mount.ts';
 import { reportStep } from './operations/progress.ts';
+import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -530,7 +531,7 @@ export class Daemon implements Lifecycle, MachineControl {
 
   /** Records that this host became a member below the minimum requirements, as the installers allow with `--force`. */
   #auditShortfalls(node: NodeApi): void {
-    const inventory = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
+    const inventory = node.fact(inventoryTopic, node.self.node)?.value as InventoryFact | undefined;
     // A host without an engine is supported.
     const found = (inventory === undefined ? [] : shortfalls(inventory)).filter(
       ({ what }) => what !== 'engine' || inventory?.engine.state === 'ok',

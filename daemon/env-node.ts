@@ -17,6 +17,7 @@ import { PastEdits } from './replication/past-edits.ts';
 import { approvalState } from './replication/plans/approvals.ts';
 import type { Replica } from './replication/replica.ts';
 import { spreadOf } from './replication/replication-progress.ts';
+import { instancesTopic } from '../crdt/facts/instances-fact.ts';
 
 /** The components that all environments share. */
 export interface NodeParts {
@@ -122,7 +123,7 @@ export abstract class EnvNode {
       envView: () => this.envView(),
       hosts: () => this.hosts(),
       committed: () => this.committedPlan(),
-      facts: () => this.facts('docker'),
+      facts: () => this.facts(instancesTopic),
       factsOf: (topic) => this.facts(topic),
       factOf: (topic, owner) => this.fact(topic, owner),
       filesOf: (storage, members) => storageFilesOf(this, storage, members),

@@ -15,6 +15,7 @@ import type { ClusterError } from './errors.ts';
 import type { Problem } from './health/problem.ts';
 import type { ApprovalMark, ApprovalRequest } from '../crdt/approval.ts';
 import type { DataLoss } from '../crdt/records.ts';
+import type { Topic } from '../crdt/facts/topic.ts';
 
 export interface EditReceipt {
   /** The hash that identifies the edit, or null if nothing had to change. */
@@ -107,15 +108,10 @@ export interface OperatorPrivilege {
   readonly operators: readonly string[];
 }
 
-export interface FactEntry {
+export interface FactEntry<Fact = unknown> {
   readonly owner: NodeId;
   readonly topic: string;
-  /**
-   * The status data that the host published. For the topics 'host', 'docker' and 'turns', it is normalized to
-   * `HostFact`, `InstancesFact` and `TurnsFact`, whichever release published it. Other topics are returned as
-   * published.
-   */
-  readonly value: unknown;
+  readonly value: Fact;
   /** The age of this status record: its age when it arrived, plus the time elapsed since then on the local clock. */
   readonly ageMs: number;
   /** A number that increases each time the publishing host's daemon starts. Omitted if unknown. */
@@ -250,14 +246,14 @@ export interface NodeApi {
   /** Lists hosts that are no longer members. Leases, voter sets and the history can still refer to them. */
   formerHosts(): readonly RemovedHost[];
   members(): readonly MemberInfo[];
-  facts(topic: string): readonly FactEntry[];
+  facts<Fact>(topic: Topic<Fact>): readonly FactEntry<Fact>[];
   /** Returns the fact of a host in any environment. */
-  fact(topic: string, owner: NodeId): FactEntry | null;
+  fact<Fact>(topic: Topic<Fact>, owner: NodeId): FactEntry<Fact> | null;
   /**
    * Publishes part of this host's status to the cluster under the given topic. An unchanged value is not published
    * again.
    */
-  publishFact(topic: string, value: unknown): void;
+  publishFact<Fact>(topic: Topic<Fact>, value: NoInfer<Fact> | null): void;
 
   reader(doc: DocName): LeafSource;
   /**

@@ -13,7 +13,6 @@ import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
 import { type DataFile, type VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
-import { rolloutStepsTopic } from './plan/rollout/rollouts.ts';
 import type { KeyPair, Damage } from './ports.ts';
 import type { RosterOutcome } from './replication/access/roster.ts';
 import { isInSync } from './replication/replication-progress.ts';
@@ -30,6 +29,7 @@ import { EnvNode, type NodeParts } from './env-node.ts';
 import { OtherEnvNode } from './other-env-node.ts';
 import type { PlanningOptions } from './plan/planning-options.ts';
 import { idleScale } from './idle-scale.ts';
+import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;

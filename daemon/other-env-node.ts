@@ -10,7 +10,8 @@ import { VolumeData } from './plan/data/volume-data.ts';
 import type { PlanningLeases } from './plan/leases/planning-leases.ts';
 import type { PlanningOptions } from './plan/planning-options.ts';
 import { Planning } from './plan/planning.ts';
-import { rolloutStepsTopic } from './plan/rollout/rollouts.ts';
+import { instancesTopic } from '../crdt/facts/instances-fact.ts';
+import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
 
 export class OtherEnvNode extends EnvNode implements NodeApi {
   readonly env: string;
@@ -37,7 +38,7 @@ export class OtherEnvNode extends EnvNode implements NodeApi {
   }
 
   protected get planning(): Planning {
-    this.#planning.kept.look(this.#planning.hosts.members(), this.facts('docker'));
+    this.#planning.kept.look(this.#planning.hosts.members(), this.facts(instancesTopic));
     return this.#planning;
   }
 

@@ -1,5 +1,12 @@
 /** The hooks of a plugin's `daemon.ts`: its operations, and the part that changes the host. */
-import type { Blobs, DesiredView, Plugin, PluginKey, RunningPlugin } from '../plugins/api.ts';
+import type {
+  Blobs,
+  DesiredView,
+  Plugin,
+  PluginKey,
+  RunningPlugin,
+  StatePlace,
+} from '../plugins/api.ts';
 import type { Leases } from './exclusive/leases.ts';
 import type { Symptom } from './health/problem.ts';
 import type { LocalMember } from './member/local-member.ts';
@@ -14,6 +21,7 @@ import type { LoadHistory } from './load/load-history.ts';
 import type { DoctorAnswer } from './health/doctor/doctor-answers.ts';
 import type { Hash } from '../crdt/ids.ts';
 import type { AskFact } from './member/current-facts.ts';
+import type { Timers } from '../plugins/timers.ts';
 
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
@@ -63,6 +71,10 @@ export interface HostContext {
   /** Runs the checks of `doctor` whose failures no finding reports. */
   selfTest(): Promise<DoctorAnswer>;
   readonly clock: Clock;
+  /** Stopped just before the `background` work of all plugins. */
+  readonly timers: Timers;
+  /** Returns the place for a plugin's state files. */
+  statePlace(plugin: string): Required<StatePlace>;
   readonly log: Log;
   /** Returns another plugin's service, or null while that plugin is not running. */
   find<Service>(key: PluginKey<Service>): Service | null;
@@ -93,7 +105,7 @@ export interface HostPart {
   /** Work that does not depend on the desired state. It starts after all plugins and stops before them. */
   readonly background?: {
     start?(): void;
-    stop(): void;
+    stop?(): void;
     /** Deletes its data when the host leaves the cluster. */
     purge?(): void;
     faults?(): readonly Symptom[];

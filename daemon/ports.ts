@@ -10,6 +10,8 @@ import type { NodeId } from '../crdt/ids.ts';
 export interface Timer {
   /** Cancels the timer so that it never fires. Safe to call more than once. */
   cancel(): void;
+  /** Lets the process exit although the timer is pending. */
+  unref?(): void;
 }
 
 /**

@@ -41,10 +41,12 @@ import { collectBlobs } from './member/blob-collection.ts';
 import { withHostServices } from '../plugins/docker/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
+import { Timers } from '../plugins/timers.ts';
+import { DamagedFiles } from './health/alerts/damaged-files.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
-  'find' | 'load' | 'requestReconcile' | 'isSynced' | 'faults'
+  'find' | 'load' | 'requestReconcile' | 'isSynced' | 'faults' | 'timers' | 'statePlace'
 > {
   readonly blobs: BlobTransfer;
   readonly random: Random;
@@ -67,6 +69,8 @@ export class Workload {
   isStarted = false;
   readonly #options: WorkloadOptions;
   readonly #host: PluginHost;
+  readonly #timers: Timers;
+  readonly #damaged = new DamagedFiles();
   #reconciler: Reconciler | null = null;
   /** The plugins of this host, in start order. */
   readonly #parts: readonly HostPart[];
@@ -93,6 +97,7 @@ export class Workload {
   constructor(options: WorkloadOptions) {
     const { member, store, clock, log, blobs, leases } = options;
     this.#options = options;
+    this.#timers = new Timers(clock);
     this.load = new LoadHistory({
       stateDir: store.stateDir,
       running: () =>
@@ -134,6 +139,7 @@ export class Workload {
         if (topic === dockerKey)
           member.ownFact.publish({ engine: (value as InstancesFact).engine.state });
       },
+      reportDamage: this.#damaged.report,
       once: (lease, number) => leases.holds.claim(lease, number, onceMsMax),
       onLateStart: (started) => this.#addLatePlugin(started),
     });
@@ -143,6 +149,11 @@ export class Workload {
     const context: HostContext = {
       ...this.#options,
       load: this.load,
+      timers: this.#timers,
+      statePlace: (plugin) => ({
+        stateDir: this.#options.store.pluginDir(plugin),
+        reportDamage: this.#damaged.report,
+      }),
       find: (key) => this.find(key),
       requestReconcile: (filter = () => true) => this.#reconciler?.requestSome(filter),
       isSynced: () => this.#initialSync.isOver(),
@@ -302,13 +313,14 @@ export class Workload {
   }
 
   async #stopBackgroundWork(): Promise<void> {
+    this.#timers.stop();
     this.#stopListening();
     this.#changeTimer?.cancel();
     this.#copies.stop();
     this.#stopCollecting();
     this.#initialSync.stop();
     this.load.stop();
-    for (const { background } of this.#parts) background?.stop();
+    for (const { background } of this.#parts) background?.stop?.();
     await this.#reconciler?.stop();
     this.#reconciler = null;
   }
@@ -363,6 +375,7 @@ export class Workload {
     const failures = this.#reconciler?.failures() ?? [];
     return [
       ...hostFaults({ failures, disabled: this.#host.disabled }),
+      ...this.#damaged.faults(),
       ...this.#parts.flatMap(({ background }) => background?.faults?.() ?? []),
     ];
   }

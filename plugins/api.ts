@@ -22,6 +22,8 @@ import type { InstanceFiles, ViewFiles } from './files-api.ts';
 import type { SecretRef } from '../crdt/files/secrets.ts';
 import type { SecretSource } from './secrets-api.ts';
 import type { EncryptionStage } from '../crdt/facts/tunnel-fact.ts';
+import type { Timers } from './timers.ts';
+import type { Topic } from '../crdt/facts/topic.ts';
 
 export interface Plugin<Running extends RunningPlugin = RunningPlugin> {
   /** The plugin's name in kebab-case, unique on a host. Used as the prefix of logs, metrics and state keys. */
@@ -110,9 +112,18 @@ export class PluginError extends Error {
   }
 }
 
-export interface PluginContext {
+/** Where state files are kept; see `shared/state.ts`. */
+export interface StatePlace {
+  readonly stateDir: string;
+  /** Reports a problem of this host for as long as the file `copy` exists. */
+  readonly reportDamage?: (copy: string, consequence: string) => void;
+}
+
+export interface PluginContext extends Required<StatePlace> {
   readonly self: { readonly clusterId: ClusterId; readonly hostId: HostId; readonly env: string };
   readonly clock: { monotonicMs(): number; wallMs(): number };
+  /** Stopped just before the plugin is stopped or purged. */
+  readonly timers: Timers;
   readonly log: {
     debug(event: string, values?: Record<string, unknown>): void;
     info(event: string, values?: Record<string, unknown>): void;
@@ -123,11 +134,8 @@ export interface PluginContext {
   readonly stateDir: string;
   /** Schedules a reconcile after an external change, such as a Docker event. Requests are coalesced. */
   requestReconcile(reason: string): void;
-  /**
-   * Publishes this plugin's status to the other hosts, under the plugin's name (at most 256 KiB of JSON). Publishing an
-   * unchanged value is a no-op.
-   */
-  publish(value: unknown): void;
+  /** Publishes a fact of at most 256 KiB to the other hosts. Publishing an unchanged value is a no-op. */
+  publish<Fact>(topic: Topic<Fact>, value: NoInfer<Fact> | null): void;
   readonly blobs: Blobs;
   /** Omitted only where no desired state refers to a secret. */
   readonly secrets?: SecretSource;

@@ -1,6 +1,8 @@
 /** Parses the general status that a host publishes about itself, whichever release the host runs. */
 import { fieldsOf, isAddress, numberOr, textOr, enumOr } from './fact-fields.ts';
 import { levelOf } from '../levels.ts';
+import { defineFact } from './topic.ts';
+import { parsedBy } from '../shapes.ts';
 
 const addressesMax = 64;
 const portMax = 65_535;
@@ -76,3 +78,5 @@ export interface HostFact {
    */
   readonly plansData?: boolean;
 }
+
+export const hostTopic = defineFact('host', parsedBy(readHostFact));

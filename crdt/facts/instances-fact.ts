@@ -7,6 +7,8 @@ import type { ObjectId } from '../ids.ts';
 import type { Slot } from '../plan.ts';
 import { secretNameError } from '../files/secrets.ts';
 import type { ReasonFields } from './instance-reason.ts';
+import { defineFact } from './topic.ts';
+import { parsedBy } from '../shapes.ts';
 
 /** The maximum number of instances read per host, which is more than a host can run. */
 const instancesMax = 4_096;
@@ -291,3 +293,5 @@ export interface VolumeFact {
   /** Whether the volume contains data that did not come from the image. Omitted by older releases. */
   readonly hasData?: boolean;
 }
+
+export const instancesTopic = defineFact('docker', parsedBy(readInstancesFact));

@@ -3,6 +3,8 @@
  * displayed. Unreported values are null.
  */
 import { fieldsOf } from './fact-fields.ts';
+import { defineFact } from './topic.ts';
+import { parsedBy } from '../shapes.ts';
 
 /**
  * The inventory that a host publishes of its hardware and software. It is collected at startup, periodically and on
@@ -141,3 +143,8 @@ export function freeAt(
 function amountOf(value: unknown): number | null {
   return typeof value === 'number' && Number.isFinite(value) && value >= 0 ? value : null;
 }
+
+export const inventoryTopic = defineFact(
+  'inventory',
+  parsedBy((value) => value as InventoryFact),
+);

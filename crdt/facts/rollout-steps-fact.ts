@@ -4,6 +4,8 @@
  * replacing. See `daemon/plan/rollout/rollout-steps.ts`.
  */
 import { fieldsOf } from './fact-fields.ts';
+import { defineFact } from './topic.ts';
+import { parsedBy } from '../shapes.ts';
 
 /** The maximum number of entries read from each list in a host's rollout status. */
 const turnsMax = 4_096;
@@ -89,3 +91,5 @@ function isTerm(value: unknown): value is Term {
     value.slice(0, 2).every((one) => Number.isSafeInteger(one) && (one as number) >= 0)
   );
 }
+
+export const rolloutStepsTopic = defineFact('turns', parsedBy(readTurnsFact));

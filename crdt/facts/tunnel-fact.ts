@@ -2,8 +2,8 @@
 import { isHostAddress } from '../addresses/host-address.ts';
 import { octetsOf } from '../addresses/networks.ts';
 import { enumOr, fieldsOf, numberOr, textOr } from './fact-fields.ts';
-
-export const tunnelTopic = 'network';
+import { defineFact } from './topic.ts';
+import { parsedBy } from '../shapes.ts';
 
 /**
  * The steps of turning encryption on. Hosts at neighboring steps can reach each other. `accepting` and `sending`
@@ -80,3 +80,5 @@ export function sendsThroughTunnel(stage: EncryptionStage | undefined): boolean 
 export function reaches(own: TunnelFact, peer: string): boolean {
   return own.state === 'up' && (!own.indirect.includes(peer) || peer in own.relays);
 }
+
+export const tunnelTopic = defineFact('network', parsedBy(readTunnelFact));

@@ -2,8 +2,9 @@
 import type { IncomingMessage } from 'node:http';
 import { linkNames } from '../../crdt/environments.ts';
 import { ClusterError } from '../errors.ts';
-import type { Call } from '../operations/operation.ts';
 import type { ApiContext } from './context.ts';
+import type { Call } from '../operations/call.ts';
+import { callOf } from '../operations/call.ts';
 
 /**
  * Returns the call to run for a request. The link is named in a header, because a command may make several calls, and
@@ -20,5 +21,5 @@ export function routeCall(context: ApiContext, { headers }: IncomingMessage, cal
       todo: `run it on a host in ${link}`,
     });
   const isDuplex = headers.upgrade !== undefined;
-  return { group: 'link', command: 'forward', params: { ...call, link, isDuplex } };
+  return callOf('link/forward', { ...call, link, isDuplex });
 }

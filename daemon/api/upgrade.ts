@@ -6,12 +6,12 @@
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { asClusterError, ClusterError, errorTable } from '../errors.ts';
-import type { Call } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
 import { routeCall } from './linked-calls.ts';
+import type { Call } from '../operations/call.ts';
 
 const protocol = 'trellis-stream';
 /** Maximum number of concurrent upgraded connections per listener. */

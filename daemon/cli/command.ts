@@ -66,7 +66,10 @@ export function command<
   Answer,
   const Flags extends readonly Flag[] = [],
   const Positionals extends readonly Positional[] = [],
->(spec: CommandSpec<Answer, Flags, Positionals>): CommandSpec<Answer, Flags, Positionals> {
+  const Name extends string = never,
+>(
+  spec: CommandSpec<Answer, Flags, Positionals> & { readonly call?: Name },
+): CommandSpec<Answer, Flags, Positionals> & { readonly callType?: Typed<NoInfer<Name>> } {
   return spec;
 }
 
@@ -112,3 +115,24 @@ export function cliCommands(
         : { ...rest, examples, flags: forCli(flags), positionals: forCli(positionals) },
     );
 }
+
+type NameOf<Words, Spec> = Spec extends { answer: unknown; callType?: Typed<infer Name> }
+  ? [Name] extends [never]
+    ? Words extends `${infer Group} ${infer Rest}`
+      ? `${Group}/${Rest}`
+      : `cluster/${Words & string}`
+    : Name & string
+  : never;
+
+export type AnswerOf<Spec> = Spec extends { readonly answer: Typed<infer Answer> } ? Answer : never;
+
+/** The answers of the operations in a list of sections, by the names of the operations. */
+export type AnswersOf<Sections, Found = unknown> = Sections extends readonly [
+  infer First,
+  ...infer Others,
+]
+  ? AnswersOf<
+      Others,
+      Found & { [Words in keyof First as NameOf<Words, First[Words]>]: AnswerOf<First[Words]> }
+    >
+  : Found;

@@ -20,8 +20,9 @@ import { serviceCommands } from './commands/services.ts';
 import { approvalCommands } from './commands/approval.ts';
 import { environmentCommands } from './commands/environments.ts';
 import { totpCommands } from './commands/totp.ts';
+import type { AnswersOf } from './command.ts';
 
-export const commands = cliCommands(
+const sections = [
   clusterCommands,
   contextCommands,
   operatorCommands,
@@ -38,4 +39,10 @@ export const commands = cliCommands(
   environmentCommands,
   monitoringCommands,
   toolCommands,
-);
+] as const;
+
+export const commands = cliCommands(...sections);
+
+declare module '../operations/call.ts' {
+  interface Answers extends AnswersOf<typeof sections> {}
+}

@@ -23,6 +23,8 @@ import { leaseFactsOf } from './reported-leases.ts';
 import { withheldOn } from '../plan/withheld.ts';
 import { dialAddresses, natAddresses } from '../member/peer-addresses.ts';
 import type { HostView } from '../../crdt/model.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -102,12 +104,12 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       const isSharedFault = others.every((host) => failsWith(lease, rival(host)));
       return local.isNearlyReady(lease, isSharedFault);
     },
-    containers: containersOf(node.fact('docker', self.node)),
+    containers: containersOf(node.fact(instancesTopic, self.node)),
   };
 }
 
 function hasPlan(node: TrellisNode, host: HostView): boolean {
-  const fact = node.fact('host', host.node)?.value as HostFact | undefined;
+  const fact = node.fact(hostTopic, host.node)?.value as HostFact | undefined;
   return host.liveness === 'alive' && typeof fact?.plan === 'string';
 }
 
@@ -121,7 +123,7 @@ export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
   return (id) => {
     const host = hosts.get(id);
     if (host?.liveness !== 'alive' || facts.get(id)?.gateFault !== null) return null;
-    return { name: host.name, docker: node.fact('docker', host.node)?.value };
+    return { name: host.name, docker: node.fact(instancesTopic, host.node)?.value };
   };
 }
 

@@ -17,6 +17,7 @@ import { withCopySets, type CopySetSource } from './copy-sets.ts';
 import type { FactEntry, NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { filesOf } from '../plan/data/storage-files.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export const storageTopic = 'storage';
 export const storageEpochsTopic = 'storage-epochs';
@@ -72,7 +73,7 @@ export function storageFactOf(
 
 /** Whether a host's daemon has restarted since it published this fact. */
 export function isOfEarlierRun(node: Pick<NodeApi, 'fact'>, { owner, run }: FactEntry): boolean {
-  return run !== undefined && run < (node.fact('host', owner)?.run ?? run);
+  return run !== undefined && run < (node.fact(hostTopic, owner)?.run ?? run);
 }
 
 /** Returns, by storage id, the highest lease epoch or use counter (depending on `field`) that any member has stored. */

@@ -42,6 +42,7 @@ import {
   type RunRecord,
 } from './runs.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 
 export interface JobRunnerOptions {
   readonly node: Pick<
@@ -353,7 +354,7 @@ export class JobRunner {
 
   #instanceOf({ id }: Service): InstanceFact | null {
     const { node } = this.#options;
-    const all = reportedInstances(node.fact('docker', node.self.node)?.value);
+    const all = reportedInstances(node.fact(instancesTopic, node.self.node)?.value);
     return all.find(({ serviceId }) => serviceId === id) ?? null;
   }
 

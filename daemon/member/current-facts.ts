@@ -3,7 +3,7 @@
  * a host that has just died, or from an earlier run of its daemon.
  */
 import { z } from 'zod';
-import { readFact } from '../../crdt/facts/fact-readers.ts';
+import { readFact, type Topic } from '../../crdt/facts/topic.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
@@ -11,16 +11,20 @@ import type { PeerNetwork } from '../net/peer-network.ts';
 import { sendRequest, serveRequests, type Streams } from '../net/requests.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Log } from '../ports.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
-export interface CurrentFact {
+export interface CurrentFact<Fact = unknown> {
   /** The host's status under the topic, or null if its running daemon has published none. */
-  readonly value: unknown;
+  readonly value: Fact | null;
   /** Whether the host has begun to leave the cluster. */
   readonly isLeaving: boolean;
 }
 
 /** Resolves to null if the host does not respond. Never rejects. */
-export type AskFact = (host: HostView, topic: string) => Promise<CurrentFact | null>;
+export type AskFact = <Fact>(
+  host: HostView,
+  topic: Topic<Fact>,
+) => Promise<CurrentFact<Fact> | null>;
 
 export interface FactPeer {
   readonly node: Pick<NodeApi, 'self' | 'fact'>;
@@ -62,12 +66,12 @@ export function factAsker({ node, network }: FactPeer, log: Log): AskFact {
 }
 
 /** Returns what the latest known run of a host's daemon has published. */
-export function publishedFact(
+export function publishedFact<Fact>(
   node: Pick<NodeApi, 'fact'>,
   owner: NodeId,
-  topic: string,
-): CurrentFact {
-  const [host, fact] = [node.fact('host', owner), node.fact(topic, owner)];
+  topic: Topic<Fact>,
+): CurrentFact<Fact> {
+  const [host, fact] = [node.fact(hostTopic, owner), node.fact(topic, owner)];
   const isOfEarlierRun = (fact?.run ?? 0) < (host?.run ?? 0);
   return {
     value: fact === null || isOfEarlierRun ? null : fact.value,

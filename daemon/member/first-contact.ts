@@ -1,12 +1,13 @@
 /** A host that has just joined knows the members, but neither the configuration nor their data until one responds. */
 import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 const firstContactMsMax = 5_000;
 
 /** Whether this host has the status of any other host. */
 export function hasHeardFromOthers(node: Pick<NodeApi, 'self' | 'facts'>): boolean {
-  return node.facts('host').some(({ owner }) => owner !== node.self.node);
+  return node.facts(hostTopic).some(({ owner }) => owner !== node.self.node);
 }
 
 /** Resolves to false if no other host responds within a few seconds. */

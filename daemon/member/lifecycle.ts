@@ -42,6 +42,7 @@ import type { SoleCopy } from '../operations/data/copy-survey.ts';
 import { lossRecord } from '../operations/data/sole-copies.ts';
 import { factAsker, serveFacts, type AskFact } from './current-facts.ts';
 import { ownSoleCopies, refuseToLeave, soleCopiesAfterHandover } from './leave-check.ts';
+import { callOf } from '../operations/call.ts';
 
 /** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
@@ -139,7 +140,7 @@ export class MemberLifecycle {
         );
       },
       selfTest: () => {
-        const call = { group: 'cluster', command: 'doctor', params: { unattended: true } };
+        const call = callOf('cluster/doctor', { unattended: true });
         return options.bus.run(call, { via: 'socket', session: null }) as Promise<DoctorAnswer>;
       },
     });

@@ -9,6 +9,7 @@ import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 /** The daemon settings that determine how this host presents itself to the other members. */
 export interface HostSettings {
@@ -102,7 +103,7 @@ export class LocalHostFact {
       isBusy: this.#state.isBusy ?? false,
     };
     this.#published = fact;
-    node.publishFact('host', fact);
+    node.publishFact(hostTopic, fact);
   }
 
   /**

@@ -47,6 +47,7 @@ import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
 import type { Membership } from './membership-file.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -399,7 +400,7 @@ export class LocalMember {
         this.#joinProgress.note(attempt, fault);
         this.#options.onJoinAttempt(attempt);
       },
-      isHeard: (host) => this.node.fact('host', host) !== null,
+      isHeard: (host) => this.node.fact(hostTopic, host) !== null,
       onReturn: (removed) => this.node.exclusions.recordContact(removed),
       clock,
       log,
@@ -466,7 +467,7 @@ export class LocalMember {
   }
 
   #hostFactOf(node: NodeId): HostFact | undefined {
-    return this.node.fact('host', node)?.value as HostFact | undefined;
+    return this.node.fact(hostTopic, node)?.value as HostFact | undefined;
   }
 }
 

@@ -2,8 +2,9 @@
 import type { HostView } from '../../crdt/model.ts';
 import { asClusterError, ClusterError, type ErrorCode } from '../errors.ts';
 import type { UnheardHost } from './unreachable-host.ts';
-import type { OperationContext, Call } from './operation.ts';
+import type { OperationContext } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';
+import type { TypedCall } from './call.ts';
 
 /** Returns the other members of the environment, or those among `hosts`. */
 export function otherHosts(node: NodeApi, hosts = node.hosts()): readonly HostView[] {
@@ -11,13 +12,13 @@ export function otherHosts(node: NodeApi, hosts = node.hosts()): readonly HostVi
 }
 
 /** A host that takes longer than `waitMs` counts as unreachable. Without `waitMs`, this function sets no timeout. */
-export async function askHosts(
+export async function askHosts<Answer>(
   context: OperationContext,
   hosts: readonly Pick<HostView, 'id' | 'name' | 'liveness'>[],
-  call: Call,
+  call: TypedCall<Answer>,
   waitMs?: number,
-): Promise<{ readonly answers: readonly unknown[]; readonly unheard: readonly UnheardHost[] }> {
-  const answers: unknown[] = [];
+): Promise<{ readonly answers: readonly Answer[]; readonly unheard: readonly UnheardHost[] }> {
+  const answers: Answer[] = [];
   const unheard: UnheardHost[] = [];
   await Promise.all(
     hosts.map(async ({ id, name: host, liveness }) => {

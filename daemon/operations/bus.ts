@@ -17,7 +17,7 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { removedError } from './member-access.ts';
-import type { Access, Caller, Operation, OperationContext, StreamIo, Call } from './operation.ts';
+import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, formatIssue } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
 import {
@@ -30,6 +30,8 @@ import {
 import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
+import { Timers } from '../../plugins/timers.ts';
+import type { Call } from './call.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -252,6 +254,7 @@ export class Bus {
       at: (other) => this.context(caller, control, signal, other),
       may: (right, other) => this.#hasPermission(caller, right, other),
       clock,
+      timers: new Timers(clock),
       log,
       signal,
       progress,

@@ -2,9 +2,10 @@
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { OperationContext, StreamIo, Call } from './operation.ts';
+import type { OperationContext, StreamIo } from './operation.ts';
 import { removedError } from './member-access.ts';
 import { assertHome, isHome } from './environments/access.ts';
+import type { TypedCall } from './call.ts';
 
 export const idPrefixCharsMin = 6;
 
@@ -48,12 +49,12 @@ export function nearestHost(node: NodeApi): HostView {
 }
 
 /** Like `context.remote`, but a HOST_UNREACHABLE error shows the host's name. */
-export async function runOn(
+export async function runOn<Answer>(
   context: OperationContext,
   host: Pick<HostView, 'id' | 'name'>,
-  call: Call,
+  call: TypedCall<Answer>,
   io?: StreamIo,
-): Promise<unknown> {
+): Promise<Answer> {
   try {
     return await context.remote(host.id, call, io);
   } catch (error) {

@@ -2,7 +2,7 @@
 import { z, type ZodType } from 'zod';
 import { nameSchema } from '../../crdt/records.ts';
 import { camelCase } from '../cli/args.ts';
-import type { CommandSpec, Placement } from '../cli/command.ts';
+import type { AnswerOf, CommandSpec, Placement } from '../cli/command.ts';
 import type { Flag, Positional } from '../cli/spec.ts';
 import type { Operation, OperationContext } from './operation.ts';
 
@@ -53,9 +53,6 @@ export type ParamsOf<Spec, More extends Shape = Record<never, never>> = Spec ext
     }
   : never;
 
-type AnswerOf<Spec> = Spec extends { readonly answer: { readonly type?: infer Answer } }
-  ? Answer
-  : never;
 type Run<Spec, More extends Shape> = (
   context: OperationContext,
   params: ParamsOf<Spec, More>,

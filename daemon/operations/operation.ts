@@ -13,12 +13,8 @@ import type { Display } from '../trust/displays.ts';
 import type { PlanRows, ProgressCode } from './wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
 import type { AskFact } from '../member/current-facts.ts';
-
-export interface Call {
-  readonly group: string;
-  readonly command: string;
-  readonly params: unknown;
-}
+import type { TypedCall } from './call.ts';
+import type { Timers } from '../../plugins/timers.ts';
 
 /** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {
@@ -113,6 +109,7 @@ export interface OperationContext {
   may(right: 'viewer' | 'operator' | 'admin', env: string): boolean;
   readonly editing?: Editing;
   readonly clock: Clock;
+  readonly timers: Timers;
   readonly log: Log;
   /** Aborted when the caller disconnects or the daemon stops. */
   readonly signal: AbortSignal;
@@ -131,7 +128,7 @@ export interface OperationContext {
    * Runs an operation on the given host, which may be the local one, using the caller's session. Throws
    * HOST_UNREACHABLE if the host does not respond.
    */
-  remote(host: HostId, call: Call, io?: StreamIo): Promise<unknown>;
+  remote<Answer>(host: HostId, call: TypedCall<Answer>, io?: StreamIo): Promise<Answer>;
   /** Asks a host for its current status. It needs no session. */
   readonly askFact: AskFact;
 }

@@ -27,13 +27,14 @@ import type { Clock, Log } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 import type { RosterAccess } from '../trust/roster-access.ts';
 import type { Bus, CallControl, RemoteCaller } from './bus.ts';
-import type { Caller, StreamIo, Call } from './operation.ts';
+import type { Caller, StreamIo } from './operation.ts';
 import { PastCalls } from './past-calls.ts';
 import type { ServerLine } from './wire.ts';
 import { fromWireError, toWireError } from './wire-error.ts';
 import type { MessageStream } from '../net/rpc.ts';
 import type { OriginCheck } from '../trust/call-origin.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import type { Call } from './call.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;

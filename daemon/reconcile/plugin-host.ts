@@ -4,7 +4,8 @@
  */
 import type { Blobs, Plugin, PluginContext, RunningPlugin } from '../../plugins/api.ts';
 import { reasonOf } from '../errors.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
+import { backoff, Timers } from '../../plugins/timers.ts';
 
 /** How long to wait for a plugin to start. It may still finish starting afterward. */
 const startLimitMs = 10_000;
@@ -24,7 +25,8 @@ export interface PluginHostOptions {
   readonly blobs: Blobs;
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
-  publish(topic: string, value: unknown): void;
+  readonly publish: PluginContext['publish'];
+  readonly reportDamage: PluginContext['reportDamage'];
   /** Passed to each plugin as `PluginContext.once`, where it is documented. */
   readonly once?: PluginContext['once'];
   readonly secrets?: PluginContext['secrets'];
@@ -36,15 +38,17 @@ export interface PluginHostOptions {
 export class PluginHost {
   readonly #options: PluginHostOptions;
   readonly #started: Started[] = [];
-  readonly #retries = new Map<string, Timer>();
+  /** Stopping these cancels all retries. A plugin that is still starting is stopped as soon as it has started. */
+  readonly #timers: Timers;
+  readonly #pluginTimers = new Map<string, Timers>();
   /** Whether `start` has returned. */
   #isUp = false;
-  #isOver = false;
   /** Maps the name of each plugin that is not running yet to the reason. */
   readonly disabled = new Map<string, string>();
 
   constructor(options: PluginHostOptions) {
     this.#options = options;
+    this.#timers = new Timers(options.clock);
   }
 
   async start(plugins: readonly Plugin[]): Promise<readonly Started[]> {
@@ -62,24 +66,24 @@ export class PluginHost {
         running = await plugin.start(this.#context(name));
       } catch (error) {
         this.#disable(name, reasonOf(error));
-        this.#scheduleRetry(plugin, failures + 1);
+        this.#pluginTimers.get(name)?.stop();
+        const retry = (): void => void this.#startPlugin(plugin, failures + 1);
+        this.#timers.after(backoff(failures + 1, retryMsMin, retryMsMax), retry);
         return;
       }
       this.#register({ name, running });
     };
-    const beginning = begin();
-    try {
-      await withTimeout(this.#options.clock, startLimitMs, beginning);
-    } catch {
-      // Only the timeout can reject here. The plugin keeps starting in the background.
-      this.#disable(name, `startup is taking more than ${startLimitMs / 1_000} s`);
-    }
+    // After the limit, the plugin keeps starting in the background.
+    await this.#timers.within(startLimitMs, begin(), () =>
+      this.#disable(name, `startup is taking more than ${startLimitMs / 1_000} s`),
+    );
   }
 
   #register(started: Started): void {
     const { name, running } = started;
     const { log } = this.#options;
-    if (this.#isOver) {
+    if (this.#timers.stopped.aborted) {
+      this.#pluginTimers.get(name)?.stop();
       running.stop().catch((error: unknown) => {
         log.debug('plugin.late-stop-failed', { plugin: name, error: String(error) });
       });
@@ -97,27 +101,14 @@ export class PluginHost {
     this.#options.log.error('plugin.disabled', { plugin, reason });
   }
 
-  #scheduleRetry(plugin: Plugin, failures: number): void {
-    if (this.#isOver) return;
-    const pauseMs = Math.min(retryMsMax, retryMsMin * 2 ** Math.min(failures - 1, 10));
-    const timer = this.#options.clock.setTimer(pauseMs, () => {
-      void this.#startPlugin(plugin, failures);
-    });
-    this.#retries.set(plugin.name, timer);
-  }
-
-  /** Cancels all retries. A plugin that is still starting is stopped as soon as it has started. */
-  #cancelStarts(): void {
-    this.#isOver = true;
-    for (const timer of this.#retries.values()) timer.cancel();
-    this.#retries.clear();
-  }
-
   async stop(): Promise<void> {
-    this.#cancelStarts();
+    this.#timers.stop();
     for (const { name, running } of this.#started.toReversed()) {
+      this.#pluginTimers.get(name)?.stop();
       try {
-        await withTimeout(this.#options.clock, stopLimitMs, running.stop());
+        await this.#timers.within(stopLimitMs, running.stop(), () => {
+          throw new Error(`timed out after ${stopLimitMs} ms`);
+        });
       } catch (error) {
         this.#options.log.warn('plugin.stop-failed', { plugin: name, error: String(error) });
       }
@@ -130,11 +121,12 @@ export class PluginHost {
    * whose cleanup failed or that never started.
    */
   async purge(signal: AbortSignal): Promise<readonly string[]> {
-    this.#cancelStarts();
+    this.#timers.stop();
     const left = [...this.disabled].map(
       ([name, reason]) => `${name}: the plugin has not started (${reason})`,
     );
     for (const { name, running } of this.#started.toReversed()) {
+      this.#pluginTimers.get(name)?.stop();
       try {
         await running.purge(signal);
       } catch (error) {
@@ -145,7 +137,10 @@ export class PluginHost {
   }
 
   #context(plugin: string): PluginContext {
-    const { self, clock, log, blobs, once, secrets, allowedPaths } = this.#options;
+    const { self, clock, log, blobs, once, secrets, allowedPaths, publish, reportDamage } =
+      this.#options;
+    const timers = new Timers(clock);
+    this.#pluginTimers.set(plugin, timers);
     const tagged =
       (level: 'debug' | 'info' | 'warn' | 'error') =>
       (event: string, values?: Record<string, unknown>) =>
@@ -161,23 +156,13 @@ export class PluginHost {
       },
       stateDir: this.#options.stateDir(plugin),
       requestReconcile: (reason) => this.#options.requestReconcile(plugin, reason),
-      publish: (value) => this.#options.publish(plugin, value),
+      publish,
+      reportDamage,
+      timers,
       blobs,
       allowedPaths,
       ...(once === undefined ? {} : { once }),
       ...(secrets === undefined ? {} : { secrets }),
     };
-  }
-}
-
-async function withTimeout<T>(clock: Clock, limitMs: number, work: Promise<T>): Promise<T> {
-  const late = Promise.withResolvers<never>();
-  const timer = clock.setTimer(limitMs, () =>
-    late.reject(new Error(`timed out after ${limitMs} ms`)),
-  );
-  try {
-    return await Promise.race([work, late.promise]);
-  } finally {
-    timer.cancel();
   }
 }

@@ -13,7 +13,7 @@
  */
 import { compareText, encode, equalBytes } from '../../crdt/codec.ts';
 import { hex, type ClusterId, type Hash, type NodeId } from '../../crdt/ids.ts';
-import { readFact } from '../../crdt/facts/fact-readers.ts';
+import { readFact, type Topic } from '../../crdt/facts/topic.ts';
 import { openAs, seal, signedBytes } from '../../crdt/records.ts';
 import type { FactRecord, SignedBytes } from '../../crdt/records.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -40,8 +40,8 @@ export interface StoredFact {
   readonly signed: SignedBytes;
   readonly record: FactRecord;
   readonly owner: NodeId;
-  /** The decoded content of the status record; see `readFact`. */
-  readonly value: unknown;
+  /** The result of `readFact`. It is computed on first use, because most facts are replaced without being read. */
+  value?: unknown;
   /** When the status record was published, estimated on this host's monotonic clock. */
   readonly bornMs: number;
 }
@@ -113,8 +113,7 @@ export class Facts {
       body,
     };
     const signed = seal(record, (bytes) => keys.sign(bytes));
-    const value = readFact(topic, body);
-    const stored: StoredFact = { signed, record, owner: self, value, bornMs };
+    const stored: StoredFact = { signed, record, owner: self, bornMs };
     this.#echoes.delete(topic);
     this.#store(stored);
     return stored;
@@ -152,8 +151,7 @@ export class Facts {
     if (!this.#options.crypto.verify(record.owner, signedBytes(opened.payload), opened.signature))
       return this.#reject();
     if (owner === self) return this.#acceptOwn(record);
-    const value = readFact(record.topic, record.body);
-    const stored: StoredFact = { signed, record, owner, value, bornMs: nowMs - age };
+    const stored: StoredFact = { signed, record, owner, bornMs: nowMs - age };
     this.#store(stored);
     return stored;
   }
@@ -173,14 +171,17 @@ export class Facts {
     return 'known';
   }
 
-  get(topic: string, owner: NodeId, nowMs: number): FactEntry | null {
+  get<Fact>(topic: Topic<Fact>, owner: NodeId, nowMs: number): FactEntry<Fact> | null {
     const stored = this.#byOwner.get(owner)?.get(topic);
-    if (stored === undefined || stored.value === null) return null;
-    const { value, bornMs, record } = stored;
+    if (stored === undefined) return null;
+    const { bornMs, record } = stored;
+    if (stored.value === undefined) stored.value = readFact(topic, record.body);
+    const value = stored.value as Fact | null;
+    if (value === null) return null;
     return { owner, topic, value, ageMs: Math.max(0, nowMs - bornMs), run: record.incarnation };
   }
 
-  all(topic: string, nowMs: number): readonly FactEntry[] {
+  all<Fact>(topic: Topic<Fact>, nowMs: number): readonly FactEntry<Fact>[] {
     this.#sortedOwners ??= [...this.#byOwner.keys()].toSorted(compareText);
     return this.#sortedOwners
       .map((owner) => this.get(topic, owner, nowMs))

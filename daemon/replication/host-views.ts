@@ -16,6 +16,9 @@ import type { MemberEntry } from './access/admissions.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 export interface HostViewSources {
   readonly members: Iterable<MemberEntry>;
@@ -78,17 +81,17 @@ function viewOf(member: MemberEntry, sources: HostViewSources): HostView {
 
 function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
   const settings = sources.settings(member);
-  const host = sources.fact('host', member.node) as HostFact | null;
-  const inventory = readInventoryFact(sources.fact('inventory', member.node));
+  const host = sources.fact(hostTopic, member.node) as HostFact | null;
+  const inventory = readInventoryFact(sources.fact(inventoryTopic, member.node));
   const { architecture, emulated } = inventory;
   const liveness = sources.liveness(member.node);
   const origin = isRented(member.record) ? member.record.meta : {};
   const meta = { ...member.record.meta, ...settings?.meta, ...origin };
   const assigned = effectiveRoles(member.record.roles, settings?.roles ?? {});
   const included = assigned.flatMap((role) => sources.includedIn?.(role) ?? []);
-  const { dataDir } = (sources.fact('docker', member.node) as InstancesFact | null) ?? {};
+  const { dataDir } = (sources.fact(instancesTopic, member.node) as InstancesFact | null) ?? {};
   const disk =
-    typeof dataDir === 'string' && diskOf(sources.fact('inventory', member.node), dataDir);
+    typeof dataDir === 'string' && diskOf(sources.fact(inventoryTopic, member.node), dataDir);
   return {
     id: member.host,
     node: member.node,

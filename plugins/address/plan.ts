@@ -7,6 +7,7 @@ import type { HostView } from '../../crdt/model.ts';
 import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
 import { floatingRoles, type FloatingRole } from './service.ts';
 import { addressTopic, readAddressStatus, type DesiredAddress } from './schema/status.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export default definePlanHooks({
   render: (context) => {
@@ -56,7 +57,7 @@ function desiredAddress(
     .map((host) => ({
       ...host,
       ...readAddressStatus(factOf(addressTopic, host), address),
-      source: [host.address, ...(readHostFact(factOf('host', host))?.addresses ?? [])]
+      source: [host.address, ...(readHostFact(factOf(hostTopic, host))?.addresses ?? [])]
         .filter(isHostAddress)
         .find((one) => one !== address && one.includes(':') === address.includes(':')),
     }));

@@ -7,6 +7,7 @@ import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/operations/until.ts';
 import { addressesMax } from './schema/status.ts';
 import { addressRows, holderProblem } from './status.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 /** Lists the roles whose address belongs to a host or to an earlier role, or exceeds the limit. */
 export function addressConflicts(
@@ -17,7 +18,7 @@ export function addressConflicts(
   if (floating.length === 0) return [];
   const owners = new Map<string | null | undefined, string>();
   for (const host of node.allHosts().filter(({ liveness }) => liveness !== 'left')) {
-    const more = readHostFact(node.fact('host', host.node)?.value)?.addresses ?? [];
+    const more = readHostFact(node.fact(hostTopic, host.node)?.value)?.addresses ?? [];
     for (const address of [host.address, ...more]) owners.set(address, `host ${host.name}`);
   }
   return floating.flatMap(({ name: role, address }, index) => {

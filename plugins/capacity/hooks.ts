@@ -16,6 +16,7 @@ import { regularMembers } from '../../daemon/exclusive/members.ts';
 import { providerRoles } from './automation.ts';
 import type { Provider } from '../../crdt/objects.ts';
 import { runOn } from '../../daemon/operations/find-host.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 function refuseWhileRenting(node: NodeApi, role: string, action: string): void {
   const machines = machinesOf(node, role);
@@ -32,18 +33,16 @@ async function costOf(
   provider: Provider,
 ): Promise<string> {
   const host = managersOf(context).find(({ liveness }) => liveness === 'alive')!;
-  const { price } = (await runOn(context, host, {
-    group: 'capacity',
-    command: 'quote',
-    params: { provider },
-  }).catch((error: unknown) => {
-    const { code, details } = asClusterError(error);
-    throw code === 'INVALID'
-      ? new ClusterError(code, {
-          reason: `roles.${role}.provider, checked on ${host.name}: ${String(details['reason'])}`,
-        })
-      : error;
-  })) as { price: string };
+  const { price } = (await runOn(context, host, callOf('capacity/quote', { provider })).catch(
+    (error: unknown) => {
+      const { code, details } = asClusterError(error);
+      throw code === 'INVALID'
+        ? new ClusterError(code, {
+            reason: `roles.${role}.provider, checked on ${host.name}: ${String(details['reason'])}`,
+          })
+        : error;
+    },
+  )) as { price: string };
   return `role ${role} may rent ${count(provider.max, 'machine')} (${provider.size} at ${provider.name}) for a total of ${price}`;
 }
 
@@ -67,8 +66,7 @@ const prepareApply: OperationHooks['prepareApply'] = async (context, { roles }) 
       costs.push(await costOf(context, name, provider), ...sshKeyWarnings(name, provider));
   const params = { roles: concerned.map(({ name }) => name) };
   const write = async (): Promise<void> => {
-    if (isHome(node))
-      await context.remote(node.self.host, { group: 'capacity', command: 'authorize', params });
+    if (isHome(node)) await context.remote(node.self.host, callOf('capacity/authorize', params));
     else if (!params.roles.every(before))
       context.progress(
         `warning: a new provider rents nothing until you run \`trellis capacity authorize\` on a host of ${node.env}`,

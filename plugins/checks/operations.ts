@@ -33,6 +33,7 @@ import {
   statusOf,
   type HostResult,
 } from './status.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 interface Selection {
   readonly name: string;
@@ -148,7 +149,7 @@ async function runCheck(
       command: 'check run',
     });
   }
-  const call = { group: 'check', command: 'probe', params: { name: check.name } };
+  const call = callOf('check/probe', { name: check.name });
   const rows = results.map(async ({ host, result }): Promise<CheckHostRow> => {
     if (host.liveness === 'dead') return hostRow({ host, result });
     try {

@@ -7,6 +7,7 @@ import { checksIn, isOnHost } from './definitions.ts';
 import { checksTopic, readReport } from './report.ts';
 import type { CheckSpec } from './schema/kind.ts';
 import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 function hostsOf(check: CheckSpec, { hosts }: PlanInputs): readonly string[] {
   return hosts.flatMap((host) => (isOnHost(check, host) ? host.name : [])).toSorted();
@@ -28,7 +29,7 @@ export default definePlanHooks({
     const open = checksIn(inputs).find((check) => {
       if (check.required !== true || !isOnHost(check, host)) return false;
       const { passedBoot } = readReport(fact(checksTopic)).results.get(check.id) ?? {};
-      return !passedBoot || passedBoot !== fieldsOf(fact('host'))['bootId'];
+      return !passedBoot || passedBoot !== fieldsOf(fact(hostTopic))['bootId'];
     });
     return open && `has not passed the required check ${open.name}`;
   },

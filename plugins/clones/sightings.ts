@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { memoized } from '../../crdt/memoized.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export const clonesTopic = 'clones';
 export const sightingsMax = 32;
@@ -41,7 +42,7 @@ function currentFacts(node: NodeApi): readonly Fact[] {
     known.get(hosts) ??
     node.facts(clonesTopic).flatMap(({ owner, value, run }) => {
       const isCurrent =
-        run === node.fact('host', owner)?.run &&
+        run === node.fact(hostTopic, owner)?.run &&
         hosts.some((host) => host.node === owner && isOnline(host));
       return isCurrent ? (parsed(value) ?? []) : [];
     });

@@ -20,6 +20,7 @@ import {
 import { clonesLevel } from './schema.ts';
 import { clonesTopic, duplicateRuns, sightingsMax, type Sighting } from './sightings.ts';
 import { isOnline } from '../../crdt/model.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export const witnessKey: PluginKey<Witness> = 'clones/witness';
 
@@ -119,7 +120,8 @@ export class Witness {
     }
     // Another member's word is not enough. This daemon raises its incarnation only after it has received a fact that
     // another run signed with this host's key, which no other host can forge.
-    const isKeyShared = (node.fact('host', node.self.node)?.run ?? 0) > store.identity.incarnation;
+    const isKeyShared =
+      (node.fact(hostTopic, node.self.node)?.run ?? 0) > store.identity.incarnation;
     if (!isKeyShared || !duplicateRuns(node).includes(network.run)) return;
     this.#stopListening();
     void this.#contacts.settled().then(() => machine.quarantine());

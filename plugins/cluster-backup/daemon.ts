@@ -14,6 +14,7 @@ import { externalTargets, factSchema, factsOf } from './status.ts';
 import { latestAttempt, ownCopies, statusOf, topic } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { isOnline } from '../../crdt/model.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -47,7 +48,7 @@ export default definePlugin({
       let deliver = true;
       for (const host of hosts) {
         context.progress(`backing up the cluster on ${host.name}`);
-        const call = { group: 'backup', command: 'write', params: { deliver } };
+        const call = callOf('backup/write', { deliver });
         const fact = factSchema.parse(await runOn(context, host, call));
         facts.set(host.id, fact);
         if (latestAttempt([fact], ownCopies)?.failure === undefined) deliver = false;

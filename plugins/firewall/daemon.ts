@@ -13,6 +13,7 @@ import { leaseTopic } from '../../daemon/exclusive/facts.ts';
 import type { LocalMember } from '../../daemon/member/local-member.ts';
 import { FirewallFirst } from './firewall-first.ts';
 import { natAddresses } from '../../daemon/member/peer-addresses.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export default definePlugin({
   operations: firewallOperations,
@@ -39,7 +40,7 @@ function firewallPorts(
   docker: () => Pick<RunningDocker, 'addresses' | 'sharedBridges'> | null,
 ): FirewallPorts {
   const factOf = (owner: NodeId): HostFact | undefined =>
-    node.fact('host', owner)?.value as HostFact | undefined;
+    node.fact(hostTopic, owner)?.value as HostFact | undefined;
   const others = () =>
     node.hosts().filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
   const portsOf = (owner: NodeId): readonly number[] => [

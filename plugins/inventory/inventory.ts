@@ -108,7 +108,7 @@ export class RunningInventory implements RunningPlugin {
     this.#current = taken;
     this.#takenAtMs = this.#context.clock.monotonicMs();
     if (taken.gaps.length > 0) this.#context.log.warn('inventory.gaps', { gaps: taken.gaps });
-    this.#context.publish(taken);
+    this.#context.publish('inventory', taken);
     return taken;
   }
 }

@@ -15,6 +15,7 @@ import { signRequest, type Query } from './request.ts';
 import { outgoingLinks, unknownLink } from './settings.ts';
 import { callEndpoint, linkFailed, type Endpoint } from './transport.ts';
 import { isBefore } from '../../crdt/environments.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 const identifyMsMax = 5_000;
 
@@ -46,7 +47,7 @@ export async function findEndpoint(
   for (const address of link.addresses) {
     const endpoint = { link, self, address, caPem: null };
     try {
-      const call = { group: 'link', command: 'identify', params: {} };
+      const call = callOf('link/identify', {});
       const signal = timeoutOr(identifyMsMax, context.signal);
       const answer = await callEndpoint(endpoint, call, { signal });
       const found = openAuthority(fromBase64(String(valueAt(answer, ['authority']))))?.record;
@@ -83,7 +84,7 @@ export async function read(
     authority,
     readIssuingKey(tools.stateDir(), caCertificate).keyPem,
   );
-  const call = { group: 'link', command: 'read', params: { request } };
+  const call = callOf('link/read', { request });
   const answer = await callEndpoint(endpoint, call, {
     signal: context.signal,
     onData: (data) => write?.(fromBase64(String(data))),

@@ -8,6 +8,7 @@ import type { ClientLine } from '../../daemon/operations/wire.ts';
 import { base64 } from '../../daemon/trust/text-forms.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 export async function uploadBlob(
   context: OperationContext,
@@ -17,11 +18,7 @@ export async function uploadBlob(
 ): Promise<void> {
   const { blobs, signal } = context;
   const store = (hash: Hash, input?: AsyncIterable<ClientLine>): Promise<unknown> => {
-    const call = {
-      group: 'image',
-      command: 'store',
-      params: { hash, hasContent: input !== undefined },
-    };
+    const call = callOf('image/store', { hash, hasContent: input !== undefined });
     return callEndpoint(endpoint, call, { signal, token, duplex: input ? { input } : null });
   };
   await ensureBlob(blobs, root, signal);

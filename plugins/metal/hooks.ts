@@ -13,6 +13,7 @@ import { provisionersOf } from './netboot/machines.ts';
 import { latestSystemUpdate } from './service.ts';
 import { systemStatus } from './systems/status.ts';
 import { recoveryRole } from '../../daemon/member/blob-replicas.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 function updateIn(node: NodeApi, state: 'failed' | 'running') {
   return latestSystemUpdate(node) === null
@@ -141,7 +142,7 @@ export default defineHooks({
     };
   },
   hostDetails: (node, host) => {
-    const { disks } = fieldsOf(node.fact('inventory', host.node)?.value);
+    const { disks } = fieldsOf(node.fact(inventoryTopic, host.node)?.value);
     const lines = (Array.isArray(disks) ? disks : [])
       .map(fieldsOf)
       .map(({ name, sizeBytes, model, contents }) => [

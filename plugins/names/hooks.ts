@@ -8,6 +8,7 @@ import { isRoutable } from '../../daemon/plan/render/render-settings.ts';
 import { runTool } from '../shared/tools.ts';
 import { pidAt } from './host/connections.ts';
 import { isIpv4 } from './host/usable-routes.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 
 const unreachable = 3;
 const client = `net.connect(process.argv[2], process.argv[1], process.exit)
@@ -17,7 +18,7 @@ export default defineHooks({
   doctorChecks: (node) => {
     const { advertise = '', apiPort = 0 } = hostFactOf(node, selfHost(node)) ?? {};
     const { services } = node.envView();
-    const from = reportedInstances(node.fact('docker', node.self.node)?.value).find(
+    const from = reportedInstances(node.fact(instancesTopic, node.self.node)?.value).find(
       ({ state, address, service }) =>
         state === 'running' && address !== null && isRoutable(services.get(service) ?? {}),
     );

@@ -14,13 +14,14 @@ import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { hostFactOf, instancesOf } from '../../daemon/operations/hosts/host-rows.ts';
 import type { Operation } from '../../daemon/operations/operation.ts';
 import { serviceName } from '../../daemon/operations/services/named-service.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 export const namesOperations: readonly Operation[] = [
   handle(commands['names show'], (context, given) => {
     const node = nodeOf(context, given);
     const host = given.host === undefined ? null : findHost(node, given.host);
     if (host === null || host.id === node.self.host) return nameRows(node);
-    const call = { group: 'names', command: 'show', params: {} };
+    const call = callOf('names/show', {});
     return runOn(context, host, call) as Promise<readonly NameRow[]>;
   }),
 ];

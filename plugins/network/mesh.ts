@@ -23,6 +23,7 @@ import { addressPort } from '../../daemon/net/format-address.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { mtuMin } from './schema.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface Member extends HostView {
   readonly fact: HostFact | undefined;
@@ -54,7 +55,7 @@ export function membersOf(node: Pick<NodeApi, 'hosts' | 'fact'>): readonly Membe
     .filter(({ liveness }) => liveness !== 'left')
     .map((host) => ({
       ...host,
-      fact: node.fact('host', host.node)?.value as HostFact | undefined,
+      fact: node.fact(hostTopic, host.node)?.value as HostFact | undefined,
       tunnel: (node.fact(tunnelTopic, host.node)?.value ?? noTunnel) as TunnelFact,
     }))
     .toSorted(

@@ -27,6 +27,7 @@ import { urlError, urlExamples } from './schema/channel-types.ts';
 import { senderKey } from './sender.ts';
 import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
 import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 type AddParams = ParamsOf<(typeof commands)['channel add']>;
 
@@ -112,11 +113,10 @@ async function add(
   if (dryRun) return await editAndPlan(context, options, edit);
   tryDocument(context, edit);
   if (secretValue !== '')
-    await context.remote(node.self.host, {
-      group: 'secret',
-      command: 'put',
-      params: { name: secretOf(spec), secretValue },
-    });
+    await context.remote(
+      node.self.host,
+      callOf('secret/put', { name: secretOf(spec), secretValue }),
+    );
   else if (
     !node.envView().secrets.has(secretOf(spec)) &&
     (type !== 'mail' || mailRelays(node).length === 0)
@@ -163,11 +163,7 @@ async function test(
       const plan = node.committedPlan()!.pointerHash;
       for (let ms = 0; ms < 5_000 && node.spread(plan).missing.includes(host.id); ms += 100)
         await new Promise<void>((resolve) => context.clock.setTimer(100, resolve));
-      failures = await runOn(context, host, {
-        group: 'channel',
-        command: 'test',
-        params: { name, host: host.name },
-      }).then(
+      failures = await runOn(context, host, callOf('channel/test', { name, host: host.name })).then(
         (answer) => (answer as ChannelTest).errors,
         (error: unknown) => [`${host.name}: ${reasonOf(error)}`],
       );

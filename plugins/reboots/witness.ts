@@ -16,6 +16,7 @@ import { networksMax, tagOf, type Claim } from './protocol/records.ts';
 import { acceptedByOthers, conflictOf, urgencyOf } from './protocol/rules.ts';
 import { bootStatus, bootsTopic, modeOf, ackOf, type BootsFact } from './status.ts';
 import { problemText, rebootText, refusalText } from './wording.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface WitnessOptions {
   readonly node: NodeApi;
@@ -108,7 +109,7 @@ export class Witness {
     const others = reports.filter(({ witness }) => witness !== node.self.host);
     const from = isSelf ? [] : this.#options.addressesOf(host.node).map(networkOf);
     // A host with several interfaces may connect through another one after its next boot.
-    const fact = node.fact('host', host.node)?.value as HostFact | undefined;
+    const fact = node.fact(hostTopic, host.node)?.value as HostFact | undefined;
     const networks = [...new Set([...from, ...(fact?.addresses ?? []).map(networkOf)])];
     const boot = { ...claim, networks: networks.slice(0, networksMax) };
     const wallMs = Math.round(clock.wallMs());

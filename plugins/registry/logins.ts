@@ -4,6 +4,7 @@ import type { Exchange } from '../../daemon/api/mount.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hashToken, randomToken } from '../../daemon/trust/text-forms.ts';
 import { totpRequirement } from '../../daemon/trust/second-factor.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 /** Checking a passphrase is slow, so its result is used for this long. */
 const reuseMs = 600_000;
@@ -27,7 +28,7 @@ export function basicLogins({ member, clock }: HostContext) {
     const session = known?.hash === hash && member.sessions.get((await known.login).session);
     if (session) return session;
     countLogin();
-    const call = { group: 'operator', command: 'login', params: { operator, passphrase } };
+    const call = callOf('operator/login', { operator, passphrase });
     const login = bus.run(call, { via: 'https', session: null, address }) as Login;
     // A wrong passphrase replaces the entry too. Otherwise guesses could be compared with it without any rate limit.
     recent.set(key, { hash, login });

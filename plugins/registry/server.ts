@@ -18,6 +18,7 @@ import {
 } from '../docker/images/registry.ts';
 import { basicLogins } from './logins.ts';
 import type { Uploads } from './uploads.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 interface Call extends Exchange {
   readonly host: HostContext;
@@ -190,7 +191,7 @@ async function putManifest(call: Call): Promise<void> {
   if (item.includes(':') && item !== digest)
     return refuse(response, 400, 'DIGEST_INVALID', `the manifest has digest ${digest}`);
   call.uploads.remember(digest, stored);
-  const tag = { group: 'image', command: 'tag', params: { image: `${call.name}:${item}`, digest } };
+  const tag = callOf('image/tag', { image: `${call.name}:${item}`, digest });
   const caller = { via: 'https', session, address } as const;
   if (item !== digest)
     await inTime(call, 'copying the image', (signal) => call.bus.run(tag, caller, { signal }));

@@ -15,6 +15,7 @@ import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { convertImage } from '../../daemon/operations/images/convert-image.ts';
 import type { Uploads } from './uploads.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 const tagsKept = 10;
 
@@ -49,7 +50,7 @@ async function copyToOtherHost(context: OperationContext, manifest: Hash): Promi
     (host) => host.id !== node.self.host && !isRented(host),
   );
   if (others.length === 0) return;
-  const call = { group: 'image', command: 'keep', params: { blobs: [manifest] } };
+  const call = callOf('image/keep', { blobs: [manifest] });
   let why = 'no other host is online';
   for (const host of replicaHostsOf(manifest, others)) {
     try {

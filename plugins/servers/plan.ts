@@ -6,6 +6,7 @@ import { serverPorts, type ServerSettings } from './schema.ts';
 import { type DesiredServer, type DesiredServers, serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export default definePlanHooks({
   ports: (_, { servers = [] }) =>
@@ -78,7 +79,7 @@ function desiredServer(context: RenderContext, { role, upstream }: ServerSetting
   const { self, hosts, committed, view } = context;
   const valid = (all: readonly unknown[]): string[] =>
     [...new Set(all.filter(isHostAddress))].toSorted();
-  const facts = new Map(context.facts('host').map(({ owner, value }) => [owner, value]));
+  const facts = new Map(context.facts(hostTopic).map(({ owner, value }) => [owner, value]));
   const floating = committed.inputs.roles.find(({ name }) => name === role)?.address;
   const peers = hosts.filter(({ id, roles }) => id !== self && roles.includes(role!));
   return {

@@ -1,6 +1,6 @@
-/** Runs the host's network tools with limits on time and output. User input never becomes part of a shell script. */
+/** Runs the host's programs with limits on time and output. User input never becomes part of a shell script. */
 import { PluginError } from '../api.ts';
-import { launch } from './launcher.ts';
+import { launch, type Launch } from './launcher.ts';
 import { installCommand } from './packages.ts';
 import { timeoutFactor } from './timeout-factor.ts';
 
@@ -21,10 +21,10 @@ export const notFound = 127;
 export async function runTool(
   tool: string,
   args: readonly string[],
-  options: { input?: string; signal?: AbortSignal } = {},
+  options: Partial<Launch> = {},
 ): Promise<ToolResult> {
   const limits = { timeoutMs: toolTimeoutMs, charsMax: outputCharsMax };
-  const ended = await launch(tool, args, { ...options, ...limits });
+  const ended = await launch(tool, args, { ...limits, ...options });
   return { ...ended, isMissing: ended.code === notFound };
 }
 
@@ -32,7 +32,7 @@ export async function runTool(
 export async function mustRunTool(
   program: string,
   args: readonly string[],
-  options: { input?: string; signal?: AbortSignal; name?: string } = {},
+  options: Partial<Launch> & { name?: string } = {},
 ): Promise<string> {
   const result = await runTool(program, args, options);
   const tool = options.name ?? program;

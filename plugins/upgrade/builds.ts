@@ -2,6 +2,7 @@
 import { enumOr, fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export const upgradeTopic = 'upgrade';
 
@@ -91,7 +92,7 @@ export function isSwitching(step: Step | null | undefined): boolean {
 }
 
 export function versionOf(node: NodeApi, host: HostView): string {
-  return textOr(fieldsOf(node.fact('host', host.node)?.value)['version'], 'unknown');
+  return textOr(fieldsOf(node.fact(hostTopic, host.node)?.value)['version'], 'unknown');
 }
 
 /** Returns null if the host's release does not publish this status. */

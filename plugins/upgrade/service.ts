@@ -4,6 +4,7 @@ import { knownLevel } from '../../crdt/levels.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { hostNames } from '../../daemon/host-names.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 /** Later releases read this from disk, so it may only gain fields. */
 export interface Baseline {
@@ -37,7 +38,7 @@ export function healthReport(
   const now = baselineOf(context);
   const level = node.envView().needs ?? knownLevel;
   if (level > knownLevel) return `this release does not support feature level ${level}`;
-  const isReady = fieldsOf(node.fact('host', node.self.node)?.value)['isReady'] === true;
+  const isReady = fieldsOf(node.fact(hostTopic, node.self.node)?.value)['isReady'] === true;
   if (!isReady || !context.isSynced()) return `${daemon} has not become ready`;
   if (now.aliveHosts < before.aliveHosts)
     return `${daemon} sees ${now.aliveHosts} hosts online instead of ${before.aliveHosts}`;

@@ -2,6 +2,7 @@
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { objectRefs, problemId, type ObjectRef, type Problem } from '../problem.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** A problem under the field names that hosts publish, where `kind` is its code. */
 export interface Alert extends Omit<Problem, 'code' | 'severity' | 'objects'> {
@@ -66,7 +67,7 @@ export function alertsOfAll(node: NodeApi): readonly AlertReport[] {
   const byNode = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(alertsTopic).flatMap(({ owner, value, run = 0 }) => {
     // A restarted daemon does not know the alerts of its predecessor, so it would never clear them.
-    if (run < (node.fact('host', owner)?.run ?? 0)) return [];
+    if (run < (node.fact(hostTopic, owner)?.run ?? 0)) return [];
     const host = byNode.get(owner);
     const alerts = (value as Partial<AlertsFact> | null)?.alerts;
     if (host === undefined || isGone(host) || !Array.isArray(alerts)) return [];

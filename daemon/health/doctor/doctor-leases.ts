@@ -18,6 +18,7 @@ import type { OperationContext } from '../../operations/operation.ts';
 import { quorumOf } from '../../operations/environments/quorum.ts';
 import type { HostTools } from '../../operations/tools.ts';
 import { twoHostChoices } from '../../operations/environments/voters.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 const fixGuardFirst = 'start the failover process first';
 
@@ -107,7 +108,9 @@ async function gateCheck(
 }
 
 function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
-  const fact = node.fact('inventory', node.self.node)?.value as Partial<InventoryFact> | undefined;
+  const fact = node.fact(inventoryTopic, node.self.node)?.value as
+    | Partial<InventoryFact>
+    | undefined;
   const version = fact?.kernel?.cgroup;
   if (version === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   if (version === 'none')

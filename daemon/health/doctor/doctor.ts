@@ -41,6 +41,8 @@ import { alertChecks, problemsOf } from '../checks.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { callOf } from '../../operations/call.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
 const checkTimeoutMs = 5_000;
@@ -67,7 +69,7 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
       if (given.host !== undefined) {
         const node = nodeOf(context, given);
         const host = findHost(node, given.host);
-        const call = { group: 'cluster', command: 'doctor', params: { profile: given.profile } };
+        const call = callOf('cluster/doctor', { profile: given.profile });
         if (host.id !== node.self.host) return runOn(context, host, call) as Promise<DoctorAnswer>;
       }
       return runChecks(context, tools, given);
@@ -244,7 +246,7 @@ async function minimumsCheck(
   node: NodeApi,
   profile: keyof typeof hostProfiles | undefined,
 ): Promise<CheckResult> {
-  const fact = node.fact('inventory', node.self.node)?.value as InventoryFact | undefined;
+  const fact = node.fact(inventoryTopic, node.self.node)?.value as InventoryFact | undefined;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   // Ask the container engine directly, because this host's cached hardware and software inventory is refreshed rarely,
   // and the engine may have been installed or removed since.
@@ -281,7 +283,7 @@ function stateCheck(node: NodeApi): CheckResult {
  */
 function clockCheck(context: OperationContext, node: NodeApi): CheckResult {
   const names = new Map(node.hosts().map((host) => [host.node, host]));
-  const skews = node.facts('inventory').flatMap((entry) => {
+  const skews = node.facts(inventoryTopic).flatMap((entry) => {
     const host = names.get(entry.owner);
     const taken = readInventoryFact(entry.value).takenAtWallMs;
     if (host?.liveness !== 'alive' || host.id === node.self.host) return [];
@@ -331,7 +333,7 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   // If `doctor` was started from another host, this host lacks the operator's signing key and cannot query further
   // hosts.
   if (context.caller.via === 'peer') return good(`this host sees ${mine.length} online`);
-  const call = { group: 'host', command: 'ls', params: {} };
+  const call = callOf('host/ls', {});
   const differing: string[] = [];
   const ask = async (host: (typeof others)[number]): Promise<void> => {
     try {
@@ -412,7 +414,7 @@ async function headsSeenBy(
   host: HostView,
   node: NodeId,
 ): Promise<readonly SeenHead[] | null> {
-  const call = { group: 'audit', command: 'seen', params: { node } };
+  const call = callOf('audit/seen', { node });
   try {
     return (await runOn(context, host, call)) as SeenHead[];
   } catch (error) {

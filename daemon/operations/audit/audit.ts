@@ -12,6 +12,7 @@ import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle } from '../handle.ts';
+import { callOf } from '../call.ts';
 
 export function auditOperations(
   tools: HostTools,
@@ -22,7 +23,7 @@ export function auditOperations(
       if (name !== undefined) {
         const node = nodeOf(context, { env });
         const host = findHost(node, name);
-        const call = { group: 'audit', command: 'ls', params };
+        const call = callOf('audit/ls', params);
         if (host.id !== node.self.host)
           return runOn(context, host, call) as Promise<readonly AuditRow[]>;
       }

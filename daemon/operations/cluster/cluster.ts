@@ -28,6 +28,7 @@ import { findHost } from '../find-host.ts';
 import { until } from '../until.ts';
 import { hostCommands, reconnectMsMax } from '../../cli/commands/hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 export function clusterOperations(
   deps: InviteDeps & { readonly tools?: HostTools },
@@ -45,7 +46,7 @@ export function clusterOperations(
       if (cluster === null) return { isMember: false, ...host };
       const { node } = cluster;
       const self = node.hosts().find(({ id }) => id === node.self.host);
-      const fact = node.fact('host', node.self.node)?.value as HostFact | undefined;
+      const fact = node.fact(hostTopic, node.self.node)?.value as HostFact | undefined;
       const members = node.members();
       const removed = removedError(node);
       return {

@@ -44,6 +44,7 @@ import {
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { settingsOfRoles } from '../../../crdt/privileges/settings.ts';
 import { isWitness, witnessLevel } from '../../../crdt/witness-hosts.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -391,7 +392,7 @@ export function invitedHosts(
     key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;
   const names = hostNames(node);
   const memberRow = ({ node: key, host, record }: RosterMember): InvitedHost => {
-    const fact = node.fact('host', key)?.value as HostFact | undefined;
+    const fact = node.fact(hostTopic, key)?.value as HostFact | undefined;
     const seen = attempts.get(record.invite ?? '')?.find((one) => one.node === key);
     return {
       host: names.get(host) ?? record.name,

@@ -15,6 +15,7 @@ import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
 import { copySources } from '../data/copy-survey.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export function leaveOperation(lifecycle: Lifecycle, tools: HostTools | undefined): Operation {
   return handle(clusterCommands.leave, async (context, { force, dryRun }) => {
@@ -59,7 +60,7 @@ function twoHostWarnings({ node, subjects }: LeaseWorld): readonly string[] {
 }
 
 function stoppedInstances(node: NodeApi): readonly string[] {
-  const instances = reportedInstances(node.fact('docker', node.self.node)?.value);
+  const instances = reportedInstances(node.fact(instancesTopic, node.self.node)?.value);
   return instances.map(({ instance }) => `stop and remove ${instance}`);
 }
 

@@ -4,6 +4,7 @@ import type { PathContents } from '../../../plugins/storage-api.ts';
 import { asClusterError } from '../../errors.ts';
 import { runOn } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
+import { callOf } from '../call.ts';
 
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
@@ -25,7 +26,7 @@ export async function inspectPathOn(
   host: HostView,
   path: string,
 ): Promise<PathContents | null> {
-  const call = { group: 'storage', command: 'look', params: { path } };
+  const call = callOf('storage/look', { path });
   try {
     return (await runOn(context, host, call)) as PathContents;
   } catch (error) {

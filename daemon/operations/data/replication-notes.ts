@@ -10,6 +10,7 @@ import { freeAt } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { formatBytes } from '../../../plugins/shared/sizes.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 export function replicationNotes(
   node: NodeApi,
@@ -83,7 +84,7 @@ export function spaceShortages(
   const dataBytes = Math.max(0, ...reports.map(({ row }) => row?.bytes ?? 0));
   return reports.flatMap(({ host, row }) => {
     if (host.liveness !== 'alive' || isPinnedAway(storage.placement, host.name)) return [];
-    const inventory = node.fact('inventory', host.node)?.value;
+    const inventory = node.fact(inventoryTopic, host.node)?.value;
     const disk = freeAt(inventory, storage.path);
     const hasData = row?.state === 'active' || row?.state === 'replica';
     if (disk === null || (hasData && method === 'snapshots')) return [];

@@ -38,6 +38,7 @@ import { hostFactOf } from '../hosts/host-rows.ts';
 import { entryOf } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { Reason } from '../../../crdt/reason.ts';
+import { callOf } from '../call.ts';
 
 interface Views {
   readonly before: EnvView;
@@ -256,7 +257,7 @@ async function sshPortsOn(
   try {
     // Request a firewall preview (`as`), because it lists the SSH ports even before the host has any rules, and fails
     // if the host cannot determine its listening ports.
-    const call = { group: 'firewall', command: 'show', params: { as: 'off' } };
+    const call = callOf('firewall/show', { as: 'off' });
     return ((await context.remote(id, call)) as { sshPorts?: readonly number[] }).sshPorts;
   } catch (error) {
     if (error instanceof ClusterError) return undefined;

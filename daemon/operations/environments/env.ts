@@ -30,6 +30,7 @@ import { parseWindowSetting } from './window-setting.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { editSettings } from './edit-settings.ts';
 import { assertExists, isHome, mayView } from './access.ts';
+import { callOf } from '../call.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const failoverSetting: EnvSetting = {
@@ -78,7 +79,7 @@ export const envOperations: readonly Operation[] = [
     if (name === undefined || name === node.env) return envDetails(leaseWorld(context, {}));
     assertExists(node, name);
     // Calling again lets the bus check the chain and the permission.
-    const call = { group: 'env', command: 'show', params: { env: name } };
+    const call = callOf('env/show', { env: name });
     return context.at(node.homeEnv).remote(node.self.host, call) as Promise<EnvDetails>;
   }),
   handle(commands['env set'], { params: setParams, run: set }),
@@ -270,7 +271,7 @@ async function forceVoters(
     // Leave removed hosts out of the forwarded call, because the receiving host treats them as dead anyway.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const params = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
-    const call = { group: 'env', command: 'force-voters', params };
+    const call = callOf('env/force-voters', params);
     return (await runOn(context, survivor, call)) as ForceVotersAnswer;
   }
   context.progress('waiting for all leases granted by the old voters to expire');

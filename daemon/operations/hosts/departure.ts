@@ -20,9 +20,11 @@ import type { DrainAnswer } from './host-answers.ts';
 import { formatRemaining } from './remaining-instances.ts';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import { copySources } from '../data/copy-survey.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { callOf } from '../call.ts';
 
 function containersOn(node: NodeApi, host: HostView): Partial<InstancesFact> {
-  return node.fact('docker', host.node)?.value ?? {};
+  return node.fact(instancesTopic, host.node)?.value ?? {};
 }
 
 /** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
@@ -85,21 +87,16 @@ export async function drainAndDepart(
   const node = nodeOf(context);
   const { name, id } = host;
   const depart = (dryRun: boolean) =>
-    runOn(context, host, {
-      group: 'host',
-      command: 'depart',
-      params: { dryRun, ...(isForced && { force: true }) },
-    });
+    runOn(context, host, callOf('host/depart', { dryRun, ...(isForced && { force: true }) }));
   const { blobs } = (await depart(true)) as { blobs: readonly Hash[] };
   context.progress(
     `draining ${name}; to cancel, interrupt this command and run \`trellis host undrain ${name}\``,
   );
   const params = { env: node.env, host: id, wait: true, timeoutMs, partly: isForced };
-  const { left = [] } = (await context.remote(node.self.host, {
-    group: 'host',
-    command: 'drain',
-    params,
-  })) as DrainAnswer;
+  const { left = [] } = (await context.remote(
+    node.self.host,
+    callOf('host/drain', params),
+  )) as DrainAnswer;
   if (left.length > 0 && !isForced)
     throw new ClusterError('CONFLICT', {
       reason: `${name} is drained but not empty: ${formatRemaining(left)}`,
@@ -109,7 +106,7 @@ export async function drainAndDepart(
   if (blobs.length > 0) context.progress('copying images to other hosts');
   for (const blob of blobs)
     for (const other of replicaHostsOf(blob, others))
-      await context.remote(other, { group: 'image', command: 'keep', params: { blobs: [blob] } });
+      await context.remote(other, callOf('image/keep', { blobs: [blob] }));
   context.progress(`asking ${name} to leave`);
   const force = `trellis host remove ${name} --force`;
   try {
@@ -122,7 +119,7 @@ export async function drainAndDepart(
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'SOLE_COPY') throw error;
     // A drained host could not run the services whose data only it has.
-    const undrain = { group: 'host', command: 'undrain', params: { env: node.env, host: id } };
+    const undrain = callOf('host/undrain', { env: node.env, host: id });
     if (!host.isDrained) await context.remote(node.self.host, undrain);
     throw new ClusterError('SOLE_COPY', { ...error.details, force }, error);
   }

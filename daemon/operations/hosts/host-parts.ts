@@ -11,6 +11,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import type { LackingParts } from './host-answers.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
+import { callOf } from '../call.ts';
 
 export const partsMax = 64;
 const partCharsMax = 4_096;
@@ -37,7 +38,7 @@ export async function lackingParts(
   hosts: readonly HostView[],
   parts: readonly string[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const call = { group: 'host', command: 'lacks', params: { parts } };
+  const call = callOf('host/lacks', { parts });
   const reported = await Promise.all(
     hosts.slice(0, hostsMax).map(async (host) => {
       try {

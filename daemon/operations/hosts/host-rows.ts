@@ -22,16 +22,19 @@ import { awaitedSecrets } from '../services/awaited-secrets.ts';
 import { reportedServices } from '../services/reported-services.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
-  return (node.fact('host', host.node)?.value as HostFact | undefined) ?? null;
+  return (node.fact(hostTopic, host.node)?.value as HostFact | undefined) ?? null;
 }
 
 export function instancesOf(
   node: NodeApi,
   host: HostView,
 ): { instances: readonly InstanceFact[]; ageMs: number; atMs: number | null } {
-  const entry = node.fact('docker', host.node);
+  const entry = node.fact(instancesTopic, host.node);
   const fact = entry?.value as Partial<InstancesFact> | undefined;
   return { instances: fact?.instances ?? [], ageMs: entry?.ageMs ?? 0, atMs: fact?.atMs ?? null };
 }
@@ -52,7 +55,7 @@ export function hostState(node: NodeApi, host: HostView): HostState {
 /** A host that is in the plan, or has reported its containers, has joined already, so its daemon was only restarted. */
 function unreadyState(node: NodeApi, host: HostView): HostState {
   const isPlanned = node.committedPlan()?.inputs.hosts.some(({ id }) => id === host.id) === true;
-  return isPlanned || node.fact('docker', host.node) !== null ? 'starting' : 'joining';
+  return isPlanned || node.fact(instancesTopic, host.node) !== null ? 'starting' : 'joining';
 }
 
 /**
@@ -102,7 +105,7 @@ export function hostRow(node: NodeApi, host: HostView, lastSeenMs: number | null
     lastSeenMs: isSelf ? 0 : lastSeenMs,
     // Hide keys with an empty value, which is how an operator removes metadata that the host supplied when it joined.
     meta: Object.fromEntries(Object.entries(host.meta).filter(([, value]) => value !== '')),
-    inventory: node.fact('inventory', host.node)?.value ?? null,
+    inventory: node.fact(inventoryTopic, host.node)?.value ?? null,
     isSelf,
     ...(fact?.engine === 'absent' || fact?.engine === 'hung' ? { engineFault: fact.engine } : {}),
   };

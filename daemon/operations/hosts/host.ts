@@ -27,6 +27,7 @@ import { departOperation } from './departure.ts';
 import { isLastHost, soleCopies, unconfirmedWrites } from '../data/sole-copies.ts';
 import { removeHost } from './remove-host.ts';
 import { copySources } from '../data/copy-survey.ts';
+import { callOf } from '../call.ts';
 
 const metaValueCharsMax = 256;
 
@@ -58,7 +59,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
       const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
       if (host.id === node.self.host)
         return { host: host.name, inventory: await tools.rescanInventory() };
-      const call = { group: 'host', command: 'rescan', params: {} };
+      const call = callOf('host/rescan', {});
       return (await runOn(context, host, call)) as RescanAnswer;
     }),
     handle(hostCommands['host set'], setHost),

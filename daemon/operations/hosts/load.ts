@@ -25,6 +25,8 @@ import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
 import { metricsKey } from '../../load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { callOf } from '../call.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -37,7 +39,7 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
           await historyOf(context, tools, 'host', host.name, given.sinceMs),
         );
       if (host.id === node.self.host) return loadHere(tools.load(), host.name);
-      const call = { group: 'host', command: 'load', params: {} };
+      const call = callOf('host/load', {});
       return (await runOn(context, host, call).catch((error: unknown) => {
         if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
         const reason = `${host.name} runs an older release that does not record resource usage`;
@@ -58,7 +60,7 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
       const node = memberOf(context, given);
       const { name: service } = findService(node, typed);
       const here = isHome(node) ? instancesHere(tools.load(), node, service) : [];
-      const call = { group: 'service', command: 'load', params: { service } };
+      const call = callOf('service/load', { service });
       const { answers, unheard } = await askHosts(context, othersThatRun(node, service), call);
       const there = (answers as readonly ServiceLoadAnswer[]).flatMap((one) => one.instances);
       const instances = [...here, ...there].toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
@@ -124,7 +126,7 @@ function instancesHere(history: LoadHistory, node: NodeApi, service: string): In
 
 function othersThatRun(node: NodeApi, service: string): ReturnType<NodeApi['hosts']> {
   return otherHosts(node).filter(({ node: key }) => {
-    const instances = reportedInstances(node.fact('docker', key)?.value);
+    const instances = reportedInstances(node.fact(instancesTopic, key)?.value);
     return instances.some((one) => one.service === service);
   });
 }

@@ -6,6 +6,7 @@ import { ClusterError } from '../../errors.ts';
 import { lostMajority, votersOf } from '../environments/quorum.ts';
 import { argumentOf } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** Returns the leases that the host has reserved, and that therefore do not fail over. */
 export function parkedOn(world: LeaseWorld, host: HostView): readonly LeaseSubject[] {
@@ -75,7 +76,7 @@ function blockedVote(world: LeaseWorld, host: HostView): BlockedVote | null {
 /** The hosts that are already leaving cannot hand over their votes either. */
 function withoutLeavingHosts(world: LeaseWorld): LeaseWorld {
   const staying = [...world.hosts].filter(([, { node }]) => {
-    const fact = world.node.fact('host', node)?.value as HostFact | undefined;
+    const fact = world.node.fact(hostTopic, node)?.value as HostFact | undefined;
     return fact?.isLeaving !== true;
   });
   return { ...world, hosts: new Map(staying) };

@@ -20,6 +20,7 @@ import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
 import { reportStep } from '../progress.ts';
+import { callOf } from '../call.ts';
 
 export interface ImportedImages {
   /** The images that were added to the cluster or updated in it. */
@@ -180,7 +181,7 @@ async function fetchElsewhere(
   const ask = async (host: HostView): Promise<HostView | null> => {
     try {
       const params = { images: [image] };
-      const call = { group: 'image', command: 'find', params };
+      const call = callOf('image/find', params);
       const { found } = (await context.remote(host.id, call)) as ImagesFound;
       return found.length > 0 ? host : null;
     } catch (error) {
@@ -195,7 +196,7 @@ async function fetchElsewhere(
   if (host === undefined) return null;
   reportStep(context, `${host.name} is fetching image ${image} for the cluster`);
   try {
-    const call = { group: 'image', command: 'fetch', params: { image } };
+    const call = callOf('image/fetch', { image });
     return (await context.remote(host.id, call)) as ImageRow;
   } catch (error) {
     context.signal.throwIfAborted();

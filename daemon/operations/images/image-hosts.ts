@@ -14,6 +14,7 @@ import {
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { regularMembers } from '../../exclusive/members.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 /**
  * The feature level from which a service can be pinned to a multi-platform digest, so that each host pulls the image
@@ -45,7 +46,7 @@ export function hostsFor(node: NodeApi, services: readonly ImageUser[]): readonl
 /** Returns the hosts' CPU architectures, skipping hosts that have not reported one. */
 function withArchitectures(node: NodeApi, hosts: readonly HostView[]): readonly KnownHost[] {
   return hosts.flatMap(({ name, node: id }) => {
-    const { architecture, emulated } = readInventoryFact(node.fact('inventory', id)?.value);
+    const { architecture, emulated } = readInventoryFact(node.fact(inventoryTopic, id)?.value);
     if (architecture === null) return [];
     const processors = architecturesOf(architecture, emulated ?? []);
     return [{ name, processors, areAll: emulated !== null }];

@@ -19,6 +19,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';
+import { callOf } from '../call.ts';
 
 /** The feature level from which the cluster records each image's platform. */
 const platformLevel = 4;
@@ -190,7 +191,7 @@ export async function waitForCopies(
     [...Map.groupBy(copies, ({ host }) => host)].map(async ([host, own]) => {
       const blobs = own.map(({ blob }) => blob);
       try {
-        await context.remote(host, { group: 'image', command: 'keep', params: { blobs } });
+        await context.remote(host, callOf('image/keep', { blobs }));
       } catch (error) {
         const name = hosts.find(({ id }) => id === host)?.name ?? host;
         const why = asClusterError(error).message;

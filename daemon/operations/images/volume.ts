@@ -15,6 +15,8 @@ import { nodeOf } from '../member-access.ts';
 import { runtimeOf } from './image.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { callOf } from '../call.ts';
 
 export const volumeOperations: readonly Operation[] = [
   handle(containerCommands['volume ls'], (context, given) => {
@@ -27,7 +29,7 @@ export const volumeOperations: readonly Operation[] = [
     const host = findVolumeHost(node, given.names, given.host);
     if (host.id === node.self.host) return await removeHere(context, host, given);
     const { names, dryRun } = given;
-    const call = { group: 'volume', command: 'rm', params: { names, dryRun, host: host.id } };
+    const call = callOf('volume/rm', { names, dryRun, host: host.id });
     return (await runOn(context, host, call)) as VolumesRemovedAnswer;
   }),
 ];
@@ -37,7 +39,7 @@ export function volumeRows(node: NodeApi, only?: HostView): VolumeRow[] {
     .hosts()
     .filter((host) => host.liveness !== 'left' && (only === undefined || only.id === host.id))
     .flatMap((host) =>
-      reportedVolumes(node.fact('docker', host.node)?.value).map(
+      reportedVolumes(node.fact(instancesTopic, host.node)?.value).map(
         ({ name, service, instance, path, isUsed }) => ({
           name,
           host: host.name,

@@ -42,6 +42,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { replicasOf, newer, type HostReplica } from '../data/storage-copies.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { callOf } from '../call.ts';
 
 const parkParams = { name: leaseParams.name.optional() };
 
@@ -123,7 +124,7 @@ async function yieldAll(
 async function undoYield(context: OperationContext, given: YieldParams): Promise<YieldAnswer> {
   const { node } = leaseWorld(context, given);
   const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const call = { group: 'lease', command: 'yield', params: { undo: true } };
+  const call = callOf('lease/yield', { undo: true });
   const answer =
     host.id === node.self.host
       ? await endOwnYield(context, host)
@@ -238,7 +239,7 @@ async function forceActive(
   if (target.id !== world.node.self.host) {
     const empty = given.empty ? { empty: true } : {};
     const params = { name, of: of ?? '', confirm: name, here: true, ...empty };
-    const call = { group: 'lease', command: 'force-active', params };
+    const call = callOf('lease/force-active', params);
     return (await runOn(context, target, call)) as MoveAnswer;
   }
   const startedMs = context.clock.monotonicMs();

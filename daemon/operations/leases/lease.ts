@@ -40,6 +40,7 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle } from '../handle.ts';
+import { callOf } from '../call.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
@@ -85,7 +86,7 @@ async function show(
   const isMine = holder === null || holder.host === world.node.self.host;
   if (given.here || isMine || context.caller.session === null) return mine;
   const host = { id: holder.host, name: hostName(world, holder.host) };
-  const call = { group: 'lease', command: 'show', params: { name: subject.name, here: true } };
+  const call = callOf('lease/show', { name: subject.name, here: true });
   try {
     return (await runOn(context, host, call)) as LeaseDetails;
   } catch (error) {

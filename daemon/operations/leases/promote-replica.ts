@@ -16,6 +16,7 @@ import {
   type HostReplica,
   type LostPrimary,
 } from '../data/storage-copies.ts';
+import { callOf } from '../call.ts';
 
 export interface Rescue {
   readonly lost: LostPrimary;
@@ -117,7 +118,7 @@ export async function rescue(
     if (copy.host === selfHost(leaseWorld(context, {}).node).id)
       return await promoteLocalReplica(context, subject, given);
     const params = { ...given, here: true };
-    const call = { group: 'lease', command: 'switch', params };
+    const call = callOf('lease/switch', params);
     return (await runOn(context, { id: copy.host, name: copy.name }, call)) as MoveAnswer;
   };
   // Do a dry run first, so that nothing is stopped if the target host would refuse.

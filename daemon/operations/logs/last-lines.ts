@@ -8,6 +8,7 @@ import { findHost, runOn } from '../find-host.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputChunk } from '../wire.ts';
+import { callOf } from '../call.ts';
 
 const linesMax = 10;
 const lineCharsMax = 400;
@@ -37,7 +38,7 @@ export async function lastLines(
   };
   const late = new Promise<void>((resolve) => limit.addEventListener('abort', () => resolve()));
   try {
-    const call = { group: 'instance', command: 'logs', params };
+    const call = callOf('instance/logs', params);
     await Promise.race([runOn(context, findHost(nodeOf(context), host), call, io), late]);
   } catch (error) {
     context.log.debug('last-lines.none', { instance, reason: reasonOf(error) });

@@ -40,6 +40,7 @@ import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
+import { callOf } from '../call.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -289,7 +290,7 @@ async function readOne(
   try {
     if (isHere) await localLogs(context, { instance, options, io });
     else {
-      const call = { group: 'instance', command: 'logs', params: { instance, ...options } };
+      const call = callOf('instance/logs', { instance, ...options });
       await runOn(context, one.host, call, { send: (message) => io.send(message), input: noInput });
     }
     return null;
@@ -377,7 +378,7 @@ async function serviceExec(
   const { service: _, host: __, env: ___, instance: ____, ...options } = typed;
   const { instance } = one.fact;
   if (one.host.id === node.self.host) return localExec(context, instance, options);
-  const call = { group: 'instance', command: 'exec', params: { instance, ...options } };
+  const call = callOf('instance/exec', { instance, ...options });
   try {
     return (await runOn(context, one.host, call, context.io ?? undefined)) as ExecAnswer;
   } catch (error) {

@@ -15,6 +15,7 @@ import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecy
 import type { Operation, OperationContext } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
+import { callOf } from '../call.ts';
 
 export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): readonly Operation[] {
   return [
@@ -22,7 +23,7 @@ export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): rea
       const cluster = clusterOf(lifecycle);
       const here = rowsHere(cluster);
       if (context.caller.via === 'peer') return { logins: here, unheard: [] };
-      const call = { group: 'operator', command: 'logins', params: {} };
+      const call = callOf('operator/logins', {});
       const { answers, unheard } = await askHosts(
         context,
         otherHosts(cluster.node, cluster.node.allHosts()),
@@ -86,7 +87,7 @@ async function revokeLogins(
   let notReached: readonly UnheardHost[] = [];
   if (context.caller.via !== 'peer') {
     const params = id === null ? { all: true } : { login: id };
-    const call = { group: 'operator', command: 'logout', params };
+    const call = callOf('operator/logout', params);
     const { answers, unheard } = await askHosts(
       context,
       otherHosts(cluster.node, cluster.node.allHosts()),

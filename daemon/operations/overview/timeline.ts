@@ -19,6 +19,7 @@ import { rowOf } from '../history/past-edits.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { isHome } from '../environments/access.ts';
+import { callOf } from '../call.ts';
 
 const spanMsMax = 400 * 86_400_000;
 const spanMsDefault = 60_000;
@@ -58,7 +59,7 @@ async function momentOf(
   const atMs = Date.parse(parseTime(given.at, context.clock.wallMs()) ?? '');
   const laterMs = given.isBefore === true ? 0 : given.spanMs / 2;
   const span = { fromMs: Math.max(0, atMs + laterMs - given.spanMs), untilMs: atMs + laterMs };
-  const call = { group: 'instance', command: 'ends', params: span };
+  const call = callOf('instance/ends', span);
   const { answers, unheard } = await askHosts(context, otherHosts(node), call, waitMs);
   const silent = new Set(unheard.map(({ host }) => host));
   const rows = [

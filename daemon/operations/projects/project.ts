@@ -36,6 +36,7 @@ import { projectResources } from './project-resources.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** How long to wait for a newly started guard process to report its capabilities. */
 const guardWaitMs = 5_000;
@@ -120,7 +121,7 @@ function projectCountRow(
   host: HostView,
 ): Pick<ProjectGround['hosts'][number], 'projects'> {
   const self = node.hosts().find(({ id }) => id === node.self.host);
-  const { engine } = (node.fact('host', host.node)?.value ?? {}) as Partial<HostFact>;
+  const { engine } = (node.fact(hostTopic, host.node)?.value ?? {}) as Partial<HostFact>;
   const isAlike = host.processors?.[0] === self?.processors?.[0];
   if (host.isDrained || engine !== 'ok' || !isAlike) return {};
   const holders = node.leaseHolders();

@@ -12,6 +12,7 @@ import { VolumeData, tiesToHost } from '../../plan/data/volume-data.ts';
 import { reportedVolumes } from '../../plan/reported.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export interface BoundWork {
   readonly role: string;
@@ -63,7 +64,7 @@ export function describeVolume(path: string): string {
 /** Returns the container path of an anonymous volume whose data keeps a service on this host. */
 export function volumeTying(node: NodeApi, service: Service, host: HostId): string | undefined {
   const owner = node.hosts().find(({ id }) => id === host)?.node;
-  const fact = owner === undefined ? null : node.fact('docker', owner);
+  const fact = owner === undefined ? null : node.fact(instancesTopic, owner);
   const storage = node.envView().storage.get(service.follows ?? '');
   return reportedVolumes(fact?.value).find(
     (one) =>
@@ -77,7 +78,7 @@ export function volumeTying(node: NodeApi, service: Service, host: HostId): stri
 export function keptDataOf(node: Pick<NodeApi, 'env' | 'hosts' | 'facts'>): VolumeData {
   const kept = new VolumeData();
   const members = envMembers(node);
-  kept.look(members, node.facts('docker'));
+  kept.look(members, node.facts(instancesTopic));
   return kept;
 }
 

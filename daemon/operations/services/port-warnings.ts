@@ -8,6 +8,7 @@ import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
 import { until } from '../until.ts';
 import type { OperationContext } from '../operation.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long to wait for a host to report its ports before warning about it. */
 const reportTimeoutMs = 10_000;
@@ -69,7 +70,7 @@ function portReports(
 function portsInNetworkOf(node: NodeApi, host: HostView): ReadonlySet<string> {
   const { services } = node.envView();
   return new Set(
-    reportedInstances(node.fact('docker', host.node)?.value).flatMap(({ service }) => {
+    reportedInstances(node.fact(instancesTopic, host.node)?.value).flatMap(({ service }) => {
       const { networkMode, ports = [] } = services.get(service) ?? {};
       return networkMode === 'host' ? ports.map((port) => `${port.protocol}/${port.host}`) : [];
     }),
@@ -84,7 +85,7 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
   const running = new Set(
     node
       .hosts()
-      .flatMap((host) => reportedInstances(node.fact('docker', host.node)?.value))
+      .flatMap((host) => reportedInstances(node.fact(instancesTopic, host.node)?.value))
       .flatMap(({ service, state }) => (state === 'running' ? [service] : [])),
   );
   return [...node.envView().services.values()]

@@ -21,7 +21,6 @@ import { orderOf } from '../../plan/rollout/replacement.ts';
 import { reportedInstances } from '../../plan/reported.ts';
 import { revisionOf } from '../../plan/rollout/revisions.ts';
 import { isServing } from '../../plan/rollout/slot-states.ts';
-import { rolloutStepsTopic } from '../../plan/rollout/rollouts.ts';
 import {
   previousVersionName,
   newVersionName,
@@ -32,6 +31,8 @@ import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 
 /** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;
@@ -123,7 +124,7 @@ export function failsAsBefore(node: NodeApi, service: string, hostName: string):
   const inputs = node.committedPlan()?.inputs;
   const host = node.hosts().find(({ name }) => name === hostName);
   if (inputs === undefined || host === undefined) return false;
-  const own = reportedInstances(node.fact('docker', host.node)?.value).filter(
+  const own = reportedInstances(node.fact(instancesTopic, host.node)?.value).filter(
     (one) => one.service === service,
   );
   const isAsBefore = ({ serviceId, revision, isDue }: InstanceFact): boolean =>
@@ -222,7 +223,9 @@ function slotOf(
 } {
   const host = around.hosts.get(id);
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
-  const instances = isHeard ? reportedInstances(around.node.fact('docker', host.node)?.value) : [];
+  const instances = isHeard
+    ? reportedInstances(around.node.fact(instancesTopic, host.node)?.value)
+    : [];
   const fact = instances.find(({ instance }) => instance === `${serviceName}-${slot}`);
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
   // If the host reports no revision, assume that it runs the desired one: it has an older release, which replaces

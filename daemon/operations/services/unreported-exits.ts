@@ -8,6 +8,7 @@ import { askHosts } from '../ask-hosts.ts';
 import { nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
+import { callOf } from '../call.ts';
 
 /** How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used. */
 const waitMsMax = 10_000;
@@ -58,7 +59,7 @@ export class UnreportedExits {
     const hosts = node.hosts().filter(({ name, liveness }) => names.has(name) && isThere(liveness));
     const sinceMs = new Map(running.map((one) => [keyOf(one), this.#knownUntil(one)]));
     const span = { fromMs: Math.min(...sinceMs.values()), untilMs: Number.MAX_SAFE_INTEGER };
-    const call = { group: 'instance', command: 'ends', params: span };
+    const call = callOf('instance/ends', span);
     const { answers } = await askHosts(this.#context, hosts, call, waitMsMax);
     const heardMs = this.#context.clock.monotonicMs();
     let isAny = false;

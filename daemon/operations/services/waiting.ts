@@ -27,6 +27,7 @@ import { hasWarning, isServiceHealthy } from './health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -229,7 +230,7 @@ function describeBlocker(
   services: Wait['services'],
 ): string | null {
   const isOfOther = (host: HostView, subject: string): boolean =>
-    reportedInstances(node.fact('docker', host.node)?.value).some(
+    reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
       ({ instance, service }) =>
         subject === `${instance} on ${host.name}` && services?.includes(service) === false,
     );
@@ -265,7 +266,7 @@ function describeBlocker(
  * not block the wait.
  */
 function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
-  const lease = reportedInstances(node.fact('docker', host.node)?.value).find(
+  const lease = reportedInstances(node.fact(instancesTopic, host.node)?.value).find(
     ({ instance }) => subject === `${instance} on ${host.name}`,
   )?.lease;
   return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
@@ -370,7 +371,7 @@ function isTrying(
   unrelated: ReadonlySet<string>,
   right: ReadonlySet<string>,
 ): boolean {
-  return reportedInstances(node.fact('docker', host.node)?.value).some(
+  return reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
     ({ service, state }) =>
       (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
       (right.has(service) && state === 'failed'),

@@ -17,6 +17,7 @@ import type { FactEntry, NodeApi } from '../../node-api.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { leaseOf } from '../leases/leases.ts';
 import { isHostLocal } from './storage-files.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** The volumes that have data, each as its instance's name and its path inside the container. */
 export type DataOfHost = readonly (readonly [instance: string, path: string])[];
@@ -49,7 +50,7 @@ export function isDataKnown(node: Pick<NodeApi, 'fact'>, hosts: readonly HostVie
   return hosts
     .filter(({ liveness }) => liveness !== 'left')
     .every(({ node: owner }) => {
-      const fact = node.fact('host', owner);
+      const fact = node.fact(hostTopic, owner);
       return fact === null || (fact.value as HostFact).plansData === true;
     });
 }

@@ -52,7 +52,6 @@ import { instancesOn } from '../reported.ts';
 import { plannedCount } from '../placement/capacity.ts';
 
 /** The topic under which hosts publish their rollout status, including permissions to replace instances. */
-export const rolloutStepsTopic = 'turns';
 
 /** How long a rollout must remain complete before a plan records it as done. */
 const settledMs = 2_000;

@@ -10,6 +10,7 @@ import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/base64.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../errors.ts';
+import { callOf } from '../../operations/call.ts';
 
 export interface UploadedFile {
   readonly text: string;
@@ -125,7 +126,7 @@ async function upload(hash: string, archive: Uint8Array): Promise<void> {
   const onCall = (number: string): void => {
     feed(number).catch((error: unknown) => ending.abort(error));
   };
-  const put = { group: 'file', command: 'put', params: { hash } };
+  const put = callOf('file/put', { hash });
   await call('calls', put, { signal, onCall });
 }
 

@@ -5,6 +5,7 @@ import { IdleTimeout } from '../data/idle-timeout.ts';
 import { TimeSlicer } from '../data/time-slicer.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf, type LogRow } from './rows.ts';
+import { callOf } from '../../operations/call.ts';
 
 /** The number of rows per page, divided evenly among the instances. */
 const pageRows = 600;
@@ -39,7 +40,7 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   };
   const follow: LogSource['follow'] = async (after, { onBegin, onRow, onGap }, signal) => {
     const span = { follow: true, tail: caughtUpMax, after: Object.fromEntries(after) };
-    const asked = { group: 'service', command: 'logs', params: { ...paramsOf(choice), ...span } };
+    const asked = callOf('service/logs', { ...paramsOf(choice), ...span });
     const onMessage = (message: Message): void => {
       if ('isGap' in message) onGap(message.at);
       else if ('at' in message) onRow(message);

@@ -75,7 +75,11 @@ class HostAccounts {
       const isDone = this.#faults.length === 0;
       if (isDone && accounts.length === 0) await this.#state.remove();
       this.#last = { inputs, untilMs: isDone ? Infinity : clock.monotonicMs() + retryMs };
-      this.#context.publish({ v: 1, applied, faults: this.#faults } satisfies AccountsFact);
+      this.#context.publish('accounts', {
+        v: 1,
+        applied,
+        faults: this.#faults,
+      } satisfies AccountsFact);
     }
     const failures = this.#faults.map(({ item, reason, todo }) => ({
       item,

@@ -20,6 +20,7 @@ import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../s
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
 import type { AccountRow, OpenSessions } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const askMsMax = 5_000;
 
@@ -115,7 +116,7 @@ async function remove(
         `remove key ${keyLabel(key)} from account ${name}`,
         putsOf(account, { keys: account.keys.filter((line) => line !== formatKey(key)) }),
       ));
-  const call = { group: 'account', command: 'sessions', params: { name } };
+  const call = callOf('account/sessions', { name });
   const { answers, unheard } = await askHosts(context, hosts, call, askMsMax);
   const notes = [
     ...(answers as readonly OpenSessions[])

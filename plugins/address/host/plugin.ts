@@ -74,7 +74,7 @@ class RunningAddresses implements RunningPlugin {
     else if (floating.length > 0) return await this.#keep(floating);
     else if (this.#recorded.length + this.#holders.size > 0 || this.#keepalived.isSetUp) {
       await this.purge();
-      this.#context.publish({});
+      this.#context.publish('address', {});
       return { changes: ['removed the floating addresses'], failures: [] };
     }
     return { changes: [], failures: [] };
@@ -129,7 +129,7 @@ class RunningAddresses implements RunningPlugin {
         : await holder.repeatHook(one, isHeld);
       if (failure !== null) failures.push(failure);
     }
-    this.#context.publish(fact);
+    this.#context.publish('address', fact);
     const changes = [
       ...held
         .filter((one) => !this.#held.includes(one))

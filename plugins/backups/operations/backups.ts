@@ -18,6 +18,7 @@ import { ListingQueue } from './listing-queue.ts';
 import { failure } from '../restic/errors.ts';
 import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
 import { reportStep } from '../../../daemon/operations/progress.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const planWaitMs = 3_000;
 
@@ -88,7 +89,7 @@ async function run(
   const host = given.here ? selfHost(node) : backupHostOf(node, task.storage!);
   if (host === null) throw refusal('is not active on any online host', 'see `trellis storage ls`');
   if (task.kind === 'check' || host.id !== node.self.host) {
-    const call = { group: 'backup', command: 'run', params: { storage: name, here: true } };
+    const call = callOf('backup/run', { storage: name, here: true });
     return (await runOn(context, host, call)) as BackupResult;
   }
   reportStep(context, `backing up ${name} on ${host.name}`);
@@ -124,11 +125,7 @@ async function resume(
     );
   if (host.id !== node.self.host) {
     const params = { storage: name, dryRun: given.dryRun, here: true };
-    return (await runOn(context, host, {
-      group: 'backup',
-      command: 'resume',
-      params,
-    })) as ResumeResult;
+    return (await runOn(context, host, callOf('backup/resume', params))) as ResumeResult;
   }
   const pause = pauseOf(node, storage);
   if (pause === null)

@@ -18,6 +18,7 @@ import type { BackupList, BackupRow } from '../answers.ts';
 import { chooseBackup, formatTime } from './choose.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
 import { findTarget, newStorage, type Target } from './target.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export async function restore(
   context: OperationContext,
@@ -64,7 +65,7 @@ export async function restore(
     id: backup.id,
     root: backup.root ?? undefined,
   };
-  const kept = await runOn(context, host, { group: 'backup', command: 'download', params });
+  const kept = await runOn(context, host, callOf('backup/download', params));
   if (target.isInitial) await here('storage', 'begin', { name, on: host.id });
   return { ...answer, ...undoOf(node, storage, host.name, kept as KeptData) };
 }

@@ -22,6 +22,7 @@ import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { timeoutFactor } from '../../shared/timeout-factor.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -106,11 +107,7 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
   const { disk, path, own } = placeOf(node, host, given);
   const wantedBytes = given.size === undefined ? undefined : sizeOf(given.size);
   const prepare = (more: object) =>
-    runOn(context, host, {
-      group: 'pool',
-      command: 'prepare',
-      params: { path, disk, ...more },
-    }) as Promise<PreparedPool>;
+    runOn(context, host, callOf('pool/prepare', { path, disk, ...more })) as Promise<PreparedPool>;
   const found = await prepare({ dryRun: true });
   if (found.disk?.isEmpty === false && given.erase === undefined)
     refuse(

@@ -6,6 +6,7 @@ import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { requestCounts } from '../../sites/service.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 /** Programs often use far more CPU while they start. */
 const warmupMs = 60_000;
@@ -39,7 +40,7 @@ export class Sampler {
       return Number(((1_000 * (value - last.value)) / (atMs - last.atMs)).toPrecision(3));
     };
     const cores: Record<string, number> = {};
-    const { instances = [] } = (node.fact('docker', node.self.node)?.value ??
+    const { instances = [] } = (node.fact(instancesTopic, node.self.node)?.value ??
       {}) as Partial<InstancesFact>;
     for (const one of instances) {
       if (scales.get(one.service)?.cpu === undefined || one.state !== 'running') continue;

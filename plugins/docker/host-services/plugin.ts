@@ -17,7 +17,7 @@ export function withHostServices(plugin: Plugin<RunningDocker>): Plugin<RunningD
         const others = containers.instances.filter(
           (one) => !own.some(({ instance }) => instance === one.instance),
         );
-        context.publish({ ...containers, instances: [...others, ...own] });
+        context.publish('docker', { ...containers, instances: [...others, ...own] });
       };
       const supervisor = new Supervisor(context, () => {
         containers &&= { ...containers, atMs: context.clock.wallMs() };
@@ -25,7 +25,7 @@ export function withHostServices(plugin: Plugin<RunningDocker>): Plugin<RunningD
       });
       const docker = await plugin.start({
         ...context,
-        publish: (fact) => {
+        publish: (_topic, fact) => {
           containers = fact as InstancesFact;
           publish();
         },

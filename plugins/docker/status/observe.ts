@@ -276,7 +276,10 @@ export class Observer {
     if (text === this.#published) return;
     this.#published = text;
     this.#parts.containers.exclusive.factChanged();
-    this.#parts.context.publish({ ...this.#fact, atMs: this.#parts.context.clock.wallMs() });
+    this.#parts.context.publish('docker', {
+      ...this.#fact,
+      atMs: this.#parts.context.clock.wallMs(),
+    });
   }
 
   /**

@@ -100,7 +100,7 @@ class HostFiles {
       reason: message.slice(0, 500),
       todo: typeof details?.['todo'] === 'string' ? details['todo'].slice(0, 500) : '',
     }));
-    this.#context.publish({ v: 1, plan, faults } satisfies FilesFact);
+    this.#context.publish('files', { v: 1, plan, faults } satisfies FilesFact);
   }
 
   /** Reconciles one path. Returns a description of the change, or null if there was none. */

@@ -81,6 +81,9 @@ export class Witness {
   }
 
   #publish(): void {
-    this.#context.publish({ trial: this.#trial, reached: Object.fromEntries(this.#reached) });
+    this.#context.publish('firewall', {
+      trial: this.#trial,
+      reached: Object.fromEntries(this.#reached),
+    });
   }
 }

@@ -21,6 +21,7 @@ import { queryFirewall } from '../service.ts';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import { formatPortRange } from '../../network/schema.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName);
@@ -31,14 +32,14 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       const node = nodeOf(context, { env });
       const host = name === undefined ? selfHost(node) : findHost(node, name);
       if (host.id === node.self.host) return show(node, plugin(), as);
-      const call = { group: 'firewall', command: 'show', params: as === undefined ? {} : { as } };
+      const call = callOf('firewall/show', as === undefined ? {} : { as });
       return runOn(context, host, call) as Promise<FirewallAnswer>;
     }),
     handle(commands['firewall keep'], async (context, { env, host: name }) => {
       const node = nodeOf(context, { env });
       const host = name === undefined ? selfHost(node) : findHost(node, name);
       if (host.id === node.self.host) return { host: host.name, outcome: await plugin().keep() };
-      const call = { group: 'firewall', command: 'keep', params: {} };
+      const call = callOf('firewall/keep', {});
       return (await runOn(context, host, call)) as FirewallKeptAnswer;
     }),
     handle(commands['firewall allow'], async (context, given) =>

@@ -22,6 +22,7 @@ import type commands from '../commands.ts';
 import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type PortGiven = ParamsOf<(typeof commands)['firewall close']>;
 
@@ -154,7 +155,7 @@ async function unknownPortWarnings(
       ? node.hosts().find(({ id }) => id === node.self.host)
       : findHost(node, given.host);
   if (host?.liveness !== 'alive') return [];
-  const call = { group: 'firewall', command: 'show', params: {} };
+  const call = callOf('firewall/show', {});
   const answer = (await runOn(context, host, call).catch(() => null)) as FirewallAnswer | null;
   const ranges = (answer?.rows ?? []).flatMap(({ port }) => readPortRange(port) ?? []);
   if (ranges.length === 0 || ranges.some((one) => overlap(one, range))) return [];

@@ -23,6 +23,7 @@ import type { EditOptions } from '../../../daemon/operations/planning/planning.t
 import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 import { takenOverProgram } from '../../../crdt/older-reasons.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const counted = ['potential', 'actual'] as const;
 /** How many hosts are queried concurrently, and how many in total. */
@@ -127,7 +128,7 @@ async function previewHost(
     };
   let answer: FirewallAnswer;
   try {
-    const call = { group: 'firewall', command: 'show', params: { as: policy } };
+    const call = callOf('firewall/show', { as: policy });
     answer = (await runOn(context, host, call)) as FirewallAnswer;
   } catch (error) {
     return {

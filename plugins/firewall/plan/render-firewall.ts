@@ -23,6 +23,7 @@ import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.
 import { portRules } from './port-rules.ts';
 import { outgoingOf } from './outgoing.ts';
 import { tunnelTopic, type TunnelFact } from '../../../crdt/facts/tunnel-fact.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = around;
@@ -91,7 +92,7 @@ function ownAddressOf(
  * still be running.
  */
 function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {
-  const declared = new Map(facts('host').map(({ owner, value }) => [owner, value]));
+  const declared = new Map(facts(hostTopic).map(({ owner, value }) => [owner, value]));
   const tunnels = new Map(
     facts(tunnelTopic).map(({ owner, value }) => [owner, (value as TunnelFact).address]),
   );

@@ -20,6 +20,7 @@ import {
   type ReadRequest,
 } from './protocol.ts';
 import { scanMsMax } from './scan.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 /** Rejects with a reason that follows the host's name. */
 export type Ask = (host: HostView, request: ReadRequest, waitMs: number) => Promise<unknown>;
@@ -39,7 +40,7 @@ const ownersAtOnce = 16;
 /** Asks with the operator's signature, so that each host checks the permissions itself. */
 export function askAs(context: OperationContext): Ask {
   return async (host, request, waitMs) => {
-    const call = { group: 'log', command: 'read', params: { request } };
+    const call = callOf('log/read', { request });
     if (host.id === context.node?.self.host) return await context.remote(host.id, call);
     if (context.caller.session === null) throw new Error('requires `trellis login`');
     const { answers, unheard } = await askHosts(context, [host], call, waitMs);

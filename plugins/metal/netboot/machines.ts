@@ -19,9 +19,10 @@ import type { MachineRow } from '../answers.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { count } from '../../../crdt/listed.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 export function interfacesOf(node: NodeApi, host: HostView): InventoryFact['interfaces'] {
-  const { interfaces } = fieldsOf(node.fact('inventory', host.node)?.value);
+  const { interfaces } = fieldsOf(node.fact(inventoryTopic, host.node)?.value);
   const all = Array.isArray(interfaces) ? (interfaces as InventoryFact['interfaces']) : [];
   return all.filter(
     (one) => Array.isArray(fieldsOf(one)['addresses']) && /^[\da-f:]{17}$/.test(String(one.mac)),

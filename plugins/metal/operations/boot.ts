@@ -39,6 +39,7 @@ import { netbootError, subnetError, provisionerRole } from '../schema.ts';
 import { addressText, rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type OpenParams = ParamsOf<(typeof commands)['hw open']>;
 
@@ -109,7 +110,7 @@ async function restart(context: OperationContext, { mac }: KnownMachine): Promis
   const node = nodeOf(context);
   for (const { host } of online(node))
     if (metalFactOf(node, host).provisioner?.machines.some((one) => one.mac === mac))
-      await runOn(context, host, { group: 'hw', command: 'release', params: { mac } });
+      await runOn(context, host, callOf('hw/release', { mac }));
 }
 
 /** Returns the configuration that `hw open` still needs, with a description of each part. */
@@ -204,11 +205,7 @@ async function open(
     };
   if (puts.length > 0) await save(context, 'configure network boot', puts);
   if (role !== undefined)
-    await context.remote(node.self.host, {
-      group: 'role',
-      command: 'add',
-      params: { roles: [role] },
-    });
+    await context.remote(node.self.host, callOf('role/add', { roles: [role] }));
   if (online(node).length === 0)
     refuse(
       'no provisioner is online',

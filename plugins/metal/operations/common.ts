@@ -26,6 +26,7 @@ import { onlyMatch } from '../../../daemon/operations/only-match.ts';
 import type { SegmentProbe, MachineRow } from '../answers.ts';
 import { runOn } from '../../../daemon/operations/find-host.ts';
 import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export const metalKey: PluginKey<{
   readonly member: HostContext['member'];
@@ -124,7 +125,7 @@ export async function probeFrom(
   { host }: ProvisionerPlace,
   addresses: readonly string[] = [],
 ): Promise<SegmentProbe> {
-  const call = { group: 'hw', command: 'probe', params: { addresses } };
+  const call = callOf('hw/probe', { addresses });
   // A host closes its connections when its addresses change, and a probe is safe to repeat.
   return (await runOn(context, host, call).catch(() => runOn(context, host, call))) as SegmentProbe;
 }
@@ -139,9 +140,8 @@ export async function revokeApproval(
     host === undefined &&
     context.clock.wallMs() < approval.atMs + approvalMs
   )
-    await context.remote(nodeOf(context).self.host, {
-      group: 'invite',
-      command: 'revoke',
-      params: { id: approval.invite },
-    });
+    await context.remote(
+      nodeOf(context).self.host,
+      callOf('invite/revoke', { id: approval.invite }),
+    );
 }

@@ -21,6 +21,7 @@ import { type MachineApproval, metalRecords, recordPut, versionName } from '../r
 import { approvalMs } from '../constants.ts';
 import { networkFor } from './choose-address.ts';
 import type { InstallAnswer, MetalAnswer } from '../answers.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 interface Installation {
   readonly machine: KnownMachine;
@@ -90,7 +91,7 @@ async function install(
   const done = machines.map(({ name }) => `${name} is ready`);
   for (const { approval, target } of all)
     for (const disk of target.pools) {
-      const call = { group: 'pool', command: 'add', params: { host: approval.name, disk } };
+      const call = callOf('pool/add', { host: approval.name, disk });
       done.push(...((await context.remote(node.self.host, call)) as MetalAnswer).plan);
     }
   return { machines, plan: done };
@@ -206,7 +207,7 @@ async function removeFormer(
   { id }: HostView,
   { dryRun }: { readonly dryRun: boolean },
 ): Promise<void> {
-  const call = { group: 'host', command: 'remove', params: { host: id, dryRun } };
+  const call = callOf('host/remove', { host: id, dryRun });
   await context.remote(nodeOf(context).self.host, call);
 }
 

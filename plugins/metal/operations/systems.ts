@@ -26,6 +26,7 @@ import {
 } from '../systems/mirror.ts';
 import type { MetalAnswer, MirrorRow } from '../answers.ts';
 import { refuse } from '../../../daemon/errors.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 /** Older versions are removed when no host has them any more. */
 const versionsKept = 3;
@@ -156,11 +157,7 @@ function mirrorCheck(tools: HostTools): Operation {
       );
       if (host.liveness === 'alive')
         rows.push(
-          ...((await runOn(context, host, {
-            group: 'mirror',
-            command: 'check',
-            params: { here: true },
-          })) as MirrorRow[]),
+          ...((await runOn(context, host, callOf('mirror/check', { here: true }))) as MirrorRow[]),
         );
     }
     const lost = versions

@@ -21,6 +21,7 @@ import { systemStatus } from '../systems/status.ts';
 import type { MetalAnswer, SystemChanges } from '../answers.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { refuse } from '../../../daemon/errors.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type UpdateParams = ParamsOf<(typeof commands)['system update']>;
 
@@ -52,11 +53,7 @@ export function updateOperations(tools: HostTools): readonly Operation[] {
       const row =
         systemStatus(node).hosts.find((one) => one.name === host.name) ?? notInstalled(host);
       if (host.id !== node.self.host)
-        return (await runOn(context, host, {
-          group: 'system',
-          command: 'show',
-          params: {},
-        })) as SystemChanges;
+        return (await runOn(context, host, callOf('system/show', {}))) as SystemChanges;
       const partitions = (await agentOf(tools)).partitions ?? notInstalled(host);
       return {
         ...row,
@@ -105,7 +102,7 @@ async function consequences(
   const { answers, unheard } = await askHosts(
     context,
     hosts,
-    { group: 'system', command: 'show', params: { keep } },
+    callOf('system/show', { keep }),
     30_000,
   );
   const dropped = (answers as SystemChanges[]).flatMap(({ name, packages, files }) =>

@@ -173,7 +173,7 @@ export class RunningNames implements RunningPlugin {
       await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
       await run.step('connections', () => this.#redirectAttempts(routes, otherPorts, signal));
     }
-    this.#parts.context.publish({
+    this.#parts.context.publish('names', {
       virtualAddress: view.virtualAddress,
       ports: routes.length,
       ...this.#leads,

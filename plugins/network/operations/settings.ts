@@ -17,6 +17,7 @@ import { formatPortRange, mtuMin, settingParsers, type SettingKey } from '../sch
 import { networkProblems } from './status.ts';
 import { defaultRange } from '../../../crdt/addresses/tunnel-address.ts';
 import { liveInstances } from '../../../daemon/operations/hosts/live-instances.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 /** After a reload, haproxy's previous process still uses the previous path for clients that have been idle this long. */
 const keepAliveMs = 62_000;
@@ -98,7 +99,7 @@ async function refuseOverlap(
   node: NodeApi,
   range: string,
 ): Promise<void> {
-  const call = { group: 'network', command: 'routes', params: {} };
+  const call = callOf('network/routes', {});
   const online = membersOf(node).filter(({ liveness }) => liveness !== 'dead');
   // A host that cannot be asked checks its own routes before it takes an address.
   const { answers } = await askHosts(context, online, call, 10_000);

@@ -16,6 +16,7 @@ import type { SecretChange } from './answers.ts';
 import { versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
 import { approvePasswords, type PasswordOptions } from './repository-passwords.ts';
 import { vaultHosts } from '../service.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const requestBytesMax = 512 << 10;
 
@@ -127,7 +128,7 @@ async function compare(
       all.filter(({ name }) => !known.has(name)),
       requestBytesMax,
     )) {
-      const call = { group: 'secret', command: 'compare', params: { secrets } };
+      const call = callOf('secret/compare', { secrets });
       const results = (await context.remote(host.id, call).catch((error: unknown) => {
         context.log.debug('secrets.not-compared', { host: host.name, reason: reasonOf(error) });
         return [];
@@ -163,7 +164,7 @@ async function store(
   const results = await Promise.allSettled(
     hosts.map(async ({ id }) => {
       for (const secrets of inBatches(all, requestBytesMax))
-        await context.remote(id, { group: 'secret', command: 'store', params: { secrets } });
+        await context.remote(id, callOf('secret/store', { secrets }));
     }),
   );
   const storedOn = hosts.flatMap(({ name }, i) => (results[i]?.status === 'fulfilled' ? name : []));

@@ -54,7 +54,7 @@ class RunningServers implements RunningPlugin {
       for (const program of this.#programs.values()) await program.resume();
     else if (view.servers !== undefined || existsSync(this.#usedFile)) {
       const { fact, ...outcome } = await this.#apply(view);
-      this.#context.publish(fact);
+      this.#context.publish('servers', fact);
       return outcome;
     }
     return { changes: [], failures: [] };

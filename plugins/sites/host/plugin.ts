@@ -314,7 +314,7 @@ export class RunningBalancer implements RunningPlugin {
 
   #publish(fact: BalancerFact): void {
     this.#fact = fact;
-    this.#context.publish(fact);
+    this.#context.publish('balancer', fact);
   }
 
   #watchIn(delayMs: number): void {

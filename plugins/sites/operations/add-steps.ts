@@ -16,6 +16,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatDnsStatus } from './format-dns.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Step = SiteAddAnswer['parts'][number];
 
@@ -83,7 +84,7 @@ async function balancerSteps(
   { one, balancers, plan, takeover }: Adding,
 ): Promise<readonly Step[]> {
   const ports = listenPorts(one);
-  const call = { group: 'lb', command: 'look', params: { ports } };
+  const call = callOf('lb/look', { ports });
   const { answers, unheard } = await askHosts(context, balancers, call, probeMsMax);
   const probes = (answers as readonly BalancerLook[]).map((look) => ({
     ...look,

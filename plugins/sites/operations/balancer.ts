@@ -28,6 +28,7 @@ import { until } from '../../../daemon/operations/until.ts';
 import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.ts';
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const path = z
   .string()
@@ -198,7 +199,7 @@ async function configuration(
 ): Promise<BalancerConfig> {
   const node = nodeOf(context, given);
   const asked = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const call = { group: 'lb', command: 'config', params: {} };
+  const call = callOf('lb/config', {});
   if (asked.id !== node.self.host) return (await runOn(context, asked, call)) as BalancerConfig;
   const found = await tools.plugin(balancerKey).configuration();
   if (found !== null) return { host: asked.name, ...found };
@@ -288,7 +289,7 @@ async function adoptActions(
   on: Parameters<typeof runOn>[1],
   file: string,
 ): Promise<{ readonly actions: readonly string[]; readonly warnings: readonly string[] }> {
-  const call = { group: 'lb', command: 'try', params: { adopted: file } };
+  const call = callOf('lb/try', { adopted: file });
   const trial = (await runOn(context, on, call)) as BalancerTrial;
   const reason =
     trial.refusals.map((one) => one.reason).join('; ') ||

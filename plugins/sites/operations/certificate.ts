@@ -23,6 +23,7 @@ import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 import { certificatesKey } from '../certificates/certificates.ts';
 import { isHome } from '../../../daemon/operations/environments/access.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const pem = z.string().max(200_000);
 /** Names that a certificate cannot have, because they have another meaning in a site's `tls` setting. */
@@ -101,7 +102,7 @@ async function put(
   tryDocument(context, edit);
   const params = { name, chain: given.chain, key: given.key };
   if (isHome(node)) tools.plugin(certificatesKey).upload(name, read);
-  else await runOn(context, nearestHost(node), { group: 'cert', command: 'store', params });
+  else await runOn(context, nearestHost(node), callOf('cert/store', params));
   const receipt = await editDocument(context, edit);
   const certificate = await waitUntilActive(context, id, given.timeoutMs);
   const warnings = read.lacksChain
@@ -198,6 +199,6 @@ async function renew(
       reason: `no load balancer for ${name} is online`,
       todo: 'run `trellis lb show` for details',
     });
-  const call = { group: 'cert', command: 'renew', params: { name, timeoutMs: given.timeoutMs } };
+  const call = callOf('cert/renew', { name, timeoutMs: given.timeoutMs });
   return (await runOn(context, balancer, call)) as CertificateRow;
 }

@@ -15,6 +15,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const trialMsMax = 20_000;
 const askedMax = 3;
@@ -93,7 +94,7 @@ async function refusedLines(
     .hosts()
     .filter(({ id, liveness }) => ids.has(id) && liveness === 'alive');
   const params = { sites: sites.map(({ site }) => ({ name: site.name, include: site.include })) };
-  const call = { group: 'lb', command: 'try', params };
+  const call = callOf('lb/try', params);
   const { answers } = await askHosts(context, asked.slice(0, askedMax), call, trialMsMax);
   const refusals = (answers as readonly BalancerTrial[]).flatMap((trial) => trial.refusals);
   return [

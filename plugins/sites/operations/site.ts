@@ -23,6 +23,7 @@ import { namesInDns } from './dns-records.ts';
 import { hashPasswordOperation } from './hash-password.ts';
 import type { BalancerLook, SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const countMsMax = 3_000;
 
@@ -58,7 +59,7 @@ async function show(
   const [names, own, { answers, unheard }] = await Promise.all([
     namesInDns(node, one, members),
     others.length === balancers.length ? [] : inspectLocalBalancer(node, tools, { site: name }),
-    askHosts(context, others, { group: 'lb', command: 'look', params: { site: name } }, countMsMax),
+    askHosts(context, others, callOf('lb/look', { site: name }), countMsMax),
   ]);
   const counts = new Map(
     ([own, ...answers].flat() as BalancerLook[]).map((look) => [look.host, look.counts[0]]),

@@ -6,6 +6,7 @@ import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredPool } from '../schema/desired.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** Every load balancer checks each candidate with a TLS handshake. */
 const candidatesMax = 3;
@@ -15,7 +16,7 @@ const candidatesMax = 3;
  * haproxy uses the first backup that passes its check. The oldest hosts come first, so that a new one ends no login.
  */
 export function apiPool(around: RenderContext): DesiredPool {
-  const facts = new Map(around.facts('host').map(({ owner, value }) => [owner, value]));
+  const facts = new Map(around.facts(hostTopic).map(({ owner, value }) => [owner, value]));
   const isDead = ({ liveness }: HostView): number => Number(liveness === 'dead');
   const candidates = around.hosts
     .filter((host) => !isRented(host) && !isWitness(host))

@@ -593,6 +593,6 @@ class Storage implements RunningStorage {
     const text = JSON.stringify(fact);
     if (text === this.#published) return;
     this.#published = text;
-    this.#context.publish(fact);
+    this.#context.publish('storage', fact);
   }
 }

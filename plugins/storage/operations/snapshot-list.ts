@@ -15,6 +15,7 @@ import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { isHome } from '../../../daemon/operations/environments/access.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const answerWaitMs = 5_000;
 
@@ -37,7 +38,7 @@ export async function listSnapshots(
     .map(({ host }) => host)
     .filter(({ id }) => id !== node.self.host);
   const params = { name: storage.name, all: true, here: true };
-  const call = { group: 'storage', command: 'snapshots', params };
+  const call = callOf('storage/snapshots', params);
   const { answers, unheard } = await askHosts(context, others, call, answerWaitMs);
   const merged = new Map<string, SnapshotRow>();
   for (const row of [...own, ...(answers as SnapshotsAnswer[]).flatMap((one) => one.snapshots)]) {

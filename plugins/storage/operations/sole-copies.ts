@@ -25,6 +25,7 @@ import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 type Row = StorageFact['storage'][number];
 
@@ -117,7 +118,8 @@ function unreportedCopies({ survey: { node }, host }: Evidence): readonly SoleCo
   const used = [...rememberedNumbers(node, 'uses').keys()];
   const names = new Set(used.flatMap((id) => reader.leaf(id as Storage['id'], '/name') ?? []));
   // A daemon that is still starting checks again before it leaves.
-  const isReady = (node.fact('host', host.node)?.value as HostFact | undefined)?.isReady === true;
+  const isReady =
+    (node.fact(hostTopic, host.node)?.value as HostFact | undefined)?.isReady === true;
   if (names.size === 0 || !isReady) return [];
   return [
     {

@@ -35,6 +35,7 @@ import { assertMayInitialize } from '../service.ts';
 import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 
@@ -76,9 +77,9 @@ export function cloneOperation(tools: HostTools): Operation {
     await editAndPlan(context, spread, create);
     try {
       const params = { name: given.name, aside: given.aside, as: project, here: true };
-      await runOn(context, host, { group: 'storage', command: 'clone', params });
+      await runOn(context, host, callOf('storage/clone', params));
       const begin = { name: project, on: host.id, env: node.env };
-      await context.remote(node.self.host, { group: 'storage', command: 'begin', params: begin });
+      await context.remote(node.self.host, callOf('storage/begin', begin));
     } catch (error) {
       const reason = `cannot copy ${given.aside} on ${host.name}: ${reasonOf(error)}`;
       const todo = `run \`trellis storage rm ${project}\`, fix the problem, and try again`;

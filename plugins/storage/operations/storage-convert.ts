@@ -27,6 +27,7 @@ import { withPluginError } from './storage-plugin.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const progressIntervalMs = 500;
 const standbysMsMax = 15_000;
@@ -43,7 +44,7 @@ export function convertOperation(tools: HostTools): Operation {
     if (methodIn(reportsOn(node, storage)) === to) return answer;
     if (to === 'snapshots') assertSupported(node, storage, primary);
     if (given.dryRun) return { ...answer, plan: planOf(node, storage, primary, to) };
-    const call = { group: 'storage', command: 'convert', params: { name, to, here: true } };
+    const call = callOf('storage/convert', { name, to, here: true });
     const work = async (): Promise<ConvertAnswer> =>
       primary.id === node.self.host
         ? { ...answer, isChanged: true, ...(await convert(context, tools, storage, to)) }

@@ -18,6 +18,7 @@ import { withPluginError } from './storage-plugin.ts';
 import { forbidden } from '../../../daemon/operations/environments/access.ts';
 import { isAllowedPath } from '../../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export function moveOperation(tools: HostTools): Operation {
   return handle(commands['storage move'], async (context, given): Promise<StorageMoveAnswer> => {
@@ -27,7 +28,7 @@ export function moveOperation(tools: HostTools): Operation {
     assertMovable(node, storage);
     const host = given.here ? selfHost(node) : hostOf(node, storage, given.host);
     if (host.id !== node.self.host) {
-      const call = { group: 'storage', command: 'move', params: { name, to, dryRun, here: true } };
+      const call = callOf('storage/move', { name, to, dryRun, here: true });
       return (await runOn(context, host, call)) as StorageMoveAnswer;
     }
     const real = await resolveLinks(to);

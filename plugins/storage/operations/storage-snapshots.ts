@@ -25,6 +25,7 @@ import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const nextSnapshotWaitMs = 10_000;
 
@@ -71,7 +72,7 @@ async function take(
   const primary = primaryFor(context, storage, given.here);
   if (given.dryRun) return { name, plan: [`take a snapshot of ${name} on ${primary.name}`] };
   if (primary.id !== nodeOf(context).self.host) {
-    const call = { group: 'storage', command: 'snapshot', params: { name, label, here: true } };
+    const call = callOf('storage/snapshot', { name, label, here: true });
     return (await runOn(context, primary, call)) as SnapshotAnswer;
   }
   const taking = tools.plugin(storageKey).takeSnapshot(storage.id, label ?? '');
@@ -101,7 +102,7 @@ async function remove(
   const removeOn = async (host: HostView): Promise<void> => {
     if (host.id === node.self.host) return await removeHere(context, tools, storage, snapshot.id);
     const params = { name, rm: snapshot.id, here: true };
-    await runOn(context, host, { group: 'storage', command: 'snapshot', params });
+    await runOn(context, host, callOf('storage/snapshot', params));
   };
   // Delete the snapshot on the primary first, because the primary could otherwise send it to a standby again.
   assertAnswered(primary, unreachable);
@@ -176,7 +177,7 @@ async function rollBack(
   }
   if (primary.id !== node.self.host) {
     const params = { name, to: snapshot.id, here: true };
-    const done = await runOn(context, primary, { group: 'storage', command: 'rollback', params });
+    const done = await runOn(context, primary, callOf('storage/rollback', params));
     return { ...(done as RollbackAnswer), snapshot };
   }
   context.progress(`stopping the services of ${name} and rolling back`);

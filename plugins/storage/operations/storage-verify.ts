@@ -14,6 +14,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { VerifiedReplica, VerifyAnswer } from './storage-answers.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -101,7 +102,7 @@ async function verifyOn(
   { name }: Storage,
   host: HostView,
 ): Promise<VerifiedReplica> {
-  const call = { group: 'storage', command: 'verify', params: { name, here: true } };
+  const call = callOf('storage/verify', { name, here: true });
   const [replica] = ((await runOn(context, host, call)) as VerifyAnswer).replicas;
   if (replica === undefined) throw new Error(`${host.name} returned no result`);
   return replica;

@@ -41,6 +41,7 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { assertMayInitialize } from '../service.ts';
 import { forbidden } from '../../../daemon/operations/environments/access.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -88,7 +89,7 @@ async function initialize(
   const host = findHost(node, given.on);
   if (storage.driver === 'iscsi') {
     const params = { name: storage.name, host: host.name, dryRun: given.dryRun, env: node.env };
-    const call = { group: 'pool', command: 'accept', params };
+    const call = callOf('pool/accept', params);
     return { hash: null, changed: 0, ...((await context.remote(node.self.host, call)) as object) };
   }
   assertMayInitialize(node, storage, host);
@@ -102,7 +103,7 @@ async function initialize(
   if (given.here) return { hash: null, changed: 0, plan: actions };
   if (!isHere && !given.dryRun) {
     const call = { name: storage.name, on: host.name, here: true };
-    await runOn(context, host, { group: 'storage', command: 'begin', params: call });
+    await runOn(context, host, callOf('storage/begin', call));
   }
   return editAndPlan(
     context,

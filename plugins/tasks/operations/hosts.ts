@@ -13,6 +13,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { logsKey } from '../../logs/service.ts';
 import type { HostTask, TaskChunk, TaskOutput, TaskReport } from '../answers.ts';
 import { statusSource } from '../runner.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 export const responseMsMax = 10_000;
 /** Long enough for a daemon to restart. */
@@ -43,7 +44,7 @@ export async function reportOf(
   host: HostView,
   id: string | undefined,
 ): Promise<TaskReport | string> {
-  const call = { group: 'task', command: 'report', params: { id } };
+  const call = callOf('task/report', { id });
   const { answers, unheard } = await askHosts(context, [host], call, responseMsMax);
   return (answers[0] as TaskReport | undefined) ?? `${host.name} ${unheard[0]?.reason}`;
 }

@@ -11,7 +11,7 @@ import { projectOperations } from '../../../daemon/operations/projects/project.t
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
-import type { Call } from '../../../daemon/operations/operation.ts';
+import type { Call } from '../../../daemon/operations/call.ts';
 
 let node: FakeNode;
 beforeEach(() => {

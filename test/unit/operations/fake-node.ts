@@ -47,6 +47,7 @@ import type {
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
 import type { Problem } from '../../../daemon/health/problem.ts';
 import { publishedFact } from '../../../daemon/member/current-facts.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,
@@ -262,12 +263,15 @@ export class FakeNode implements NodeApi {
     }));
   }
 
-  facts(topic: string): readonly FactEntry[] {
-    return [...this.factList.values()].filter((entry) => entry.topic === topic);
+  facts<Fact>(topic: Topic<Fact>): readonly FactEntry<Fact>[] {
+    return [...this.factList.values()].flatMap(
+      (entry) => (entry.topic === topic && this.fact(topic, entry.owner)) || [],
+    );
   }
 
-  fact(topic: string, owner: NodeId): FactEntry | null {
-    return this.factList.get(`${topic} ${owner}`) ?? null;
+  fact<Fact>(topic: Topic<Fact>, owner: NodeId): FactEntry<Fact> | null {
+    const entry = this.factList.get(`${topic} ${owner}`) as FactEntry<Fact> | undefined;
+    return entry === undefined || entry.value === null ? null : entry;
   }
 
   publishFact(): void {}

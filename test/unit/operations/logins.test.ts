@@ -15,13 +15,14 @@ import type { EditSession } from '../../../daemon/node-api.ts';
 import type { LoginsAnswer } from '../../../daemon/operations/operators/operator-answers.ts';
 import type { ClusterAccess, Lifecycle } from '../../../daemon/operations/cluster/lifecycle.ts';
 import { loginsOperations } from '../../../daemon/operations/operators/logins.ts';
-import type { Caller, OperationContext, Call } from '../../../daemon/operations/operation.ts';
+import type { Caller, OperationContext } from '../../../daemon/operations/operation.ts';
 import { randomHostId } from '../../../daemon/trust/identity.ts';
 import { Logins } from '../../../daemon/trust/login.ts';
 import { createOperatorCode } from '../../../daemon/trust/operator-codes.ts';
 import type { RosterAccess } from '../../../daemon/trust/roster-access.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { newCluster, passphrase, rosterOf } from '../trust/cluster.ts';
+import type { Call } from '../../../daemon/operations/call.ts';
 
 const annas = 'copper-lantern-7-willow-tide';
 

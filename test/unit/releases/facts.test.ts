@@ -1,7 +1,7 @@
 /** Tests that malformed status facts, and those from other releases, never crash the daemon. */
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { readFact } from '../../../crdt/facts/fact-readers.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 import { readHostFact } from '../../../crdt/facts/host-fact.ts';
 import { readInstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import { readInventoryFact } from '../../../crdt/facts/inventory-fact.ts';

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { decode, encode } from '../../../crdt/codec.ts';
-import { readFact } from '../../../crdt/facts/fact-readers.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { leaseFactOf, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';

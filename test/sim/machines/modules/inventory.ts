@@ -12,7 +12,7 @@ export function inventoryPlugin(): Plugin {
   return {
     name: inventoryKey,
     start: async (context) => {
-      context.publish({ ...inventoryOf(0), interfaces: [] });
+      context.publish('inventory', { ...inventoryOf(0), interfaces: [] });
       return running;
     },
   };

@@ -1,0 +1,21 @@
+/** Reports the damaged state files that were set aside, until an operator deletes them. */
+import { existsSync } from 'node:fs';
+import type { Symptom } from '../problem.ts';
+
+export class DamagedFiles {
+  readonly #consequences = new Map<string, string>();
+
+  readonly report = (copy: string, consequence: string): void => {
+    this.#consequences.set(copy, consequence);
+  };
+
+  faults(): readonly Symptom[] {
+    return [...this.#consequences]
+      .filter(([copy]) => existsSync(copy))
+      .map(([copy, consequence]) => ({
+        subject: copy,
+        text: `a damaged state file was moved to ${copy}: ${consequence}`,
+        todo: 'check the disk of that host, then delete the file',
+      }));
+  }
+}

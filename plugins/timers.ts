@@ -1,0 +1,141 @@
+/** Waiting, timeouts and periodic work on an injected clock, so that tests can run them in virtual time. */
+
+interface Timer {
+  cancel(): void;
+  unref?(): void;
+}
+
+interface TimerClock {
+  monotonicMs(): number;
+  setTimer(delayMs: number, fire: () => void): Timer;
+}
+
+export interface Polling {
+  readonly everyMs: number;
+  /** Unlimited by default. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Returns the delay before the next attempt: `minMs` after the first failure, doubling up to `maxMs`. */
+export function backoff(failures: number, minMs: number, maxMs: number): number {
+  return Math.min(maxMs, minMs * 2 ** Math.max(0, failures - 1));
+}
+
+/**
+ * Scheduled work (`after`, `every` and `loop`) ends when its owner stops, and does not keep the process alive. Waits and
+ * timeouts continue, because cleanup needs them; pass `stopped` to end one early.
+ */
+export class Timers {
+  readonly #clock: TimerClock;
+  readonly #scheduled = new Set<Timer>();
+  readonly #stopping = new AbortController();
+
+  constructor(clock: TimerClock) {
+    this.#clock = clock;
+  }
+
+  /** Aborted when the owner stops. */
+  get stopped(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    for (const timer of this.#scheduled) timer.cancel();
+    this.#scheduled.clear();
+  }
+
+  /** Calls `act` once, and returns a function that cancels the call. */
+  after(ms: number, act: () => void): () => void {
+    if (this.stopped.aborted) return () => {};
+    const timer = this.#clock.setTimer(ms, () => {
+      this.#scheduled.delete(timer);
+      act();
+    });
+    timer.unref?.();
+    this.#scheduled.add(timer);
+    return () => {
+      this.#scheduled.delete(timer);
+      timer.cancel();
+    };
+  }
+
+  /** Calls `act` at a fixed interval, and returns a function that stops the calls. */
+  every(ms: number, act: () => void, firstMs = ms): () => void {
+    const fire = (): void => {
+      cancel = this.after(ms, fire);
+      act();
+    };
+    let cancel = this.after(firstMs, fire);
+    return () => cancel();
+  }
+
+  /** Like `every`, but waits `ms` after each step has ended, so that steps never overlap. A step must not reject. */
+  loop(ms: number, step: (stopped: AbortSignal) => Promise<unknown>, firstMs = ms): () => void {
+    let isCanceled = false;
+    const fire = (): void =>
+      void step(this.stopped).then(() => {
+        if (!isCanceled) cancel = this.after(ms, fire);
+      });
+    let cancel = this.after(firstMs, fire);
+    return () => {
+      isCanceled = true;
+      cancel();
+    };
+  }
+
+  /** Resolves after `ms`, or as soon as the signal is aborted. */
+  pause(ms: number, signal?: AbortSignal): Promise<void> {
+    if (signal?.aborted === true) return Promise.resolve();
+    return new Promise((resolve) => {
+      const end = (): void => {
+        timer.cancel();
+        signal?.removeEventListener('abort', end);
+        resolve();
+      };
+      const timer = this.#clock.setTimer(ms, end);
+      signal?.addEventListener('abort', end);
+    });
+  }
+
+  /** Like `pause`, but rejects with the signal's reason if it is aborted. */
+  async sleep(ms: number, signal?: AbortSignal): Promise<void> {
+    await this.pause(ms, signal);
+    signal?.throwIfAborted();
+  }
+
+  /** Returns a signal that is aborted with a TimeoutError after `ms`, or earlier if `signal` is. */
+  timeout(ms: number, signal?: AbortSignal): AbortSignal {
+    const limit = new AbortController();
+    const expire = (): void =>
+      limit.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
+    this.#clock.setTimer(ms, expire).unref?.();
+    return signal === undefined ? limit.signal : AbortSignal.any([limit.signal, signal]);
+  }
+
+  /** Waits at most `ms` for `work`, and otherwise returns or throws what `late` does. The work is not canceled. */
+  async within<T, Late>(ms: number, work: Promise<T>, late: () => Late): Promise<T | Late> {
+    const expired = Promise.withResolvers<void>();
+    const timer = this.#clock.setTimer(ms, expired.resolve);
+    try {
+      return await Promise.race([work, expired.promise.then(late)]);
+    } finally {
+      timer.cancel();
+    }
+  }
+
+  /** Returns the first result of `check` that is neither null nor false, or null on timeout. Rejects if aborted. */
+  async poll<T>(
+    { everyMs, timeoutMs = Infinity, signal }: Polling,
+    check: () => T | null | false | Promise<T | null | false>,
+  ): Promise<T | null> {
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
+    for (;;) {
+      const found = await check();
+      if (found !== null && found !== false) return found;
+      if (this.#clock.monotonicMs() >= deadlineMs) return null;
+      await this.sleep(everyMs, signal);
+    }
+  }
+}
