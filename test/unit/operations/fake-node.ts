@@ -47,7 +47,9 @@ import type {
 import { assertDescribed, assertMessageDescribed } from '../api/openapi-assertions.ts';
 import type { Problem } from '../../../daemon/health/problem.ts';
 import { publishedFact } from '../../../daemon/member/current-facts.ts';
-import type { Topic } from '../../../crdt/facts/topic.ts';
+import { readFact, type Topic } from '../../../crdt/facts/topic.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import type { Call } from '../../../daemon/operations/call.ts';
 
 export const session: EditSession = {
   id: '5e'.repeat(16) as SessionId,
@@ -145,7 +147,7 @@ export class FakeNode implements NodeApi {
 
   setFact(topic: string, host: string, value: unknown, ageMs = 0): void {
     const owner = this.host(host).node;
-    this.factList.set(`${topic} ${owner}`, { owner, topic, value, ageMs });
+    this.factList.set(`${topic} ${owner}`, { owner, topic, value: readFact(topic, value), ageMs });
     this.changed();
   }
 
@@ -494,7 +496,7 @@ export interface RunOptions {
   readonly runtime?: Partial<ContainerRuntime>;
   readonly leases?: LeaseApi;
   readonly isLoggedOut?: boolean;
-  readonly remote?: OperationContext['remote'];
+  readonly remote?: (host: HostId, call: Call, io?: StreamIo) => Promise<unknown>;
   /** By default, every online host responds with the facts that the test has set. */
   readonly askFact?: OperationContext['askFact'];
   readonly io?: StreamIo;
@@ -575,6 +577,11 @@ function createContext(options: RunOptions): OperationContext {
         isOnline(host) && options.node != null
           ? publishedFact(options.node, host.node, topic)
           : null),
-    remote: options.remote ?? (() => Promise.reject(new Error('no other host answers here'))),
+    remote: (options.remote ??
+      (() =>
+        Promise.reject(new Error('no other host answers here')))) as OperationContext['remote'],
+    get timers() {
+      return new Timers(this.clock);
+    },
   };
 }
