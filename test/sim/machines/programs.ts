@@ -5,12 +5,17 @@ import { rsync } from './rsync.ts';
 
 export interface Invocation {
   readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly cwd: string;
+  input(): Promise<string>;
+  /** Takes some time. Never resolves if the program is killed meanwhile. */
+  work(delayMs: number): Promise<void>;
   /** The program's file descriptors, which are created on first use. */
   pipe(descriptor: number): Readable & Writable;
 }
 
-/** Resolves to the exit code. */
-type Program = (invocation: Invocation) => number | Promise<number>;
+/** Returns the exit code, or the output of a success. A system error makes the program fail with its message. */
+type Program = (invocation: Invocation) => number | string | Promise<number | string>;
 
 const succeed: Program = () => 0;
 

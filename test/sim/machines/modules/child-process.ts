@@ -1,30 +1,50 @@
 /** `node:child_process` for the programs in `../programs.ts`. They run inside the process that starts them. */
 import { EventEmitter } from 'node:events';
 import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { finished } from 'node:stream/promises';
 import { promisify } from 'node:util';
+import type { CommandResult } from '../../../../plugins/shared/launcher.ts';
 import { current, systemError } from '../kernel.ts';
-import { programs } from '../programs.ts';
+import { programs, type Invocation } from '../programs.ts';
+
+interface Options {
+  readonly signal?: AbortSignal | undefined;
+  readonly env?: Invocation['env'];
+  readonly cwd?: string;
+  readonly timeout?: number;
+}
 
 const startMs = 2;
 
 class Child extends EventEmitter {
+  /** Undefined if the program is missing. */
+  readonly pid: number | undefined;
   exitCode: number | null = null;
+  signalCode: string | null = null;
+  killed = false;
   readonly #pipes = new Map<number, PassThrough>();
   #hasExited = false;
 
-  constructor(program: string, args: readonly string[], signal?: AbortSignal) {
+  constructor(program: string, args: readonly string[], options: Options) {
     super();
-    const kill = (): void => this.kill();
+    const [parent, { signal, timeout }] = [current(), options];
+    if (!Object.hasOwn(programs, program)) {
+      parent.after(startMs, () => {
+        this.emit('error', systemError('ENOENT', `spawn ${program}`));
+        this.#exit(-2);
+      });
+      return;
+    }
+    this.pid = parent.kernel.newPid();
+    const kill = (): boolean => this.kill();
+    const timer = timeout ? setTimeout(kill, timeout) : undefined;
     signal?.addEventListener('abort', kill);
-    this.once('exit', () => signal?.removeEventListener('abort', kill));
-    const run = async (): Promise<void> => {
-      if (this.#hasExited) return;
-      if (signal?.aborted === true) return this.kill();
-      if (Object.hasOwn(programs, program))
-        return this.#exit(await programs[program]!({ args, pipe: (one) => this.#pipe(one) }));
-      this.emit('error', systemError('ENOENT', `spawn ${program}`));
-    };
-    current().after(startMs, () => void run());
+    this.once('exit', () => {
+      clearTimeout(timer);
+      signal?.removeEventListener('abort', kill);
+    });
+    parent.after(startMs, () => void this.#run(program, args, options));
   }
 
   get stdin(): PassThrough {
@@ -43,16 +63,51 @@ class Child extends EventEmitter {
     return { 3: this.#pipe(3), 4: this.#pipe(4) };
   }
 
-  get output(): string {
-    return String(this.#pipes.get(1)?.read() ?? '');
+  /** Collects the output, and reports a missing program as a shell does. */
+  result(): Promise<CommandResult> {
+    const output = { stdout: '', stderr: '' };
+    for (const name of ['stdout', 'stderr'] as const)
+      this[name].on('data', (chunk: Buffer) => (output[name] += chunk.toString()));
+    return new Promise((resolve) => {
+      this.on('error', ({ message }: Error) => resolve({ stdout: '', stderr: message, code: 127 }));
+      this.on('close', (code: number | null) => resolve({ ...output, code }));
+    });
   }
 
-  kill(): void {
+  kill(signal = 'SIGTERM'): boolean {
+    if (this.#hasExited) return false;
+    [this.killed, this.signalCode] = [true, signal];
     this.#exit(null);
+    return true;
   }
 
   unref(): this {
     return this;
+  }
+
+  async #run(program: string, args: readonly string[], options: Options): Promise<void> {
+    if (options.signal?.aborted === true) this.kill();
+    if (this.#hasExited) return;
+    this.emit('spawn');
+    const invocation: Invocation = {
+      args,
+      env: options.env ?? {},
+      cwd: options.cwd ?? '/',
+      pipe: (one) => this.#pipe(one),
+      input: () => text(this.stdin),
+      work: (delayMs) =>
+        new Promise((resolve) => current().after(delayMs, () => this.#hasExited || resolve())),
+    };
+    try {
+      const result = await programs[program]!(invocation);
+      if (typeof result === 'number') this.#exit(result);
+      else this.#exit(0, result);
+    } catch (error) {
+      // Anything but a system error is a fault of the simulator.
+      const { code, message } = error as NodeJS.ErrnoException;
+      if (code === undefined) throw error;
+      this.#exit(1, `${message}\n`);
+    }
   }
 
   #pipe(descriptor: number): PassThrough {
@@ -60,22 +115,22 @@ class Child extends EventEmitter {
     return this.#pipes.get(descriptor)!;
   }
 
-  #exit(code: number | null): void {
+  #exit(code: number | null, output = ''): void {
     if (this.#hasExited) return;
     this.#hasExited = true;
     this.exitCode = code;
-    for (const output of [1, 2, 4]) this.#pipes.get(output)?.end();
-    this.emit('exit', code, code === null ? 'SIGKILL' : null);
-    this.emit('close', code);
+    if (output !== '') this.#pipe(code === 0 ? 1 : 2).write(output);
+    const outputs = [1, 2, 4].flatMap((one) => this.#pipes.get(one)?.end() ?? []);
+    if (this.pid !== undefined) this.emit('exit', code, this.signalCode);
+    // Like Node.js, discard the output that nobody reads.
+    void Promise.allSettled(outputs.map((one) => finished(one.resume()))).then(() =>
+      this.emit('close', code, this.signalCode),
+    );
   }
 }
 
-export function spawn(
-  program: string,
-  args: readonly string[] = [],
-  options?: { readonly signal?: AbortSignal | undefined },
-): Child {
-  return new Child(program, args, options?.signal);
+export function spawn(program: string, args: readonly string[] = [], options: Options = {}): Child {
+  return new Child(program, args, options);
 }
 
 export function spawnSync(program: string): object {
@@ -87,10 +142,10 @@ type Done = (error: Error | null, stdout: string, stderr: string) => void;
 export function execFile(program: string, args: readonly string[], ...rest: unknown[]): Child {
   const done = rest.at(-1) as Done;
   const child = spawn(program, args);
-  child.on('error', (error: Error) => done(error, '', ''));
-  child.on('exit', (code: number) => {
+  void child.result().then(({ code, stdout, stderr }) => {
+    if (child.pid === undefined) return done(systemError('ENOENT', `spawn ${program}`), '', '');
     const error = code === 0 ? null : Object.assign(new Error(`${program} failed`), { code });
-    done(error, child.output, '');
+    done(error, stdout, stderr);
   });
   return child;
 }

@@ -12,6 +12,7 @@ export const uptime = (): number => current().machine.uptimeMs / 1_000;
 export const availableParallelism = (): number => 4;
 export const totalmem = (): number => 2 ** 34;
 export const freemem = (): number => 2 ** 33;
+export const setPriority = (): void => undefined;
 
 export function networkInterfaces(): object {
   const { address } = current().machine;
