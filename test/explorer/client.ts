@@ -1,5 +1,5 @@
 /** A client outside the cluster. It probes one project's database through every host, writes to it, and checks each reply. */
-import type { Cluster } from './cluster.ts';
+import type { Cluster, Reply } from './cluster.ts';
 import type { Project } from './projects.ts';
 import { Violation, type State } from './state.ts';
 import { Writes } from './writes.ts';
@@ -16,6 +16,9 @@ export class Client {
   /** The last time at which the database responded. */
   servedMs = 0;
   isServed = false;
+  lastReply: Reply | null = null;
+  /** The hosts' wall clock at each acknowledged write. */
+  readonly history: { readonly id: string; readonly atMs: number; readonly wallMs: number }[] = [];
   readonly #cluster: Cluster;
   readonly #state: State;
   #count = 0;
@@ -75,14 +78,18 @@ export class Client {
     const sentMs = this.#cluster.nowMs();
     const reply = await this.#cluster.request(through, this.project, id);
     if (reply === null) return null;
+    this.lastReply = reply;
     try {
       this.writes.checkReply(reply, sentMs);
     } catch (error) {
       if (!(error instanceof Violation)) throw error;
       this.violation ??= error;
     }
-    if (id !== null && reply.writes.includes(id))
-      this.writes.acknowledge({ id, host: reply.host, atMs: this.#cluster.nowMs() });
+    if (id !== null && reply.writes.includes(id)) {
+      const atMs = this.#cluster.nowMs();
+      this.writes.acknowledge({ id, host: reply.host, atMs });
+      this.history.push({ id, atMs, wallMs: this.#cluster.wallMs?.() ?? Date.now() });
+    }
     return reply.host;
   }
 }

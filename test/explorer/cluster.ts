@@ -28,9 +28,11 @@ export interface Disk {
 }
 
 export interface Cluster {
-  /** Whether `jump` works. Real test hosts share the clock of their machine. */
+  /** Whether `jump` and the extras of a setup work. Real test hosts share the clock of their machine. */
   readonly canJump: boolean;
   nowMs(): number;
+  /** The hosts' wall clock, if it is not that of this machine. */
+  wallMs?(): number;
   wait(delayMs: number): Promise<void>;
   trellis(host: string, args: readonly string[], input?: string): Promise<CommandResult>;
   writeFile(host: string, path: string, text: string): void;

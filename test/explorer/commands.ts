@@ -1,6 +1,7 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
+import { repositoryArgs } from './extras.ts';
 import { composePath } from './projects.ts';
-import { role } from './setup.ts';
+import { role, type Extra } from './setup.ts';
 import type { CommandStep } from './steps.ts';
 
 /** Randomly chosen values for a command's arguments. */
@@ -90,7 +91,28 @@ export const otherCommands: Group = {
   'storage discard': { weight: 2, args: ofQuarantined },
 };
 
-export const generated: Group = { ...serviceCommands, ...hostCommands, ...otherCommands };
+/** The commands for each extra of a cluster. */
+export const extraCommands: Readonly<Record<Extra, Group>> = {
+  backups: {
+    'backup run': { weight: 4, args: () => 'shop' },
+    'backup restore': {
+      weight: 8,
+      args: ({ pick, host }) => `shop ${pick('', '', `--on ${host}`, '--as copy')}`,
+    },
+    'backup resume': { weight: 1, args: () => 'shop' },
+    'backup check': { weight: 1, args: () => 'offsite' },
+    'repository add': { weight: 1, args: () => repositoryArgs },
+    'repository init': { weight: 1, args: () => 'offsite' },
+    'repository rm': { weight: 1, args: () => 'offsite' },
+    'storage rm': { weight: 1, args: ({ pick }) => pick('shop', 'copy') },
+  },
+};
+
+export const generated: Group = Object.fromEntries(
+  [...Object.values(extraCommands), serviceCommands, hostCommands, otherCommands].flatMap((group) =>
+    Object.entries(group),
+  ),
+);
 
 /** Commands that stop something on purpose, and those that undo them. */
 const opposites: readonly (readonly [RegExp, string])[] = [

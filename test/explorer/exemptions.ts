@@ -59,8 +59,8 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     ],
   ],
   [
-    'It needs a backup repository, which the explorer has none of yet',
-    ['repository *', 'backup *', 'storage rm'],
+    'It backs up the configuration, with a plugin that simulated hosts do not run',
+    ['backup create', 'backup cluster'],
   ],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],

@@ -1,6 +1,6 @@
 /** Runs one sequence on a cluster and checks it. Read this file first. */
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
-import type { Cluster } from './cluster.ts';
+import type { Cluster, CommandResult } from './cluster.ts';
 import { act, isolate, powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { checkRecovery } from './recovery.ts';
@@ -48,7 +48,10 @@ export async function explore(
       print(`> ${formatStep(step)}`);
       steps.push(step);
       if (run.state.isWriting) await Promise.all(run.clients.map((client) => client.probe(true)));
-      if (!(await runStep(run, step))) steps.pop();
+      if (!(await runStep(run, step))) {
+        if ('expected' in step) throw new Violation('Outcome', `\`${step.line}\` could not run`);
+        steps.pop();
+      }
       run.throwIfFailed();
       await run.checkDisks();
     }
@@ -77,6 +80,8 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 /** Creates the cluster, and waits until every project has its first write on all of its hosts. */
 async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
+  if (state.setup.extras.length > 0 && !state.canJump)
+    throw new Violation('Setup', `only simulated hosts have ${state.setup.extras.join(' and ')}`);
   await operator.createCluster();
   for (const client of run.clients) {
     const { name } = client.project;
@@ -148,6 +153,7 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   const finished = runCommand(run, host, step.line).then((result) => {
     if (outputOf(result).includes('error USAGE'))
       throw new Violation('Setup', `\`${step.line}\` is malformed: ${outputOf(result)}`);
+    checkOutcome(step, result);
     run.unsettledUntilMs = Math.max(run.unsettledUntilMs, run.cluster.nowMs() + commandEffectMs);
   });
   if (!step.isBackground) return await finished.then(() => true);
@@ -156,6 +162,13 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   void Promise.allSettled([finished.then(() => run.background.delete(finished))]);
   await run.wait(headStartMs);
   return true;
+}
+
+function checkOutcome({ line, expected }: CommandStep, result: CommandResult): void {
+  if (expected === undefined) return;
+  const [outcome, output] = [result.code === 0 ? 'ok' : 'fails', outputOf(result)];
+  if (outcome !== expected.outcome || !new RegExp(expected.pattern, 's').test(output))
+    throw new Violation('Outcome', `\`${line}\` exited with ${result.code}:\n${output}`);
 }
 
 async function join(run: Run, name: string): Promise<boolean> {

@@ -3,10 +3,17 @@
  * a host meet. Each seed therefore chooses a few kinds of steps from each group, and uses them in rounds of random order.
  */
 import { SimRandom } from '../sim/sim-random.ts';
-import { generated, hostCommands, otherCommands, serviceCommands, type Group } from './commands.ts';
+import {
+  extraCommands,
+  generated,
+  hostCommands,
+  otherCommands,
+  serviceCommands,
+  type Group,
+} from './commands.ts';
 import { isPossible } from './faults.ts';
 import { features, type Feature, type Project } from './projects.ts';
-import type { Setup } from './setup.ts';
+import { extras, type Setup } from './setup.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
 
@@ -45,7 +52,7 @@ export class Generator {
   #left: number;
   #previous: HostState | null = null;
 
-  constructor(seed: number) {
+  constructor(seed: number, { hasExtras = false } = {}) {
     const random = new SimRandom(`explorer/${seed}`);
     this.#random = random;
     const hasStaging = random.chance(0.08);
@@ -58,7 +65,9 @@ export class Generator {
         (isTiered && tiers.includes(one)) || own.chance(one === 'shared-network' ? 0.3 : 0.06);
       return { name, features: features.filter(isChosen) };
     });
-    this.setup = { layout: random.pick(layouts), hasStaging, projects };
+    const layout = random.pick(layouts);
+    const extra = hasExtras && seed % 3 === 0 ? extras[(seed / 3) % extras.length] : undefined;
+    this.setup = { layout, hasStaging, extras: extra === undefined ? [] : [extra], projects };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
     // The other seeds heal their faults while the cluster is still reacting to them.
@@ -69,6 +78,13 @@ export class Generator {
     const sometimes = [faults, hosts, this.#commands(otherCommands)].filter(() =>
       random.chance(0.4),
     );
+    if (extra !== undefined) {
+      const own = this.#commands(extraCommands[extra]);
+      always.push(own, own);
+    }
+    // The first scheduled backup.
+    if (extra === 'backups')
+      this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
     this.#kinds = [...always, ...sometimes].map((group) =>
       random.pick(group.flatMap(([weight, kind]) => Array.from({ length: weight }, () => kind))),
     );
@@ -118,7 +134,7 @@ export class Generator {
       const kind: Kind = (state, project) => {
         // As a fault is healed when it is chosen again, a project that is down is applied again.
         const words = chosen === 'down' && this.#down.has(project) ? 'apply' : chosen;
-        const command = generated[words]!;
+        const command = group[words] ?? generated[words]!;
         const usable = state.usable(state.envOf(project));
         if (usable.length === 0) return [];
         const target = this.#target(state, project);

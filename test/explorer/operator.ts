@@ -1,5 +1,6 @@
 /** Runs commands as an operator would: logs in when asked to, and creates and joins hosts. */
 import type { Cluster, CommandResult } from './cluster.ts';
+import { preparationOf } from './extras.ts';
 import { composePath, filesOf } from './projects.ts';
 import { hostsOf, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
@@ -56,6 +57,7 @@ export class Operator {
     await this.until(`the voters of ${count} hosts are chosen`, async () => {
       return (await this.voters('h1')).length >= (count < 3 ? 1 : 3);
     });
+    for (const line of preparationOf(setup).commands) await this.#must('h1', `${line} --yes`);
     for (const project of setup.projects) {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.#must(host!.name, `apply -f ${composePath(project)} --no-push --yes`);
@@ -66,8 +68,13 @@ export class Operator {
   async install(host: HostState): Promise<void> {
     await this.#cluster.act(host.name, 'power on');
     Object.assign(host, { isOn: true, hasDaemon: true });
-    const files = this.#state.setup.projects.flatMap((project) => Object.entries(filesOf(project)));
-    for (const [path, text] of [...files, [passphrasePath, passphrase] as const])
+    const { setup } = this.#state;
+    const { files, settings } = preparationOf(setup);
+    const ofProjects = setup.projects.map((one) =>
+      filesOf(one, one.name === 'shop' ? settings : {}),
+    );
+    const all = [...ofProjects, files, { [passphrasePath]: passphrase }];
+    for (const [path, text] of all.flatMap((one) => Object.entries(one)))
       this.#cluster.writeFile(host.name, path, text);
   }
 

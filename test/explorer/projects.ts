@@ -32,8 +32,8 @@ export function composePath({ name }: Pick<Project, 'name'>): string {
   return `/root/${name}/compose.yaml`;
 }
 
-/** Returns a project's files by their paths. */
-export function filesOf(project: Project): Readonly<Record<string, string>> {
+/** Returns a project's files by their paths. `settings` are added to `x-trellis`. */
+export function filesOf(project: Project, settings: object = {}): Readonly<Record<string, string>> {
   const { name } = project;
   const has = (feature: Feature): boolean => project.features.includes(feature);
   const common = { image, restart: 'unless-stopped', stop_grace_period: '3s' };
@@ -60,6 +60,7 @@ export function filesOf(project: Project): Readonly<Record<string, string>> {
     volumes: { data: null, ...(has('second-volume') && { uploads: null }) },
     ...(has('secret') && { secrets: { password: { file: './password' } } }),
     'x-trellis': {
+      ...settings,
       paths: { [hostFile]: 'local' },
       ...(has('site') && {
         sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },

@@ -5,12 +5,13 @@
 import { commands } from '../../daemon/cli/table.ts';
 import type { CommandResult } from './cluster.ts';
 import { outputOf } from './operator.ts';
+import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
 import { Violation, type HostState } from './state.ts';
 
 /** Commands with which an operator chooses to run a service on other data. */
 const replacesData =
-  /^(lease force-active|env force-voters|storage (restore|rollback|init))\b|^apply .*--empty/;
+  /^(lease force-active|env force-voters|backup restore|storage (restore|rollback|init))\b|^apply .*--empty/;
 /** Commands with which an operator chooses to give up a copy. */
 const deletesData = /^storage discard\b|^(leave|host remove) .*--force\b/;
 /** The exit codes of a command that timed out or was killed, and so may still take effect. */
@@ -57,12 +58,15 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
   const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
   const preview = await previewOf(run, host.name, line);
   const named = clients.filter(({ project }) => preview?.includes(project.name));
+  const restore = await planRestore(run, host.name, line);
   const startMs = cluster.nowMs();
   const settledUntilMs = run.unsettledUntilMs;
   const steady = clients.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
-  const consents = replacesData.test(line) ? named.map(({ writes }) => writes.consent()) : [];
+  const consents = replacesData.test(line)
+    ? named.map(({ writes }) => writes.consent(restore?.lostFromMs))
+    : [];
 
-  const result = host.hasDaemon ? await operator.run(host.name, line) : notRun;
+  const result = host.hasDaemon ? await operator.run(host.name, restore?.line ?? line) : notRun;
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
   for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
@@ -75,6 +79,7 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
       if (!isServed || removed !== undefined || !host.isMember) writes.keepOnly(onDisks);
 
   await run.wait(effectMs);
+  if (result.code === 0) await restore?.check();
   const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
   const surprised = steady.find(
     (client) => client.interruptedMs > startMs && !named.includes(client),

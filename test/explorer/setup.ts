@@ -10,10 +10,18 @@ export const layouts = {
   five: { data: 5, witnesses: 0 },
 } as const;
 
+/**
+ * What only simulated clusters can have.
+ * - `backups`: `shop` is backed up every hour.
+ */
+export const extras = ['backups'] as const;
+export type Extra = (typeof extras)[number];
+
 export interface Setup {
   readonly layout: keyof typeof layouts;
   /** Whether there is a second environment with one host. It runs the project `blog`, if there is one. */
   readonly hasStaging: boolean;
+  readonly extras: readonly Extra[];
   readonly projects: readonly Project[];
 }
 

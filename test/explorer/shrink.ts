@@ -36,5 +36,6 @@ export async function shrink(
 const simplifications: readonly ((setup: Setup) => Partial<Setup>)[] = [
   ({ projects }) => ({ hasStaging: false, projects: projects.slice(0, 1) }),
   ({ projects }) => ({ projects: projects.map(({ name }) => ({ name, features: [] })) }),
+  () => ({ extras: [] }),
   ({ layout }) => (layouts[layout].data > 3 ? { layout: 'three' } : {}),
 ];

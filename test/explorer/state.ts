@@ -71,6 +71,8 @@ export class Violation extends Error {
   readonly check:
     | 'Setup'
     | 'Writes'
+    | 'Outcome'
+    | 'Restore'
     | 'Truth'
     | 'Advice'
     | 'Preview'

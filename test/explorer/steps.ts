@@ -1,6 +1,6 @@
 /** The steps of a sequence, and their text form, which the explorer prints and `sequences.txt` stores. */
 import { features, type Feature, type Project } from './projects.ts';
-import { layouts, type Setup } from './setup.ts';
+import { extras, layouts, type Setup } from './setup.ts';
 import type { State } from './state.ts';
 
 export const hostActions = [
@@ -23,6 +23,8 @@ export interface CommandStep {
   readonly line: string;
   /** Whether the next step begins while the command runs. */
   readonly isBackground: boolean;
+  /** The outcome that a handwritten sequence requires, with a regular expression for the output. */
+  readonly expected?: { readonly outcome: string; readonly pattern: string };
 }
 
 export type Step =
@@ -53,8 +55,11 @@ export function sourceOf({ steps }: Sequence): StepSource {
 
 export function formatStep(step: Step): string {
   switch (step.kind) {
-    case 'command':
-      return `${step.host}: trellis ${step.line}${step.isBackground ? ' &' : ''}`;
+    case 'command': {
+      const { host, line, isBackground, expected } = step;
+      const end = expected === undefined ? '' : ` -> ${expected.outcome} ${expected.pattern}`;
+      return `${host}: trellis ${line}${isBackground ? ' &' : ''}${end.trimEnd()}`;
+    }
     case 'host':
       return `${step.host}: ${step.action}`;
     case 'join':
@@ -77,7 +82,7 @@ export function formatStep(step: Step): string {
 
 export function formatSequence({ setup, steps }: Sequence): string {
   return [
-    `cluster ${setup.layout}${setup.hasStaging ? ' staging' : ''}`,
+    [`cluster ${setup.layout}${setup.hasStaging ? ' staging' : ''}`, ...setup.extras].join(' '),
     ...setup.projects.map((project) => ['project', project.name, ...project.features].join(' ')),
     ...steps.map(formatStep),
   ].join('\n');
@@ -90,8 +95,10 @@ function parseStep(text: string): Step {
   if (host !== undefined && action !== undefined) return { kind: 'host', host, action };
   if (host !== undefined && rest === 'join') return { kind: 'join', host };
   if (host !== undefined && rest.startsWith('trellis ')) {
-    const line = rest.replaceAll(/^trellis | &$/g, '');
-    return { kind: 'command', host, line, isBackground: rest.endsWith(' &') };
+    const [command = '', outcome, pattern = ''] = rest.split(/ -> (ok|fails) ?/);
+    const expected = outcome !== undefined && { expected: { outcome, pattern } };
+    const line = command.replaceAll(/^trellis | &$/g, '');
+    return { kind: 'command', host, line, isBackground: command.endsWith(' &'), ...expected };
   }
   if (text === 'heal network') return { kind: 'isolate', hosts: [] };
   if (word === 'isolate') return { kind: 'isolate', hosts: values };
@@ -124,13 +131,18 @@ export function parseSequence(text: string): Sequence {
     .split('\n')
     .map((line) => line.trim())
     .filter((line) => line !== '' && !line.startsWith('#'));
-  const [, layout = '', staging] = /^cluster (\w+)( staging)?$/.exec(first) ?? [];
-  if (!Object.hasOwn(layouts, layout)) throw new Error(`invalid cluster: ${first}`);
+  const [, layout = '', staging, rest = ''] =
+    /^cluster (\w+)( staging)?((?: \w+)*)$/.exec(first) ?? [];
+  const words = rest.split(' ').slice(1);
+  const chosen = extras.filter((one) => words.includes(one));
+  if (!Object.hasOwn(layouts, layout) || chosen.length < words.length)
+    throw new Error(`invalid cluster: ${first}`);
   const isProject = (line: string): boolean => line.startsWith('project ');
   return {
     setup: {
       layout: layout as Setup['layout'],
       hasStaging: staging !== undefined,
+      extras: chosen,
       projects: lines.filter(isProject).map(parseProject),
     },
     steps: lines.filter((line) => !isProject(line)).map(parseStep),

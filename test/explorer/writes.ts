@@ -47,8 +47,8 @@ export class Writes {
   }
 
   /** Records consent to run the service on other data. Returns a function that ends it, or withdraws it on a refusal. */
-  consent(): (endMs: number | null) => void {
-    const open = { fromMs: Number.NEGATIVE_INFINITY, untilMs: Number.POSITIVE_INFINITY };
+  consent(fromMs = Number.NEGATIVE_INFINITY): (endMs: number | null) => void {
+    const open = { fromMs, untilMs: Number.POSITIVE_INFINITY };
     this.#records.push(open);
     return (endMs) => {
       if (endMs === null) this.#records = this.#records.filter((record) => record !== open);

@@ -9,8 +9,8 @@ import { SimulatorThread, type Job } from './machines/thread.ts';
 const thread = new SimulatorThread();
 afterAll(() => thread[Symbol.asyncDispose]());
 
-const known = parseSequences(
-  readFileSync(new URL('../explorer/sequences.txt', import.meta.url), 'utf8'),
+const known = ['sequences.txt', 'simulated-sequences.txt'].flatMap((name) =>
+  parseSequences(readFileSync(new URL(`../explorer/${name}`, import.meta.url), 'utf8')),
 );
 const seeds = Array.from({ length: testSize({ quick: 10, full: 500 }) }, (_, index) => index + 1);
 

@@ -32,6 +32,7 @@ const partial: Readonly<Record<string, string>> = {
   'daemon/guard/mesh/secure-channel.ts': 'secure-channel.ts',
   'daemon/net/local-addresses.ts': 'local-addresses.ts',
   'daemon/trust/certificates.ts': 'certificates.ts',
+  'plugins/backups/restic/locks.ts': 'restic-locks.ts',
   'plugins/generated/daemon.ts': 'plugins.ts',
   'plugins/inventory/inventory.ts': 'inventory.ts',
   'plugins/shared/find-program.ts': 'find-program.ts',
@@ -95,9 +96,13 @@ export function replaceModules(): void {
   });
 }
 
-/** Loads the modules that commands import on demand, because reading them later would take real time. */
+/** Loads the modules that commands and plugins import on demand, because reading them later would take real time. */
 export async function preloadModules(): Promise<void> {
-  const patterns = ['daemon/{cli,compose,operations}/**/*.ts', 'plugins/*/{commands,cli/*}.ts'];
+  const patterns = [
+    'daemon/{cli,compose,operations}/**/*.ts',
+    'plugins/*/{commands,cli/*}.ts',
+    'plugins/{backups,block,capacity,secrets,upgrade}/{daemon,!(ui)/*,operations}.ts',
+  ];
   for (const file of globSync(patterns, { cwd: repository })) {
     const url = new URL(file, repository);
     for (const [, path = ''] of readFileSync(url, 'utf8').matchAll(/\bimport\('(\.[^']+)'\)/g))

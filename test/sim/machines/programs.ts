@@ -1,6 +1,7 @@
 /** The programs that are installed on a simulated machine. Any other program is missing. */
 import type { Readable, Writable } from 'node:stream';
 import { current } from './kernel.ts';
+import { restic } from './restic.ts';
 import { rsync } from './rsync.ts';
 
 export interface Invocation {
@@ -21,6 +22,8 @@ const succeed: Program = () => 0;
 
 export const programs: Readonly<Record<string, Program>> = {
   rsync,
+  restic,
+  cp: rsync,
   sync: succeed,
   // Only flushing uses `find`, to list the files that are not on disk yet.
   find: succeed,

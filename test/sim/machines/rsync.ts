@@ -5,7 +5,7 @@ import type { Inode } from './file-system.ts';
 import { current } from './kernel.ts';
 import type { Invocation } from './programs.ts';
 
-interface Entry extends Pick<Inode, 'kind' | 'mode' | 'mtimeMs'> {
+export interface Entry extends Pick<Inode, 'kind' | 'mode' | 'mtimeMs'> {
   readonly path: string;
   readonly data: string;
 }
@@ -18,17 +18,17 @@ export async function rsync(invocation: Invocation): Promise<number> {
   const { args } = invocation;
   const [from = '', to = ''] = args.slice(-2);
   if (args.includes('--sender')) {
-    const entries = list(to);
+    const entries = listFiles(to);
     invocation.pipe(1).write(JSON.stringify(entries ?? []));
     return entries === null ? partialExit : 0;
   }
-  if (!args.includes('-e')) return update(to, list(from), args);
+  if (!args.includes('-e')) return updateFiles(to, listFiles(from), args);
   invocation.pipe(relayOut).end(`${remoteCommand.replaceAll(' ', '\n')}\n\n`);
   const received = await text(invocation.pipe(relayIn)).catch(() => '');
-  return received === '' ? streamErrorExit : update(to, JSON.parse(received) as Entry[], args);
+  return received === '' ? streamErrorExit : updateFiles(to, JSON.parse(received) as Entry[], args);
 }
 
-function list(root: string): readonly Entry[] | null {
+export function listFiles(root: string): readonly Entry[] | null {
   const { files } = current().machine;
   const directory = files.find(root);
   if (directory === null) return null;
@@ -41,7 +41,11 @@ function list(root: string): readonly Entry[] | null {
   }));
 }
 
-function update(root: string, entries: readonly Entry[] | null, args: readonly string[]): number {
+export function updateFiles(
+  root: string,
+  entries: readonly Entry[] | null,
+  args: readonly string[] = [],
+): number {
   if (entries === null) return partialExit;
   const { files } = current().machine;
   const trustsTimes = !args.includes('--ignore-times') && !args.includes('--checksum');

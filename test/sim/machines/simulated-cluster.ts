@@ -1,5 +1,6 @@
 /** The explorer's view of simulated machines. */
 import { hash } from 'node:crypto';
+import { posix } from 'node:path';
 import {
   brokenPluginPath,
   commandMsMax,
@@ -13,6 +14,7 @@ import { dataPath, logName, type Project } from '../../explorer/projects.ts';
 import type { HostAction } from '../../explorer/steps.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
+import { programs } from './programs.ts';
 import { runCommand, startDaemon } from './trellis.ts';
 
 const daemonStartMs = 50;
@@ -30,6 +32,8 @@ export class SimulatedCluster implements Cluster {
     this.kernel = new Kernel('machines', print);
     for (let count = 0; count < hostCount; count++) {
       const machine = new Machine(this.kernel);
+      for (const name of Object.keys(programs))
+        machine.files.put(posix.resolve('/usr/bin', name), '');
       this.#machines.set(machine.name, machine);
     }
   }
@@ -42,6 +46,10 @@ export class SimulatedCluster implements Cluster {
 
   nowMs(): number {
     return this.kernel.nowMs;
+  }
+
+  wallMs(): number {
+    return this.kernel.wallMs;
   }
 
   wait(delayMs: number): Promise<void> {

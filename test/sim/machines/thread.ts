@@ -35,7 +35,7 @@ export interface StepOutput {
 
 export class SimulatorThread {
   readonly #worker = new Worker(new URL('worker.ts', import.meta.url), {
-    env: {},
+    env: { PATH: '/usr/bin' },
     execArgv: [],
     resourceLimits: { maxYoungGenerationSizeMb: 192 },
   });

@@ -75,12 +75,13 @@ describe('the Writes check', () => {
 });
 
 describe('a sequence', () => {
-  const text = `cluster five staging
+  const text = `cluster five staging backups
 project shop replicas secret
 project blog
 h2: power off
 isolate h1 h3
 h1: trellis lease park shop --yes &
+h1: trellis backup run shop -> fails is (paused|parked)
 wait 0.5s
 heal network
 jump 26h

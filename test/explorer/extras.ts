@@ -1,0 +1,37 @@
+/** The files, commands and Compose settings with which the operator sets up the extras of a cluster. */
+import type { Extra, Setup } from './setup.ts';
+
+interface Preparation {
+  readonly files?: Readonly<Record<string, string>>;
+  /** They run before the projects are applied. */
+  readonly commands?: readonly string[];
+  /** The additions to `x-trellis` of `shop`. */
+  readonly settings?: object;
+}
+
+export const repositoryArgs =
+  'offsite s3:https://s3.invalid/backups --password-secret backup-password --credentials-secret backup-s3';
+
+const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
+  backups: () => ({
+    files: {
+      '/root/backup-password': 'the first password',
+      '/root/s3.env': 'AWS_ACCESS_KEY_ID=explorer\nAWS_SECRET_ACCESS_KEY=simulated',
+    },
+    commands: [
+      'secret put backup-password /root/backup-password',
+      'secret put backup-s3 /root/s3.env',
+      `repository add ${repositoryArgs}`,
+    ],
+    settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
+  }),
+};
+
+export function preparationOf(setup: Setup): Required<Preparation> {
+  const all = setup.extras.map((extra) => preparations[extra](setup));
+  return {
+    files: Object.fromEntries(all.flatMap(({ files = {} }) => Object.entries(files))),
+    commands: all.flatMap(({ commands = [] }) => commands),
+    settings: Object.fromEntries(all.flatMap(({ settings = {} }) => Object.entries(settings))),
+  };
+}
