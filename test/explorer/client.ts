@@ -1,6 +1,7 @@
 /** A client outside the cluster. It probes one project's database through every host, writes to it, and checks each reply. */
 import type { Cluster, Reply } from './cluster.ts';
 import type { Project } from './projects.ts';
+import { Secret } from './secrets.ts';
 import { Violation, type State } from './state.ts';
 import { Writes } from './writes.ts';
 
@@ -9,6 +10,7 @@ const probeEveryMs = 250;
 export class Client {
   readonly project: Project;
   readonly writes: Writes;
+  readonly secret: Secret;
   /** The first failed check. */
   violation: Violation | null = null;
   /** The last time at which the database did not respond, or had moved. */
@@ -30,6 +32,7 @@ export class Client {
     this.#cluster = cluster;
     this.#state = state;
     this.project = project;
+    this.secret = new Secret(project.name);
     this.writes = new Writes(project.name);
   }
 

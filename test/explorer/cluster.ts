@@ -19,6 +19,8 @@ export interface Reply {
   readonly host: string;
   /** All writes in the data that the instance reads. A write is acknowledged if its own reply contains it. */
   readonly writes: readonly string[];
+  /** The content of the instance's secret. Only simulated databases report it. */
+  readonly password?: string | undefined;
 }
 
 export interface Disk {

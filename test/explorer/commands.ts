@@ -27,6 +27,7 @@ export interface GeneratedCommand {
 
 const ofProject = ({ project }: Choices): string => project;
 const ofDatabase = ({ project }: Choices): string => `${project}-db`;
+const ofSecret = ({ project }: Choices): string => `${project}.password`;
 const ofHost = ({ host }: Choices): string => host;
 const ofRole = ({ host }: Choices): string => `${role} --host ${host}`;
 const ofQuarantined = ({ quarantined }: Choices): string | undefined => quarantined;
@@ -91,6 +92,13 @@ export const otherCommands: Group = {
   'storage discard': { weight: 2, args: ofQuarantined },
 };
 
+export const secretCommands: Group = {
+  'secret put': { weight: 4, args: ofSecret },
+  'secret import': { weight: 1, args: ({ project }) => `- --prefix ${project}.` },
+  'secret rollback': { weight: 2, args: ofSecret },
+  'secret rm': { weight: 1, args: ofSecret },
+};
+
 /** The commands for each extra of a cluster. */
 export const extraCommands: Readonly<Record<Extra, Group>> = {
   backups: {
@@ -109,9 +117,13 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
 };
 
 export const generated: Group = Object.fromEntries(
-  [...Object.values(extraCommands), serviceCommands, hostCommands, otherCommands].flatMap((group) =>
-    Object.entries(group),
-  ),
+  [
+    ...Object.values(extraCommands),
+    secretCommands,
+    serviceCommands,
+    hostCommands,
+    otherCommands,
+  ].flatMap((group) => Object.entries(group)),
 );
 
 /** Commands that stop something on purpose, and those that undo them. */

@@ -49,7 +49,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     [
       'config *',
       'file *',
-      'secret *',
       'image *',
       'conflicts pick',
       'import',
@@ -61,6 +60,10 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   [
     'It backs up the configuration, with a plugin that simulated hosts do not run',
     ['backup create', 'backup cluster'],
+  ],
+  [
+    'It stores a random value as `secret put` does, and no project has a generated secret',
+    ['secret renew'],
   ],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],

@@ -8,6 +8,7 @@ import {
   generated,
   hostCommands,
   otherCommands,
+  secretCommands,
   serviceCommands,
   type Group,
 } from './commands.ts';
@@ -62,7 +63,9 @@ export class Generator {
       const own = random.fork(name);
       const isTiered = own.chance(0.08);
       const isChosen = (one: Feature): boolean =>
-        (isTiered && tiers.includes(one)) || own.chance(one === 'shared-network' ? 0.3 : 0.06);
+        (one === 'secret' && seed % 7 === 0) ||
+        (isTiered && tiers.includes(one)) ||
+        own.chance(one === 'shared-network' ? 0.3 : 0.06);
       return { name, features: features.filter(isChosen) };
     });
     const layout = random.pick(layouts);
@@ -82,6 +85,8 @@ export class Generator {
       const own = this.#commands(extraCommands[extra]);
       always.push(own, own);
     }
+    if (projects.some((one) => one.features.includes('secret')))
+      always.push(this.#commands(secretCommands));
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });

@@ -13,6 +13,12 @@ export function outputOf({ stdout, stderr }: CommandResult): string {
   return `${stderr}${stdout}`.trim();
 }
 
+/** Returns the standard input of a command. The time makes the value of a secret unique. */
+export function inputOf(line: string, nowMs: number): string {
+  if (line.startsWith('secret import ')) return `password=value-${nowMs}`;
+  return line.startsWith('secret put ') ? `value-${nowMs}` : '';
+}
+
 export class Operator {
   readonly #cluster: Cluster;
   readonly #state: State;
@@ -25,8 +31,8 @@ export class Operator {
   }
 
   /** Runs a command, and prints it with its output. */
-  async run(host: string, line: string): Promise<CommandResult> {
-    const result = await this.#run(host, line);
+  async run(host: string, line: string, input?: string): Promise<CommandResult> {
+    const result = await this.#run(host, line, input);
     this.#print(`${host}: trellis ${line} exited with ${result.code}`);
     for (const text of outputOf(result).split('\n')) this.#print(`    ${text}`);
     return result;
@@ -105,14 +111,13 @@ export class Operator {
     if (result.code !== 0) throw new Violation('Setup', `${line} failed: ${outputOf(result)}`);
   }
 
-  async #run(host: string, line: string): Promise<CommandResult> {
+  async #run(host: string, line: string, input = inputOf(line, 0)): Promise<CommandResult> {
     const args = line.split(' ');
     if (line.startsWith('plan apply ID'))
       args[2] = (await this.query<{ id: string }>(host, 'plan'))?.id ?? 'unknown';
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);
-    const input = line.startsWith('secret put ') ? 'new value' : '';
     const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args, input);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;

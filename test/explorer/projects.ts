@@ -20,6 +20,7 @@ export interface Project {
 /** With a registry in its name, `apply` does not push the image. Every host has it or pulls it. */
 export const image = '127.0.0.1:5000/writer:1';
 export const dataPath = '/data';
+export const firstPassword = 'not a secret';
 export const logName = 'writes';
 /** A file that tells the database on which host it runs. */
 export const hostFile = '/etc/hostname';
@@ -67,5 +68,5 @@ export function filesOf(project: Project, settings: object = {}): Readonly<Recor
       }),
     },
   };
-  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: 'not a secret' };
+  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: firstPassword };
 }

@@ -59,6 +59,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
   const attempt = async (line: string): Promise<readonly string[]> => {
     const host = state.host(anyHost());
     if (ran.has(line) || host === undefined || !mayRun(run, host, line)) return [];
+    client.secret.checkAdvice(line);
     const result = await runCommand(run, host, line);
     await run.checkDisks();
     if (result.code === 0) ran.add(line);
@@ -144,7 +145,7 @@ async function untilRecovered(
       );
       problem =
         down === undefined
-          ? null
+          ? client.secret.problemWith(client.lastReply?.password)
           : `${down.name} runs ${down.running} of ${down.desired} instances`;
     }
     run.throwIfFailed();

@@ -4,7 +4,7 @@
  */
 import { commands } from '../../daemon/cli/table.ts';
 import type { CommandResult } from './cluster.ts';
-import { outputOf } from './operator.ts';
+import { inputOf, outputOf } from './operator.ts';
 import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
 import { Violation, type HostState } from './state.ts';
@@ -66,10 +66,22 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
     ? named.map(({ writes }) => writes.consent(restore?.lostFromMs))
     : [];
 
-  const result = host.hasDaemon ? await operator.run(host.name, restore?.line ?? line) : notRun;
+  const input = inputOf(line, startMs);
+  const isAlone = (): boolean =>
+    run.background.size === 0 &&
+    startMs >= run.unsettledUntilMs &&
+    state.members(host.env).every((one) => one.hasDaemon && !one.isIsolated && !one.isDiskFull);
+  const wasAlone = isAlone();
+  const result = host.hasDaemon
+    ? await operator.run(host.name, restore?.line ?? line, input)
+    : notRun;
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
   for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
+  for (const { secret } of clients) {
+    secret.record(line, input, result.code === 0 && wasAlone && isAlone());
+    secret.mayBeLost ||= mayHaveActed && /^(leave|host remove) .*--force\b/.test(line);
+  }
   const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });

@@ -73,6 +73,7 @@ export class Violation extends Error {
     | 'Writes'
     | 'Outcome'
     | 'Restore'
+    | 'Secrets'
     | 'Truth'
     | 'Advice'
     | 'Preview'

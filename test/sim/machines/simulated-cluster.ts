@@ -105,16 +105,25 @@ export class SimulatedCluster implements Cluster {
     this.kernel.timerStepMs = slowTimerStepMs;
   }
 
-  async request(host: string, { name }: Project, write: string | null): Promise<Reply | null> {
+  async request(
+    host: string,
+    { name, features }: Project,
+    write: string | null,
+  ): Promise<Reply | null> {
     const { engine, files } = this.#machine(host);
-    const directory = engine
+    const mounted = engine
       .executing()
-      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))
-      ?.mounted.get(dataPath);
+      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))?.mounted;
+    const directory = mounted?.get(dataPath);
     if (directory === undefined) return null;
     if (write !== null && !files.isFull) files.append(directory, logName, `${write}\n`);
     const log = directory.entries.get(logName)?.data.toString() ?? '';
-    return { host, writes: log.split('\n') };
+    const secret = mounted?.get('/run/secrets/password')?.data.toString() ?? '';
+    return {
+      host,
+      writes: log.split('\n'),
+      ...(features.includes('secret') && { password: secret }),
+    };
   }
 
   async readDisk(host: string): Promise<Disk> {
