@@ -1,5 +1,5 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
-import { repositoryArgs } from './extras.ts';
+import { releases, repositoryArgs } from './extras.ts';
 import { composePath } from './projects.ts';
 import { role, type Extra } from './setup.ts';
 import type { CommandStep } from './steps.ts';
@@ -113,6 +113,15 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'repository init': { weight: 1, args: () => 'offsite' },
     'repository rm': { weight: 1, args: () => 'offsite' },
     'storage rm': { weight: 1, args: ({ pick }) => pick('shop', 'copy') },
+  },
+  upgrade: {
+    upgrade: {
+      weight: 6,
+      args: ({ pick, host }) =>
+        `${pick('--all', host)} --release ${pick('latest', 'latest', releases.broken)} --observe 3s ${pick('--detach', '--timeout 20s')}`,
+    },
+    'upgrade cancel': { weight: 1, args: () => '' },
+    'upgrade rollback': { weight: 2, args: () => '--timeout 20s' },
   },
 };
 

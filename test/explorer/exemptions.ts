@@ -14,6 +14,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'link *',
       'plan approve',
       'plan withdraw',
+      'upgrade approve',
     ],
   ],
   ['It only acknowledges or notifies', ['alert ack', 'host ack', 'channel *', 'check *']],
@@ -32,17 +33,8 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
-    'It installs, rents or copies machines, or replaces the release',
-    [
-      'hw *',
-      'system *',
-      'mirror *',
-      'capacity *',
-      'host reid',
-      'prepare-image',
-      'upgrade',
-      'upgrade *',
-    ],
+    'It installs, rents or copies machines',
+    ['hw *', 'system *', 'mirror *', 'capacity *', 'host reid', 'prepare-image'],
   ],
   [
     'It edits the configuration, and restarts services as `service update` does',

@@ -12,6 +12,9 @@ interface Preparation {
 export const repositoryArgs =
   'offsite s3:https://s3.invalid/backups --password-secret backup-password --credentials-secret backup-s3';
 
+/** The daemon of the broken release exits at once, and the forged one has a wrong signature. */
+export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', latest: '9.1.0' };
+
 const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
   backups: () => ({
     files: {
@@ -25,6 +28,7 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     ],
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
+  upgrade: () => ({}),
 };
 
 export function preparationOf(setup: Setup): Required<Preparation> {

@@ -24,7 +24,8 @@ export function isDestructive(line: string): boolean {
 }
 
 export function definitionOf(line: string): (typeof commands)[number] | undefined {
-  return commands.find(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
+  const matching = commands.filter(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
+  return matching.toSorted((a, b) => b.words.length - a.words.length)[0];
 }
 
 function removedBy(line: string): string {

@@ -13,8 +13,9 @@ export const layouts = {
 /**
  * What only simulated clusters can have.
  * - `backups`: `shop` is backed up every hour.
+ * - `upgrade`: the hosts are installed from a published release.
  */
-export const extras = ['backups'] as const;
+export const extras = ['backups', 'upgrade'] as const;
 export type Extra = (typeof extras)[number];
 
 export interface Setup {

@@ -87,6 +87,11 @@ export class FileSystem {
     return inode;
   }
 
+  symlink(path: string, target: string): void {
+    this.makeDirectories(dirname(path));
+    this.create(path, 'link').data = Buffer.from(target);
+  }
+
   write(inode: Inode, data: Buffer): void {
     if (inode.kind === 'directory') throw systemError('EISDIR', 'is a directory');
     if (data.length > inode.data.length) this.#assertSpace(inode);

@@ -103,8 +103,10 @@ function replaceClocks(): void {
 }
 
 function replaceProcess(): void {
-  const realPid = process.pid;
-  Object.defineProperty(process, 'pid', { get: () => currentOrNull()?.pid ?? realPid });
+  for (const name of ['pid', 'execPath'] as const) {
+    const real = process[name];
+    Object.defineProperty(process, name, { get: () => currentOrNull()?.[name] ?? real });
+  }
   replace(process, 'getuid', () => 0);
   replace(process, 'umask', () => 0o022);
   replace(process, 'kill', ({ machine }, pid: number, signal?: string | number) => {

@@ -91,6 +91,10 @@ export class SimProcess {
   /** Releases what the process has open when it exits. */
   readonly onExit = new Set<() => void>();
   isAlive = true;
+  execPath = '/usr/bin/node';
+  args: readonly string[] = [];
+  /** Handles SIGTERM. */
+  terminate = (): void => this.exit();
 
   constructor(machine: Machine, name: string) {
     this.machine = machine;
@@ -108,6 +112,10 @@ export class SimProcess {
       enter(this);
       work();
     });
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(delayMs, resolve));
   }
 
   exit(): void {

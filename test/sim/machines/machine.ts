@@ -21,6 +21,8 @@ export class Machine {
   readonly processes = new Map<number, SimProcess>();
   /** The listening sockets, by port or path. */
   readonly listeners = new Map<string, SimServer>();
+  /** Additional files that every boot creates. */
+  readonly bootFiles = new Map<string, string>();
   isOn = false;
   bootId = '';
   #bootedMs = 0;
@@ -54,6 +56,7 @@ export class Machine {
     files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
     files.put('/proc/swaps', 'Filename\n');
     files.put('/proc/net/route', routes);
+    for (const [path, text] of this.bootFiles) files.put(path, text);
     files.makeDirectories(cgroupRoot);
     this.engine.boot();
     kernel.connectivityChanged();

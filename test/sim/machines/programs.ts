@@ -1,6 +1,7 @@
 /** The programs that are installed on a simulated machine. Any other program is missing. */
 import type { Readable, Writable } from 'node:stream';
 import { current } from './kernel.ts';
+import { curl, tar } from './releases.ts';
 import { restic } from './restic.ts';
 import { rsync } from './rsync.ts';
 
@@ -24,12 +25,23 @@ export const programs: Readonly<Record<string, Program>> = {
   rsync,
   restic,
   cp: rsync,
+  curl,
+  tar,
+  // Only an upgrade uses `env`, to ask a new build for its version.
+  env: succeed,
+  'systemd-run': async (invocation) => (await import('./upgrade-script.ts')).systemdRun(invocation),
+  systemctl,
   sync: succeed,
   // Only flushing uses `find`, to list the files that are not on disk yet.
   find: succeed,
   ping: () => (current().kernel.isolated.has(current().machine) ? 1 : 0),
   '/bin/sh': shell,
 };
+
+function systemctl({ args: [verb, unit = ''] }: Invocation): number | string {
+  if (verb === 'is-active') return current().machine.process(unit) ? 'active' : 'inactive';
+  return 1;
+}
 
 /** Runs the guard's supervisor. The only other script is the deadman, which acts only if the guard fails. */
 async function shell({ args }: Invocation): Promise<number> {

@@ -25,7 +25,11 @@ function replay(sequence: Sequence, log?: Job['log']): Promise<JobResult> {
 async function simulate(setup: Setup, source: StepSource, log: Job['log']): Promise<JobResult> {
   const print = (line: string): void =>
     void writeSync(1, `${(cluster.nowMs() / 1_000).toFixed(3).padStart(8)} ${line}\n`);
-  const cluster = new SimulatedCluster(hostCountOf(setup), log === 'full' ? print : null);
+  const cluster = new SimulatedCluster(
+    hostCountOf(setup),
+    log === 'full' ? print : null,
+    setup.extras,
+  );
   const exploration: Exploration = await cluster.kernel.run(
     explore(cluster, setup, source, log === undefined ? () => undefined : print),
   );

@@ -11,29 +11,35 @@ import {
   type Reply,
 } from '../../explorer/cluster.ts';
 import { dataPath, logName, type Project } from '../../explorer/projects.ts';
+import type { Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
 import { programs } from './programs.ts';
-import { runCommand, startDaemon } from './trellis.ts';
+import { installRelease } from './releases.ts';
+import { runCommand, startDaemon, stopProcess } from './trellis.ts';
+import { revertSwitch } from './upgrade-script.ts';
 
 const daemonStartMs = 50;
-const daemonStopMsMax = 30_000;
 const slowTimerStepMs = 500;
 
 export class SimulatedCluster implements Cluster {
   readonly kernel: Kernel;
   readonly canJump = true;
   readonly #machines = new Map<string, Machine>();
-  readonly #stopDaemon = new Map<Machine, () => void>();
 
-  constructor(hostCount: number, print: ((line: string) => void) | null) {
+  constructor(
+    hostCount: number,
+    print: ((line: string) => void) | null,
+    extras: readonly Extra[] = [],
+  ) {
     // The steps alone determine a run, so that a shrunk sequence needs no seed.
     this.kernel = new Kernel('machines', print);
     for (let count = 0; count < hostCount; count++) {
       const machine = new Machine(this.kernel);
       for (const name of Object.keys(programs))
         machine.files.put(posix.resolve('/usr/bin', name), '');
+      if (extras.includes('upgrade')) installRelease(machine);
       this.#machines.set(machine.name, machine);
     }
   }
@@ -70,14 +76,15 @@ export class SimulatedCluster implements Cluster {
     switch (action) {
       case 'power on':
         machine.boot();
+        revertSwitch(machine, 'the host rebooted during the switch');
         return await this.act(host, 'start daemon');
       case 'power off':
         return machine.powerOff();
       case 'start daemon':
-        this.#stopDaemon.set(machine, startDaemon(machine));
+        startDaemon(machine);
         return await this.wait(daemonStartMs);
       case 'stop daemon':
-        return await this.#stopGracefully(machine);
+        return await stopProcess(machine.process('daemon'), (delayMs) => this.wait(delayMs));
       case 'kill daemon':
         return machine.process('daemon')?.exit();
       case 'fill disk':
@@ -139,13 +146,6 @@ export class SimulatedCluster implements Cluster {
 
   crashes(): readonly string[] {
     return this.kernel.crashes;
-  }
-
-  async #stopGracefully(machine: Machine): Promise<void> {
-    this.#stopDaemon.get(machine)?.();
-    const untilMs = this.nowMs() + daemonStopMsMax;
-    while (machine.process('daemon') !== undefined && this.nowMs() < untilMs) await this.wait(50);
-    machine.process('daemon')?.exit();
   }
 
   #machine(host: string): Machine {

@@ -10,23 +10,55 @@ import { readSettings, type Settings } from '../../../daemon/guard/settings.ts';
 import { GuardCore } from '../../../daemon/lease/core.ts';
 import { resolvePaths } from '../../../daemon/paths.ts';
 import type { Clock, Log } from '../../../daemon/ports.ts';
-import { version } from '../../../daemon/version.ts';
 import type { CommandResult } from '../../explorer/cluster.ts';
+import { releases } from '../../explorer/extras.ts';
 import { current, SimProcess } from './kernel.ts';
 import { cgroupRoot, type Machine } from './machine.ts';
+import { runningBuild } from './modules/running-build.ts';
+import { currentBuildFile } from './releases.ts';
 
-/** Starts the daemon, and returns a function that stops it as SIGTERM does. */
-export function startDaemon(machine: Machine): () => void {
-  const process = new SimProcess(machine, 'daemon');
+const stopMsMax = 30_000;
+
+/** Creates a process of the installed build. */
+function processOf(machine: Machine, name: string): SimProcess {
+  const process = new SimProcess(machine, name);
+  const home = machine.files.find(currentBuildFile)?.data.toString();
+  if (home !== undefined) process.execPath = `${home}/node`;
+  machine.files.symlink(`/proc/${process.pid}/exe`, process.execPath);
+  process.onExit.add(() => machine.files.remove(`/proc/${process.pid}`));
+  return process;
+}
+
+/** Stops a process as systemd does. */
+export async function stopProcess(
+  process: SimProcess | undefined,
+  sleep: (delayMs: number) => Promise<void>,
+): Promise<void> {
+  if (process === undefined) return;
+  process.after(0, () => process.terminate());
+  for (let waitedMs = 0; process.isAlive && waitedMs < stopMsMax; waitedMs += 50) await sleep(50);
+  process.exit();
+}
+
+export async function restartGuard(caller: SimProcess): Promise<void> {
+  const guard = caller.machine.process('guard');
+  await stopProcess(guard, (delayMs) => caller.sleep(delayMs));
+  if (guard !== undefined) void runGuard(guard.args);
+}
+
+export function startDaemon(machine: Machine): void {
+  if (machine.process('daemon') !== undefined) return;
+  const process = processOf(machine, 'daemon');
   let daemon: Daemon | undefined;
   const fail = (error: unknown): void => {
     logOf(process).error('daemon.failed', { error });
     process.exit();
   };
   const start = async (): Promise<void> => {
+    if (process.execPath.includes(releases.broken)) throw new Error('this build is broken');
     daemon = new Daemon({
       paths: resolvePaths({}, { state: null, isRoot: true, home: '/root' }),
-      version,
+      version: runningBuild().version,
       clock: batchingClock(process),
       random: machine.kernel.random,
       log: logOf(process),
@@ -41,7 +73,7 @@ export function startDaemon(machine: Machine): () => void {
     await daemon.start();
   };
   process.after(0, () => void start().catch(fail));
-  return () => void process.after(0, () => void daemon?.stop().then(() => process.exit(), fail));
+  process.terminate = () => void daemon?.stop().then(() => process.exit(), fail);
 }
 
 /**
@@ -67,7 +99,8 @@ export function runGuard(args: readonly string[]): Promise<number> {
   const parent = current();
   const { machine, kernel } = parent;
   if (machine.process('guard') !== undefined) return Promise.resolve(0);
-  const process = new SimProcess(machine, 'guard');
+  const process = processOf(machine, 'guard');
+  process.args = args;
   process.after(0, () => {
     const flags = ['--no-traffic', '--watchdog', 'none'];
     const settings = readSettings([...args, ...flags]) as Settings;
@@ -90,6 +123,7 @@ export function runGuard(args: readonly string[]): Promise<number> {
       makeCore: (start) => new GuardCore(start, kernel.random, clocks.now()),
       exit: () => process.exit(),
     });
+    process.terminate = () => void guard.shutDownGracefully().then(() => process.exit());
     void guard.start();
   });
   return new Promise((resolve) => process.onExit.add(() => parent.after(0, () => resolve(0))));

@@ -1,6 +1,7 @@
 /** `node:fs` on the current machine's files. The repository itself is readable, as an installed release would be. */
 import * as real from 'node:fs';
 import { resolve } from 'node:path';
+import { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { FileSystem, Inode } from '../file-system.ts';
 import { current, systemError, type SimProcess } from '../kernel.ts';
@@ -137,6 +138,13 @@ export function readFileSync(path: Path | number, options?: Encoding): string | 
   const { data, kind } = inodeOf(path);
   if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
   return encoding == null ? Buffer.from(data) : data.toString(encoding);
+}
+
+export function createReadStream(path: Path, options?: { readonly start?: number }): Readable {
+  function* chunks(): Generator<Buffer> {
+    yield Buffer.from(readFileSync(path)).subarray(options?.start);
+  }
+  return Readable.from(chunks(), { objectMode: false });
 }
 
 export function writeFileSync(
