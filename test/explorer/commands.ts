@@ -1,7 +1,7 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
 import { releases, repositoryArgs } from './extras.ts';
 import { composePath } from './projects.ts';
-import { role, type Extra } from './setup.ts';
+import { rentedHost, role, type Extra } from './setup.ts';
 import type { CommandStep } from './steps.ts';
 
 /** Randomly chosen values for a command's arguments. */
@@ -122,6 +122,14 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     },
     'upgrade cancel': { weight: 1, args: () => '' },
     'upgrade rollback': { weight: 2, args: () => '--timeout 20s' },
+  },
+  provider: {
+    apply: {
+      weight: 6,
+      args: ({ pick }) => `-f /root/${pick('release', 'release', 'idle', 'rent')}/roles.yaml`,
+    },
+    'project move': { weight: 3, args: () => `shop ${rentedHost}` },
+    'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
   },
 };
 

@@ -33,8 +33,8 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
-    'It installs, rents or copies machines',
-    ['hw *', 'system *', 'mirror *', 'capacity *', 'host reid', 'prepare-image'],
+    'It installs or copies machines',
+    ['hw *', 'system *', 'mirror *', 'host reid', 'prepare-image'],
   ],
   [
     'It edits the configuration, and restarts services as `service update` does',

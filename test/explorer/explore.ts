@@ -6,7 +6,7 @@ import { outputOf } from './operator.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
-import { hostsOf, type Setup } from './setup.ts';
+import { hostsOf, rentedHost, type Setup } from './setup.ts';
 import { Violation } from './state.ts';
 import {
   formatSequence,
@@ -94,9 +94,19 @@ async function deploy(run: Run): Promise<void> {
         client.writes.isOnDisks((await run.cluster.readDisk(host.name)).writes),
       );
   }
+  if (state.setup.extras.includes('provider')) await untilRented(run);
   // Let the hosts report their copies to each other.
   await run.wait(1_500);
   for (const client of run.clients) client.start();
+}
+
+async function untilRented({ cluster, operator, clients }: Run): Promise<void> {
+  // A role must be short of hosts for five minutes.
+  await cluster.wait(10_000);
+  cluster.jump(300_000);
+  await operator.until(`${rentedHost} has a copy`, async () =>
+    clients[0]!.writes.isOnDisks((await cluster.readDisk(rentedHost)).writes),
+  );
 }
 
 /** Returns false if the step does not apply. */
@@ -174,6 +184,7 @@ function checkOutcome({ line, expected }: CommandStep, result: CommandResult): v
 async function join(run: Run, name: string): Promise<boolean> {
   const host = run.state.host(name)!;
   const [through] = run.state.usable(host.env);
+  if (name === rentedHost) return false;
   if (host.isMember || host.isRemoved || host.isDiskFull || through === undefined) return false;
   if (!host.isOn) await run.operator.install(host);
   await act(run, host, 'start daemon');

@@ -1,5 +1,5 @@
 /** The files, commands and Compose settings with which the operator sets up the extras of a cluster. */
-import type { Extra, Setup } from './setup.ts';
+import { layouts, role, type Extra, type Setup } from './setup.ts';
 
 interface Preparation {
   readonly files?: Readonly<Record<string, string>>;
@@ -29,6 +29,19 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
   upgrade: () => ({}),
+  provider: ({ layout }) => {
+    const { data } = layouts[layout];
+    const file = (minHosts: number, max: number): string =>
+      `apiVersion: trellis/v1\nroles: { ${role}: { minHosts: ${minHosts}, provider: { name: simulated, size: small, max: ${max} } } }`;
+    return {
+      files: {
+        '/root/rent/roles.yaml': file(data + 1, 1),
+        '/root/idle/roles.yaml': file(1, 1),
+        '/root/release/roles.yaml': file(1, 0),
+      },
+      commands: ['apply -f /root/rent/roles.yaml'],
+    };
+  },
 };
 
 export function preparationOf(setup: Setup): Required<Preparation> {

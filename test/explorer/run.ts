@@ -2,7 +2,7 @@
 import { Client } from './client.ts';
 import type { Cluster } from './cluster.ts';
 import { Operator } from './operator.ts';
-import type { Setup } from './setup.ts';
+import { rentedHost, type Setup } from './setup.ts';
 import { State, Violation } from './state.ts';
 
 export class Run {
@@ -29,8 +29,19 @@ export class Run {
     const untilMs = this.cluster.nowMs() + delayMs;
     do {
       await this.cluster.wait(Math.min(1_000, untilMs - this.cluster.nowMs()));
+      await this.followProvider();
       this.throwIfFailed();
     } while (untilMs - this.cluster.nowMs() >= 1);
+  }
+
+  /** Notices that the cluster has rented or released its host. */
+  async followProvider(): Promise<void> {
+    const host = this.state.host(rentedHost);
+    if (host === undefined) return;
+    const { isMember } = await this.cluster.readDisk(rentedHost);
+    if (isMember === (host.isMember || host.isRemoved)) return;
+    const faultless = { isRemoved: false, isDiskFull: false, isPluginBroken: false };
+    Object.assign(host, { isMember, isOn: isMember, hasDaemon: isMember, ...faultless });
   }
 
   throwIfFailed(): void {
@@ -41,6 +52,7 @@ export class Run {
 
   /** Notices hosts that have left, and returns the writes on the disks of the remaining members. */
   async readDisks(): Promise<readonly string[]> {
+    await this.followProvider();
     const writes: string[] = [];
     for (const host of this.state.hosts.filter((one) => one.isMember || one.isRemoved)) {
       const disk = await this.cluster.readDisk(host.name);

@@ -14,8 +14,9 @@ export const layouts = {
  * What only simulated clusters can have.
  * - `backups`: `shop` is backed up every hour.
  * - `upgrade`: the hosts are installed from a published release.
+ * - `provider`: the role has rented one more host.
  */
-export const extras = ['backups', 'upgrade'] as const;
+export const extras = ['backups', 'upgrade', 'provider'] as const;
 export type Extra = (typeof extras)[number];
 
 export interface Setup {
@@ -35,6 +36,7 @@ export interface HostPlan {
 }
 
 export const role = 'main';
+export const rentedHost = `${role}-1`;
 
 export function hostsOf({ layout, hasStaging }: Setup): readonly HostPlan[] {
   const { data, witnesses } = layouts[layout];

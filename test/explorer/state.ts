@@ -1,6 +1,6 @@
 /** The explorer's own record of the hosts, which does not depend on what Trellis reports. */
 import type { Project } from './projects.ts';
-import { envOf, hostsOf, type Setup } from './setup.ts';
+import { envOf, hostsOf, rentedHost, type Setup } from './setup.ts';
 
 export interface HostState {
   readonly name: string;
@@ -30,7 +30,8 @@ export class State {
   constructor(setup: Setup, canJump: boolean) {
     this.setup = setup;
     this.canJump = canJump;
-    this.hosts = hostsOf(setup).map(({ name, env }) => ({
+    const rented = setup.extras.includes('provider') ? [{ name: rentedHost, env: 'prod' }] : [];
+    this.hosts = [...hostsOf(setup), ...rented].map(({ name, env }) => ({
       name,
       env,
       isMember: false,
@@ -54,7 +55,7 @@ export class State {
 
   /** Returns the members on which a command can run. */
   usable(env?: string): readonly HostState[] {
-    return this.members(env).filter(({ hasDaemon }) => hasDaemon);
+    return this.members(env).filter(({ hasDaemon, name }) => hasDaemon && name !== rentedHost);
   }
 
   envOf(project: Project): string {

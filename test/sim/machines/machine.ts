@@ -27,10 +27,10 @@ export class Machine {
   bootId = '';
   #bootedMs = 0;
 
-  constructor(kernel: Kernel) {
+  constructor(kernel: Kernel, name?: string) {
     this.kernel = kernel;
     this.index = kernel.machines.push(this) - 1;
-    this.name = `h${this.index + 1}`;
+    this.name = name ?? `h${this.index + 1}`;
     this.address = `10.0.0.${this.index + 1}`;
     this.files = new FileSystem(() => kernel.wallMs);
     this.engine = new ContainerEngine(this);
@@ -65,6 +65,21 @@ export class Machine {
   powerOff(): void {
     this.isOn = false;
     for (const process of this.processes.values()) process.exit();
+  }
+
+  /** Powers the machine off, and deletes its data, state and containers. */
+  erase(): void {
+    const { files, engine } = this;
+    this.powerOff();
+    files.isFull = false;
+    files.remove('/var/lib/trellis');
+    for (const all of [
+      files.get('/srv').entries,
+      engine.containers,
+      engine.networks,
+      engine.volumes,
+    ])
+      all.clear();
   }
 
   process(name: string): SimProcess | undefined {

@@ -31,6 +31,8 @@ export const programs: Readonly<Record<string, Program>> = {
   env: succeed,
   'systemd-run': async (invocation) => (await import('./upgrade-script.ts')).systemdRun(invocation),
   systemctl,
+  '/etc/trellis/providers/simulated': async (invocation) =>
+    (await import('./provider.ts')).provider(invocation),
   sync: succeed,
   // Only flushing uses `find`, to list the files that are not on disk yet.
   find: succeed,

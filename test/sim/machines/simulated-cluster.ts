@@ -11,7 +11,7 @@ import {
   type Reply,
 } from '../../explorer/cluster.ts';
 import { dataPath, logName, type Project } from '../../explorer/projects.ts';
-import type { Extra } from '../../explorer/setup.ts';
+import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
@@ -35,8 +35,9 @@ export class SimulatedCluster implements Cluster {
   ) {
     // The steps alone determine a run, so that a shrunk sequence needs no seed.
     this.kernel = new Kernel('machines', print);
-    for (let count = 0; count < hostCount; count++) {
-      const machine = new Machine(this.kernel);
+    const machines = Array.from({ length: hostCount }, () => new Machine(this.kernel));
+    if (extras.includes('provider')) machines.push(new Machine(this.kernel, rentedHost));
+    for (const machine of machines) {
       for (const name of Object.keys(programs))
         machine.files.put(posix.resolve('/usr/bin', name), '');
       if (extras.includes('upgrade')) installRelease(machine);

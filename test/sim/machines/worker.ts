@@ -14,6 +14,8 @@ replaceModules();
 replaceGlobals();
 const { runJob } = await import('./run-job.ts');
 const { runScript } = await import('./run-script.ts');
+// `programs.ts` imports it on demand.
+await import('./provider.ts');
 await preloadModules();
 flushCompileCache();
 
