@@ -131,6 +131,13 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'project move': { weight: 3, args: () => `shop ${rentedHost}` },
     'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
   },
+  iscsi: {
+    'pool add': { weight: 1, args: ({ host }) => `${host} --size 6Gi` },
+    'pool rm': { weight: 4, args: ({ host }) => `${host} --timeout 30s` },
+    'pool discard': { weight: 1, args: () => 'shop' },
+    'storage grow': { weight: 2, args: () => 'shop +1Gi --timeout 20s' },
+    'storage repair': { weight: 3, args: () => 'shop' },
+  },
 };
 
 export const generated: Group = Object.fromEntries(

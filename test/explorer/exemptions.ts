@@ -59,7 +59,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
-  ['It needs iSCSI, which simulated hosts lack', ['pool *', 'storage grow', 'storage repair']],
   [
     'It needs btrfs or a second disk, which simulated hosts lack',
     ['storage snapshot', 'storage rollback', 'storage convert', 'storage move'],

@@ -6,7 +6,7 @@ import { outputOf } from './operator.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
-import { hostsOf, rentedHost, type Setup } from './setup.ts';
+import { hostsOf, isOnVolume, rentedHost, type Setup } from './setup.ts';
 import { Violation } from './state.ts';
 import {
   formatSequence,
@@ -86,6 +86,7 @@ async function deploy(run: Run): Promise<void> {
   for (const client of run.clients) {
     const { name } = client.project;
     await operator.until(`${name} accepts a write`, () => client.probe(true));
+    if (isOnVolume(state.setup, client.project)) continue;
     const env = state.envOf(client.project);
     for (const host of hostsOf(state.setup).filter(
       (one) => one.env === env && one.hasRole && !one.isSpare,

@@ -29,6 +29,13 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
   upgrade: () => ({}),
+  iscsi: ({ layout }) => ({
+    commands: Array.from(
+      { length: layouts[layout].data },
+      (_, index) => `pool add h${index + 1} --size 4Gi`,
+    ),
+    settings: { volume: '1Gi' },
+  }),
   provider: ({ layout }) => {
     const { data } = layouts[layout];
     const file = (minHosts: number, max: number): string =>

@@ -1,6 +1,7 @@
 /** Applies and heals faults, and creates a loss record when one of them crashes or isolates a primary. */
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import type { Run } from './run.ts';
+import { isOnVolume } from './setup.ts';
 import type { HostState } from './state.ts';
 import type { HostAction } from './steps.ts';
 
@@ -96,7 +97,8 @@ export async function healAll(run: Run): Promise<void> {
 async function withLossRecords(run: Run, apply: () => Promise<void>): Promise<void> {
   const { cluster, state, clients } = run;
   const primaries = [];
-  for (const client of clients)
+  // A volume has every write in all of its copies, so no fault may lose one.
+  for (const client of clients.filter(({ project }) => !isOnVolume(state.setup, project)))
     for (const host of await primariesOf(run, client.project)) {
       const voters = await votersOf(run, host);
       primaries.push({ client, host, voters, wasOn: host.isOn, wasWell: hasQuorum(host, voters) });

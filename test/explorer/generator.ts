@@ -68,8 +68,10 @@ export class Generator {
         own.chance(one === 'shared-network' ? 0.3 : 0.06);
       return { name, features: features.filter(isChosen) };
     });
-    const layout = random.pick(layouts);
+    const picked = random.pick(layouts);
     const extra = hasExtras && seed % 3 === 0 ? extras[(seed / 3) % extras.length] : undefined;
+    // A volume needs two pools.
+    const layout = extra === 'iscsi' && picked === 'one' ? 'two' : picked;
     this.setup = { layout, hasStaging, extras: extra === undefined ? [] : [extra], projects };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });

@@ -5,6 +5,7 @@
  */
 import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
 import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
+import type { PoolList } from '../../plugins/block/answers.ts';
 import { suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
 import { undoOf } from './commands.ts';
@@ -12,7 +13,7 @@ import { healAll } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { isDestructive, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
-import { role } from './setup.ts';
+import { isOnVolume, role } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
 
@@ -84,7 +85,10 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     problem = await untilRecovered(run, client, anyHost(), limitMs);
     const hosts = await operator.query<{ name: string; roles: string[] }[]>(anyHost(), 'host ls');
     const standbys = hosts?.flatMap(({ name, roles }) => (roles.includes(role) ? name : [])) ?? [];
-    problem ??= await untilReplicated(run, client, standbys, limitMs);
+    const copies = isOnVolume(state.setup, client.project)
+      ? await copyHosts(run, anyHost())
+      : standbys;
+    problem ??= await untilReplicated(run, client, copies, limitMs);
     problem ??= await leftoverPark(run, anyHost());
     if (problem === null) return;
     if (hosts?.every(({ roles }) => !roles.includes(role)) === true)
@@ -107,6 +111,14 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
   }
   const findings = outputOf(await operator.run(anyHost(), 'findings'));
   throw new Violation('Recovery', `${problem}; the findings on ${anyHost()} are:\n${findings}`);
+}
+
+/** Returns the hosts in whose pools the volume has its copies. */
+async function copyHosts({ operator }: Run, host: string): Promise<readonly string[]> {
+  const { volumes = [] } = (await operator.query<PoolList>(host, 'pool ls')) ?? {};
+  return volumes.flatMap(({ copies }) =>
+    copies.flatMap((one) => (one.state === 'left' ? [] : one.host)),
+  );
 }
 
 /** Completes the advice to run `env force-voters`, if hosts that are no longer members have taken their votes along. */

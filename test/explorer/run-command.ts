@@ -13,7 +13,7 @@ import { Violation, type HostState } from './state.ts';
 const replacesData =
   /^(lease force-active|env force-voters|backup restore|storage (restore|rollback|init))\b|^apply .*--empty/;
 /** Commands with which an operator chooses to give up a copy. */
-const deletesData = /^storage discard\b|^(leave|host remove) .*--force\b/;
+const deletesData = /^(storage|pool) discard\b|^(leave|host remove) .*--force\b/;
 /** The exit codes of a command that timed out or was killed, and so may still take effect. */
 const unfinishedCodes = [5, 137];
 /** How long after a command an interruption still counts as its effect. */

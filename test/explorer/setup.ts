@@ -15,8 +15,9 @@ export const layouts = {
  * - `backups`: `shop` is backed up every hour.
  * - `upgrade`: the hosts are installed from a published release.
  * - `provider`: the role has rented one more host.
+ * - `iscsi`: `shop` is on a volume, and the hosts with the role have pools.
  */
-export const extras = ['backups', 'upgrade', 'provider'] as const;
+export const extras = ['backups', 'upgrade', 'provider', 'iscsi'] as const;
 export type Extra = (typeof extras)[number];
 
 export interface Setup {
@@ -55,4 +56,8 @@ export function hostCountOf(setup: Setup): number {
 
 export function envOf({ hasStaging }: Setup, { name }: Project): string {
   return hasStaging && name === 'blog' ? 'staging' : 'prod';
+}
+
+export function isOnVolume(setup: Setup, { name }: Project): boolean {
+  return name === 'shop' && setup.extras.includes('iscsi');
 }

@@ -102,7 +102,10 @@ export class FileSystem {
   /** Appends to a file in a directory that a process has open, wherever that directory is now. */
   append(directory: Inode, name: string, text: string): void {
     if (!directory.entries.has(name)) {
-      directory.entries.set(name, new Inode('file', this.#nextIno++, this.#wallMs(), false));
+      directory.entries.set(
+        name,
+        new Inode('file', this.#nextIno++, this.#wallMs(), directory.isVolatile),
+      );
       this.#touch(directory);
     }
     const file = directory.entries.get(name)!;

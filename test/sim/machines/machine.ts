@@ -7,7 +7,7 @@ import type { SimServer } from './socket.ts';
 
 export const cgroupRoot = '/sys/fs/cgroup';
 
-const volatileDirectories = ['/run', '/proc', '/sys', '/tmp'];
+const volatileDirectories = ['/run', '/proc', '/sys', '/tmp', '/dev/md'];
 /** A routing table with the default gateway 10.0.0.254. */
 const routes = 'Iface\neth0 00000000 FE00000A 0003 0 0 0 00000000 0 0 0\n';
 
@@ -21,8 +21,8 @@ export class Machine {
   readonly processes = new Map<number, SimProcess>();
   /** The listening sockets, by port or path. */
   readonly listeners = new Map<string, SimServer>();
-  /** Additional files that every boot creates. */
-  readonly bootFiles = new Map<string, string>();
+  /** Creates further files at every boot. */
+  readonly onBoot = new Set<(machine: Machine) => void>();
   isOn = false;
   bootId = '';
   #bootedMs = 0;
@@ -56,7 +56,7 @@ export class Machine {
     files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
     files.put('/proc/swaps', 'Filename\n');
     files.put('/proc/net/route', routes);
-    for (const [path, text] of this.bootFiles) files.put(path, text);
+    for (const prepare of this.onBoot) prepare(this);
     files.makeDirectories(cgroupRoot);
     this.engine.boot();
     kernel.connectivityChanged();

@@ -1,5 +1,7 @@
 /** The programs that are installed on a simulated machine. Any other program is missing. */
 import type { Readable, Writable } from 'node:stream';
+import { iscsiadm, startTgtd, tgtadm } from './block/iscsi.ts';
+import { blockScript, mdadm, mount, umount } from './block/raid.ts';
 import { current } from './kernel.ts';
 import { curl, tar } from './releases.ts';
 import { restic } from './restic.ts';
@@ -38,11 +40,25 @@ export const programs: Readonly<Record<string, Program>> = {
   find: succeed,
   ping: () => (current().kernel.isolated.has(current().machine) ? 1 : 0),
   '/bin/sh': shell,
+  sh: blockScript,
+  iscsiadm,
+  tgtadm,
+  mdadm,
+  mount,
+  umount,
+  tgtd: startTgtd,
+  modprobe: succeed,
+  udevadm: succeed,
+  'mkfs.ext4': succeed,
+  resize2fs: succeed,
+  stat: () => 'ext2/ext3',
 };
 
-function systemctl({ args: [verb, unit = ''] }: Invocation): number | string {
+function systemctl({ args }: Invocation): number | string {
+  const [verb, unit] = [args[0], args.at(-1)!];
   if (verb === 'is-active') return current().machine.process(unit) ? 'active' : 'inactive';
-  return 1;
+  if (unit === 'trellis-iscsi') return verb === 'enable' ? startTgtd() : 0;
+  return verb === 'daemon-reload' ? 0 : 1;
 }
 
 /** Runs the guard's supervisor. The only other script is the deadman, which acts only if the guard fails. */

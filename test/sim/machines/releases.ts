@@ -34,13 +34,13 @@ function buildOf(version: string): { readonly name: string; readonly files: File
 }
 
 /** Installs the first release as a systemd service. */
-export function installRelease({ files, bootFiles }: Machine): void {
+export function installRelease({ files, onBoot }: Machine): void {
   const build = buildOf(releases.installed);
   const home = `${prefix}/${build.name}`;
   for (const [path, text] of Object.entries(build.files)) files.put(`${home}/${path}`, text);
   files.put(currentBuildFile, home);
   files.put('/etc/systemd/system/trellis.service', '');
-  bootFiles.set('/run/systemd/system/.keep', '');
+  onBoot.add(() => void files.makeDirectories('/run/systemd/system'));
 }
 
 export function curl({ args }: Invocation): number {

@@ -28,8 +28,7 @@ export async function rsync(invocation: Invocation): Promise<number> {
   return received === '' ? streamErrorExit : updateFiles(to, JSON.parse(received) as Entry[], args);
 }
 
-export function listFiles(root: string): readonly Entry[] | null {
-  const { files } = current().machine;
+export function listFiles(root: string, { files } = current().machine): readonly Entry[] | null {
   const directory = files.find(root);
   if (directory === null) return null;
   return [...files.below(directory)].map(([path, { kind, mode, mtimeMs, data }]) => ({

@@ -13,14 +13,16 @@ import {
 import { dataPath, logName, type Project } from '../../explorer/projects.ts';
 import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
+import { allowVolumes, contentOf, writeThrough } from './block/raid.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
 import { programs } from './programs.ts';
 import { installRelease } from './releases.ts';
 import { runCommand, startDaemon, stopProcess } from './trellis.ts';
-import { revertSwitch } from './upgrade-script.ts';
+import { revertSwitch, upgradeUnit } from './upgrade-script.ts';
 
 const daemonStartMs = 50;
+const guardRestartMs = 200;
 const slowTimerStepMs = 500;
 
 export class SimulatedCluster implements Cluster {
@@ -41,6 +43,7 @@ export class SimulatedCluster implements Cluster {
       for (const name of Object.keys(programs))
         machine.files.put(posix.resolve('/usr/bin', name), '');
       if (extras.includes('upgrade')) installRelease(machine);
+      if (extras.includes('iscsi')) machine.onBoot.add(allowVolumes);
       this.#machines.set(machine.name, machine);
     }
   }
@@ -118,13 +121,23 @@ export class SimulatedCluster implements Cluster {
     { name, features }: Project,
     write: string | null,
   ): Promise<Reply | null> {
-    const { engine, files } = this.#machine(host);
+    const machine = this.#machine(host);
+    const { engine, files } = machine;
+    // A real request would wait while the guard's restart keeps the database frozen.
+    if (
+      machine.process(upgradeUnit) !== undefined &&
+      engine.executing().length < engine.containers.size
+    )
+      await this.wait(guardRestartMs);
     const mounted = engine
       .executing()
       .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))?.mounted;
     const directory = mounted?.get(dataPath);
     if (directory === undefined) return null;
-    if (write !== null && !files.isFull) files.append(directory, logName, `${write}\n`);
+    const append = (): void => {
+      if (write !== null) files.append(directory, logName, `${write}\n`);
+    };
+    if (!writeThrough(machine, directory, append)) return null;
     const log = directory.entries.get(logName)?.data.toString() ?? '';
     const secret = mounted?.get('/run/secrets/password')?.data.toString() ?? '';
     return {
@@ -136,12 +149,17 @@ export class SimulatedCluster implements Cluster {
 
   async readDisk(host: string): Promise<Disk> {
     const { files } = this.#machine(host);
-    const logs = [...files.below(files.get('/srv'))].filter(([path]) =>
-      path.endsWith(`/${logName}`),
+    // The files of a mounted volume are volatile, because they are stored in the pools.
+    const own = [...files.below(files.get('/srv'))].flatMap(([path, { data, isVolatile }]) =>
+      isVolatile ? [] : { path, data },
+    );
+    const copies = [...(files.find('/var/lib/trellis-pool/volumes')?.entries.values() ?? [])];
+    const logs = [...own, ...copies.flatMap((one) => contentOf(one)?.entries ?? [])].filter(
+      ({ path }) => path.endsWith(`/${logName}`),
     );
     return {
       isMember: files.find(membershipPath) !== null,
-      writes: logs.flatMap(([, { data }]) => data.toString().split('\n')),
+      writes: logs.flatMap(({ data }) => data.toString().split('\n')),
     };
   }
 

@@ -6,7 +6,7 @@ import type { Invocation } from './programs.ts';
 import { currentBuildFile, prefix } from './releases.ts';
 import { restartGuard, startDaemon, stopProcess } from './trellis.ts';
 
-const unit = 'trellis-upgrade';
+export const upgradeUnit = 'trellis-upgrade';
 const [armedFile, failureFile] = [`${prefix}/.upgrade/armed`, `${prefix}/.upgrade/failure`];
 const healthFile = '/run/trellis/upgrade-health';
 const [pollMs, limitMs] = [200, 60_000];
@@ -15,10 +15,10 @@ export function systemdRun({ args }: Invocation): number {
   const { machine } = current();
   const { files } = machine;
   const [name, seconds] = args.slice(-2);
-  if (machine.process(unit) !== undefined) return 1;
+  if (machine.process(upgradeUnit) !== undefined) return 1;
   files.put(armedFile, basename(files.get(currentBuildFile).data.toString()));
   files.put(currentBuildFile, `${prefix}/${name}`);
-  const process = new SimProcess(machine, unit);
+  const process = new SimProcess(machine, upgradeUnit);
   process.after(pollMs, () => void switchBuild(process, Number(seconds) * 1_000));
   return 0;
 }
