@@ -25,6 +25,8 @@ export interface Reply {
 
 export interface Disk {
   readonly isMember: boolean;
+  /** Whether a volume has the file of the service `notes`. */
+  readonly hasNotes?: boolean;
   /** The writes in all copies on the disk, including replicas and quarantined data. */
   readonly writes: readonly string[];
 }

@@ -126,9 +126,10 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
   provider: {
     apply: {
       weight: 6,
-      args: ({ pick }) => `-f /root/${pick('release', 'release', 'idle', 'rent')}/roles.yaml`,
+      args: ({ pick }) =>
+        `-f /root/${pick('release', 'release', 'idle', 'rent')}/notes.yaml --no-push`,
     },
-    'project move': { weight: 3, args: () => `shop ${rentedHost}` },
+    'volume rm': { weight: 2, args: () => `NOTES --host ${rentedHost}` },
     'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
   },
   iscsi: {

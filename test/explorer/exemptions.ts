@@ -65,7 +65,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ],
   [
     'It applies only to services or storage without a lease, and every generated project has one',
-    ['service move', 'service split', 'plan make-room', 'volume rm', 'storage init'],
+    ['service move', 'service split', 'plan make-room', 'storage init'],
   ],
   ['It removes what `down` and `role rm` remove', ['service rm', 'role create', 'role delete']],
   [

@@ -101,13 +101,12 @@ async function deploy(run: Run): Promise<void> {
   for (const client of run.clients) client.start();
 }
 
-async function untilRented({ cluster, operator, clients }: Run): Promise<void> {
-  // A role must be short of hosts for five minutes.
-  await cluster.wait(10_000);
-  cluster.jump(300_000);
-  await operator.until(`${rentedHost} has a copy`, async () =>
-    clients[0]!.writes.isOnDisks((await cluster.readDisk(rentedHost)).writes),
+async function untilRented({ cluster, operator, state }: Run): Promise<void> {
+  await operator.until(
+    `${rentedHost} has data`,
+    async () => (await cluster.readDisk(rentedHost)).hasNotes === true,
   );
+  state.mustKeepNotes = true;
 }
 
 /** Returns false if the step does not apply. */

@@ -1,5 +1,5 @@
 /** The files, commands and Compose settings with which the operator sets up the extras of a cluster. */
-import { layouts, role, type Extra, type Setup } from './setup.ts';
+import { layouts, type Extra, type Setup } from './setup.ts';
 
 interface Preparation {
   readonly files?: Readonly<Record<string, string>>;
@@ -14,6 +14,9 @@ export const repositoryArgs =
 
 /** The daemon of the broken release exits at once, and the forged one has a wrong signature. */
 export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', latest: '9.1.0' };
+
+/** It declares a volume, and writes a file to it when it starts. */
+export const notesImage = '127.0.0.1:5000/notes';
 
 const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
   backups: () => ({
@@ -36,20 +39,21 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     ),
     settings: { volume: '1Gi' },
   }),
-  provider: ({ layout }) => {
-    const { data } = layouts[layout];
-    const file = (minHosts: number, max: number): string =>
-      `apiVersion: trellis/v1\nroles: { ${role}: { minHosts: ${minHosts}, provider: { name: simulated, size: small, max: ${max} } } }`;
-    return {
-      files: {
-        '/root/rent/roles.yaml': file(data + 1, 1),
-        '/root/idle/roles.yaml': file(1, 1),
-        '/root/release/roles.yaml': file(1, 0),
-      },
-      commands: ['apply -f /root/rent/roles.yaml'],
-    };
-  },
+  provider: () => ({
+    files: {
+      '/root/rent/notes.yaml': notesFile(1, 1),
+      '/root/idle/notes.yaml': notesFile(1, 0),
+      '/root/release/notes.yaml': notesFile(0, 0),
+    },
+    commands: ['apply -f /root/rent/notes.yaml --no-push'],
+  }),
 };
+
+function notesFile(machines: number, instances: number): string {
+  return `apiVersion: trellis/v1
+roles: { rented: { minHosts: 0, provider: { name: simulated, size: small, max: ${machines} } } }
+services: { notes: { role: rented, image: '${notesImage}:1', count: { perRole: ${instances} } } }`;
+}
 
 export function preparationOf(setup: Setup): Required<Preparation> {
   const all = setup.extras.map((extra) => preparations[extra](setup));

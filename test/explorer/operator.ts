@@ -115,6 +115,9 @@ export class Operator {
     const args = line.split(' ');
     if (line.startsWith('plan apply ID'))
       args[2] = (await this.query<{ id: string }>(host, 'plan'))?.id ?? 'unknown';
+    if (line.startsWith('volume rm NOTES'))
+      args[2] =
+        /trellis-[\w.-]+/.exec((await this.#run(host, 'volume ls')).stdout)?.[0] ?? 'unknown';
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);

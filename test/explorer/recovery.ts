@@ -13,7 +13,7 @@ import { healAll } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { isDestructive, mayRun, runCommand } from './run-command.ts';
 import type { Run } from './run.ts';
-import { isOnVolume, role } from './setup.ts';
+import { isOnVolume, rentedHost, role } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
 
@@ -84,7 +84,10 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     for (const line of new Set(undo.toReversed())) advice.push(...(await attempt(line)));
     problem = await untilRecovered(run, client, anyHost(), limitMs);
     const hosts = await operator.query<{ name: string; roles: string[] }[]>(anyHost(), 'host ls');
-    const standbys = hosts?.flatMap(({ name, roles }) => (roles.includes(role) ? name : [])) ?? [];
+    const standbys =
+      hosts?.flatMap(({ name, roles }) =>
+        roles.includes(role) && name !== rentedHost ? name : [],
+      ) ?? [];
     const copies = isOnVolume(state.setup, client.project)
       ? await copyHosts(run, anyHost())
       : standbys;

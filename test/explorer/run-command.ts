@@ -7,6 +7,7 @@ import type { CommandResult } from './cluster.ts';
 import { inputOf, outputOf } from './operator.ts';
 import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
+import { rentedHost } from './setup.ts';
 import { Violation, type HostState } from './state.ts';
 
 /** Commands with which an operator chooses to run a service on other data. */
@@ -67,6 +68,8 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
     ? named.map(({ writes }) => writes.consent(restore?.lostFromMs))
     : [];
 
+  const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
+  if (isForcedOut || line.startsWith('volume rm ')) state.mustKeepNotes = false;
   const input = inputOf(line, startMs);
   const isAlone = (): boolean =>
     run.background.size === 0 &&

@@ -34,11 +34,13 @@ export class Run {
     } while (untilMs - this.cluster.nowMs() >= 1);
   }
 
-  /** Notices that the cluster has rented or released its host. */
+  /** Notices that the cluster has rented or released its host, and runs the Rental check. */
   async followProvider(): Promise<void> {
     const host = this.state.host(rentedHost);
     if (host === undefined) return;
-    const { isMember } = await this.cluster.readDisk(rentedHost);
+    const { isMember, hasNotes = false } = await this.cluster.readDisk(rentedHost);
+    if (this.state.mustKeepNotes && !(isMember && hasNotes))
+      throw new Violation('Rental', `${rentedHost} was released with the only copy of its data`);
     if (isMember === (host.isMember || host.isRemoved)) return;
     const faultless = { isRemoved: false, isDiskFull: false, isPluginBroken: false };
     Object.assign(host, { isMember, isOn: isMember, hasDaemon: isMember, ...faultless });

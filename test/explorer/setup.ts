@@ -14,7 +14,7 @@ export const layouts = {
  * What only simulated clusters can have.
  * - `backups`: `shop` is backed up every hour.
  * - `upgrade`: the hosts are installed from a published release.
- * - `provider`: the role has rented one more host.
+ * - `provider`: the service `notes` has its only copy on a rented host.
  * - `iscsi`: `shop` is on a volume, and the hosts with the role have pools.
  */
 export const extras = ['backups', 'upgrade', 'provider', 'iscsi'] as const;
@@ -37,7 +37,7 @@ export interface HostPlan {
 }
 
 export const role = 'main';
-export const rentedHost = `${role}-1`;
+export const rentedHost = 'rented-1';
 
 export function hostsOf({ layout, hasStaging }: Setup): readonly HostPlan[] {
   const { data, witnesses } = layouts[layout];

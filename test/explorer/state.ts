@@ -24,6 +24,8 @@ export class State {
   readonly primaries = new Map<Project, string>();
   /** The last output of `storage ls` named this quarantined data, as the arguments 'STORAGE DATA --host HOST'. */
   quarantined: readonly string[] = [];
+  /** Whether the rented host has data that nobody has agreed to lose. */
+  mustKeepNotes = false;
   isWriting = true;
   writeEveryMs = 2_000;
 
@@ -75,6 +77,7 @@ export class Violation extends Error {
     | 'Outcome'
     | 'Restore'
     | 'Secrets'
+    | 'Rental'
     | 'Truth'
     | 'Advice'
     | 'Preview'

@@ -89,7 +89,7 @@ export function formatSequence({ setup, steps }: Sequence): string {
 }
 
 function parseStep(text: string): Step {
-  const [, host, rest = ''] = /^(h\d+|main-1): (.+)$/.exec(text) ?? [];
+  const [, host, rest = ''] = /^(h\d+|rented-1): (.+)$/.exec(text) ?? [];
   const [word, ...values] = text.split(' ');
   const action = hostActions.find((one) => one === rest);
   if (host !== undefined && action !== undefined) return { kind: 'host', host, action };

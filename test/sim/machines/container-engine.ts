@@ -40,6 +40,8 @@ export interface Named {
   readonly Labels?: Readonly<Record<string, string>>;
 }
 
+export const volumesDir = '/var/lib/docker/volumes';
+
 /** Creates an error as dockerode reports it. */
 export function engineError(statusCode: number, message: string): Error {
   return Object.assign(new Error(message), { statusCode, json: { message } });
@@ -102,6 +104,16 @@ export class ContainerEngine implements Freezer {
       process: null,
       mounted: new Map(),
     };
+    for (const { Type, Source: Name, VolumeOptions } of options.HostConfig?.Mounts ?? []) {
+      if (Type !== 'volume' || this.volumes.has(Name)) continue;
+      const volume = {
+        Name,
+        Labels: VolumeOptions?.Labels ?? {},
+        Mountpoint: `${volumesDir}/${Name}`,
+      };
+      files.makeDirectories(volume.Mountpoint);
+      this.volumes.set(Name, volume);
+    }
     this.containers.set(container.id, container);
     this.emit(container, 'create');
     return container;
@@ -117,6 +129,9 @@ export class ContainerEngine implements Freezer {
     if (missing !== undefined)
       throw engineError(400, `bind source path does not exist: ${missing.Source}`);
     container.mounted = new Map(binds.map((one) => [one.Destination, files.get(one.Source)]));
+    for (const { Type, Source } of container.mounts)
+      if (Type === 'volume' && !files.isFull)
+        files.put(`${volumesDir}/${Source}/note`, 'the only copy');
     files.makeDirectories(cgroupOf(container));
     container.process = new SimProcess(this.#machine, container.name);
     container.process.onExit.add(() => {
@@ -139,6 +154,18 @@ export class ContainerEngine implements Freezer {
     container.process?.exit();
     this.containers.delete(container.id);
     this.emit(container, 'destroy');
+  }
+
+  isVolumeUsed(name: string): boolean {
+    return this.containers
+      .values()
+      .some(({ mounts }) => mounts.some(({ Source }) => Source === name));
+  }
+
+  removeVolume(name: string): void {
+    if (this.isVolumeUsed(name)) throw engineError(409, 'volume is in use');
+    if (!this.volumes.delete(name)) throw engineError(404, `${name} not found`);
+    this.#machine.files.remove(`${volumesDir}/${name}`);
   }
 
   emit(container: Container, action: string): void {

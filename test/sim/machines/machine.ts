@@ -1,6 +1,6 @@
 /** A simulated Linux machine with a disk, a container engine and a network address. */
 import { bootIdFile } from '../../../crdt/facts/boot-id.ts';
-import { ContainerEngine } from './container-engine.ts';
+import { ContainerEngine, volumesDir } from './container-engine.ts';
 import { FileSystem } from './file-system.ts';
 import type { Kernel, SimProcess } from './kernel.ts';
 import type { SimServer } from './socket.ts';
@@ -72,7 +72,7 @@ export class Machine {
     const { files, engine } = this;
     this.powerOff();
     files.isFull = false;
-    files.remove('/var/lib/trellis');
+    for (const path of ['/var/lib/trellis', volumesDir]) files.remove(path);
     for (const all of [
       files.get('/srv').entries,
       engine.containers,

@@ -159,6 +159,7 @@ export class SimulatedCluster implements Cluster {
     );
     return {
       isMember: files.find(membershipPath) !== null,
+      hasNotes: files.below(files.get('/var/lib/docker')).some(([path]) => path.endsWith('/note')),
       writes: logs.flatMap(({ data }) => data.toString().split('\n')),
     };
   }

@@ -1,6 +1,7 @@
 /** The calls of dockerode that the docker plugin makes, on the current machine's engine. Every image can be pulled. */
 import { PassThrough, Readable } from 'node:stream';
 import type { ContainerCreateOptions } from 'dockerode';
+import { notesImage } from '../../../explorer/extras.ts';
 import { digestOf, engineError, type Container, type Named } from '../container-engine.ts';
 import { current } from '../kernel.ts';
 
@@ -86,7 +87,7 @@ function imageOf(Id: string, reference: string): object {
     Id,
     RepoTags: [reference],
     RepoDigests,
-    Config: { User: '' },
+    Config: { User: '', ...(reference.startsWith(notesImage) && { Volumes: { '/notes': {} } }) },
     RootFS: { Layers: [] },
     ...platform,
   };
@@ -112,6 +113,10 @@ export default class Docker {
 
   async info(): Promise<object> {
     return { CgroupDriver: 'cgroupfs', DockerRootDir: '/var/lib/docker' };
+  }
+
+  async df(): Promise<object> {
+    return { Volumes: [] };
   }
 
   async getEvents(query: Query): Promise<Readable> {
@@ -208,7 +213,9 @@ export default class Docker {
   }
 
   async listVolumes(query: Query): Promise<object> {
-    return { Volumes: await this.#list(this.#engine.volumes, query) };
+    const all = await this.#list(this.#engine.volumes, query);
+    const wantsUsed = filtersOf(query)['dangling'] === undefined;
+    return { Volumes: all.filter(({ Name }) => wantsUsed || !this.#engine.isVolumeUsed(Name)) };
   }
 
   createVolume(options: Named): Promise<unknown> {
@@ -216,7 +223,10 @@ export default class Docker {
   }
 
   getVolume(name: string): object {
-    return this.#object(this.#engine.volumes, name);
+    return {
+      ...this.#object(this.#engine.volumes, name),
+      remove: () => this.#call(() => this.#engine.removeVolume(name)),
+    };
   }
 
   #list(all: ReadonlyMap<string, Named>, query: Query): Promise<Named[]> {
