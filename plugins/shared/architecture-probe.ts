@@ -2,10 +2,10 @@
  * Detects which CPU architectures this kernel can run by executing test programs, because a container cannot see its
  * host's emulators. Each architecture has a tiny program that exits with a known code.
  */
-import { execFile } from 'node:child_process';
 import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { programOutput } from './start-program.ts';
 
 const exitCode = 42;
 const runMsMax = 2_000;
@@ -48,14 +48,11 @@ export async function probeArchitectures(own: string): Promise<readonly string[]
 async function runs(file: string, kind: Kind): Promise<boolean> {
   await writeFile(file, programOf(kind));
   await chmod(file, 0o700);
-  return await new Promise((resolve) => {
-    // If the kernel cannot execute the file, it is run as a shell script instead. With this PATH the shell finds no
-    // commands, so it cannot produce the expected exit code.
-    const dir = path.dirname(file);
-    execFile(file, { cwd: dir, env: { PATH: dir }, timeout: runMsMax }, (error) =>
-      resolve(error?.code === exitCode),
-    );
-  });
+  // If the kernel cannot execute the file, it is run as a shell script instead. With this PATH the shell finds no
+  // commands, so it cannot produce the expected exit code.
+  const dir = path.dirname(file);
+  const options = { cwd: dir, env: { PATH: dir }, timeout: runMsMax };
+  return (await programOutput(file, [], options)).code === exitCode;
 }
 
 /** Builds a complete ELF executable with one segment. */

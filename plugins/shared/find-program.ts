@@ -1,8 +1,8 @@
 /** Finds a program and reads its version, which is cached until another file takes the program's place. */
-import { execFile } from 'node:child_process';
 import { statSync } from 'node:fs';
 import { programPath } from './install-package.ts';
 import { programTable } from './packages.ts';
+import { programOutput } from './start-program.ts';
 
 export interface FoundProgram {
   /** Null if the program does not report one. */
@@ -29,13 +29,10 @@ export async function findProgram(
   if (stamp === null || known.has(stamp)) return known.get(stamp) ?? null;
   const args = [programTable[program]?.versionArg ?? '--version'];
   const options = { timeout: timeoutMs, env: { PATH: path, LC_ALL: 'C' } };
-  return await new Promise((resolve) => {
-    execFile(program, args, options, (error, stdout, stderr) => {
-      // A failure is not cached, because it may be due to a stalled host or a missing library.
-      if (error !== null) return resolve({ version: null, hasFailed: error.killed !== true });
-      const [version = null] = /\d+\.\d+[\w.+~-]*|\b\d{2,}\b/.exec(stdout + stderr) ?? [];
-      known.set(stamp, { version, hasFailed: false });
-      resolve({ version, hasFailed: false });
-    });
-  });
+  const { code, signal, stdout, stderr } = await programOutput(program, args, options);
+  // A failure is not cached, because it may be due to a stalled host or a missing library.
+  if (code !== 0) return { version: null, hasFailed: signal !== 'SIGTERM' };
+  const [version = null] = /\d+\.\d+[\w.+~-]*|\b\d{2,}\b/.exec(String(stdout) + stderr) ?? [];
+  known.set(stamp, { version, hasFailed: false });
+  return { version, hasFailed: false };
 }

@@ -116,7 +116,9 @@ ${spec.command}
     if (this.#startedMs === null || isLate) await this.start();
     this.#startedMs ??= nowMs;
     if (!isLate || this.#seen.pid !== null)
-      setTimeout(() => this.#context.requestReconcile(`${program} is starting`), stableMs).unref();
+      this.#context.timers.after(stableMs, () =>
+        this.#context.requestReconcile(`${program} is starting`),
+      );
     if (!isLate) return 'starting';
     const line = (await this.recentLog()).trim().split('\n').at(-1)!;
     // A timestamp would make every attempt look like a new problem.

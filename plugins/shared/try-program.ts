@@ -1,13 +1,9 @@
-/** Runs a read-only probe command, such as `iptables -S`. */
-import { execFile } from 'node:child_process';
+import { runTool } from './tools.ts';
 
-const limitMs = 10_000;
-
-/** Returns null if the command succeeds, or a one-line reason if it fails. */
-export function tryProgram(program: string, args: readonly string[]): Promise<string | null> {
-  return new Promise((resolve) => {
-    execFile(program, [...args], { timeout: limitMs }, (error, _stdout, stderr) =>
-      resolve(error === null ? null : (stderr.trim().split('\n').at(-1) ?? '') || error.message),
-    );
-  });
+/** Runs a read-only command, such as `iptables -S`. Returns null if it succeeds, or a one-line reason if it fails. */
+export async function tryProgram(program: string, args: readonly string[]): Promise<string | null> {
+  const { code, stderr, isMissing } = await runTool(program, args, { timeoutMs: 10_000 });
+  if (code === 0) return null;
+  if (isMissing) return `${program} is not installed`;
+  return stderr.trim().split('\n').at(-1) || `${program} exited with code ${code}`;
 }

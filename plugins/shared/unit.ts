@@ -2,12 +2,13 @@
  * Supervises a program on the host. It runs under a Trellis systemd unit where systemd is available, and otherwise under
  * a small shell loop in its own session. Both restart the program when it exits, and neither depends on the daemon.
  */
-import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeIfChanged } from './atomic-file.ts';
 import { mustRunTool, runTool } from './tools.ts';
+import { startProgram } from './start-program.ts';
+import { once } from 'node:events';
 
 export interface UnitSpec {
   /** The unit is `trellis-NAME.service`, and its run directory is `/run/trellis/NAME`. */
@@ -96,13 +97,14 @@ export class Unit {
     if (this.isSystemd) return await this.#startUnit();
     if ((await this.#pidOf('keeper.pid')) !== null) return;
     await using log = await open(this.#files.log, 'a', 0o600);
-    const supervisor = spawn('sh', ['-c', supervisorScript, this.#name, script, runDir], {
+    const args = ['-c', supervisorScript, this.#name, script, runDir];
+    const { child: supervisor } = startProgram('sh', args, {
       detached: true,
       cwd: '/',
       stdio: ['ignore', log.fd, log.fd],
       env: { PATH: `${process.env['PATH'] ?? ''}:/usr/sbin:/sbin` },
     });
-    await new Promise((resolve, reject) => supervisor.once('spawn', resolve).once('error', reject));
+    await once(supervisor, 'spawn');
     supervisor.unref();
     await writeFile(join(runDir, 'keeper.pid'), `${supervisor.pid}\n`);
   }
