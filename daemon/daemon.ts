@@ -60,11 +60,12 @@ import {
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import { hintsOf } from './member/peer-addresses.ts';
-import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
+import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
 import { shortfalls } from '../crdt/facts/minimums.ts';
 import { mountKey } from './api/mount.ts';
 import { reportStep } from './operations/progress.ts';
-import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
+import { auditTopic } from './member/audit-heads.ts';
+import { Timers } from '../plugins/timers.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -104,7 +105,7 @@ export class Daemon implements Lifecycle, MachineControl {
       clock,
       random,
       log,
-      onAuditHead: (head) => this.#life?.member.node.publishFact('audit', head),
+      onAuditHead: (head) => this.#life?.member.node.publishFact(auditTopic, head),
     });
     const displays = new Displays(joinPath(paths.state, displaysFile), log);
     this.#tokens = new TokenTable(() => clock.wallMs(), displays);
@@ -340,8 +341,10 @@ export class Daemon implements Lifecycle, MachineControl {
     const { paths, clock, log } = this.#settings;
     log.warn('machine.quarantined', { reason: new ClusterError('QUARANTINED').message });
     silenceGuard(paths);
-    const context = { store: this.#state.store, machine: this, clock, log };
-    this.#quarantined = daemonPlugins.flatMap((one) => one.whileQuarantined?.(context) ?? []);
+    const timers = new Timers(clock);
+    const context = { store: this.#state.store, machine: this, clock, timers, log };
+    const stops = daemonPlugins.flatMap((one) => one.whileQuarantined?.(context) ?? []);
+    this.#quarantined = [() => timers.stop(), ...stops];
   }
 
   #endQuarantine(): void {
@@ -531,7 +534,7 @@ export class Daemon implements Lifecycle, MachineControl {
 
   /** Records that this host became a member below the minimum requirements, as the installers allow with `--force`. */
   #auditShortfalls(node: NodeApi): void {
-    const inventory = node.fact(inventoryTopic, node.self.node)?.value as InventoryFact | undefined;
+    const inventory = node.fact(inventoryTopic, node.self.node)?.value;
     // A host without an engine is supported.
     const found = (inventory === undefined ? [] : shortfalls(inventory)).filter(
       ({ what }) => what !== 'engine' || inventory?.engine.state === 'ok',

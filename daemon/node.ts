@@ -30,6 +30,7 @@ import { OtherEnvNode } from './other-env-node.ts';
 import type { PlanningOptions } from './plan/planning-options.ts';
 import { idleScale } from './idle-scale.ts';
 import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
+import { heartbeatTopic } from './replication/facts.ts';
 
 export interface NodeOptions {
   readonly clusterId: ClusterId;
@@ -366,7 +367,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
         nowMs + housekeepingMs * idleScale(this.replica.roster.members().size);
       this.replica.facts.forget(nowMs, (node) => this.replica.roster.members().has(node));
       if (this.replica.facts.isHeartbeatDue(nowMs))
-        this.publishFact('heartbeat', Math.round(nowMs));
+        this.publishFact(heartbeatTopic, Math.round(nowMs));
     }
     if (this.planning.evaluate(nowMs)) this.#turns.changed();
   }

@@ -86,7 +86,7 @@ export interface HostContext {
   faults(): readonly Symptom[];
 }
 
-export type QuarantineContext = Pick<HostContext, 'store' | 'machine' | 'clock' | 'log'>;
+export type QuarantineContext = Pick<HostContext, 'store' | 'machine' | 'clock' | 'timers' | 'log'>;
 
 export interface HostPart {
   readonly plugin: Plugin;

@@ -38,7 +38,7 @@ import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { defaultConfig } from './config.ts';
 import { scaledTimeouts } from './member/timeouts.ts';
 import { collectBlobs } from './member/blob-collection.ts';
-import { withHostServices } from '../plugins/docker/host-services/plugin.ts';
+import { withHostServices } from '../plugins/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
 import { Timers } from '../plugins/timers.ts';

@@ -2,10 +2,10 @@
  * The interface through which API operations and planning use leases. `exclusive/link.ts` implements it by talking to
  * the guard process, which holds this host's leases.
  */
-import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { GuardCommand, GuardReply, GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
+import type { LeaseFact } from './facts.ts';
 
 export interface YieldTerms {
   readonly forMs: number;

@@ -8,7 +8,7 @@ import { isNewerSet, type CopySet } from '../lease/copy-set.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
-import { leaseTopic, newestChosen, readChosen, readLeaseFact } from './facts.ts';
+import { leaseTopic, newestChosen } from './facts.ts';
 
 export type CopySetSource = Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts'>;
 
@@ -69,12 +69,12 @@ function copySetsOf(node: CopySetSource): Sets {
 
 function readCopySets(node: CopySetSource): Sets {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
-  const facts = node.facts(leaseTopic).flatMap(({ owner, value }) => {
-    const [host, fact] = [hosts.get(owner), readLeaseFact(value)];
-    return host === undefined || fact === null ? [] : [{ host, fact }];
+  const facts = node.facts(leaseTopic).flatMap(({ owner, value: fact }) => {
+    const host = hosts.get(owner);
+    return host === undefined ? [] : [{ host, fact }];
   });
   if (facts.every(({ fact }) => fact.copies === undefined)) return new Map();
-  const chosen = facts.map(({ fact }) => readChosen(fact.chosen));
+  const chosen = facts.map(({ fact }) => fact.chosen);
   const config = newestChosen(null, chosen, node.env)?.config;
   const newest = new Map<LeaseName, CopySet>();
   for (const { host, fact } of facts) {

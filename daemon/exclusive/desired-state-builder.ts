@@ -22,11 +22,10 @@ import { Standbys, type StandbyInput } from './standbys.ts';
 import type { StartWatch } from './start-failures.ts';
 import type { StorageEpochs } from './storage-epochs.ts';
 import type { LeaseWorkload } from './workload.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from './members.ts';
 import { leaseFactsOf } from './reported-leases.ts';
 import type { Reason } from '../../crdt/reason.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface DesiredStateBuilderParts {
   readonly member: LocalMember;
@@ -193,7 +192,7 @@ export class DesiredStateBuilder {
       rival: (id) => {
         const [found, owner] = [rival(id), owners.get(id)];
         if (found === null || owner === undefined) return null;
-        const fact = node.fact(hostTopic, owner)?.value as HostFact | undefined;
+        const fact = node.fact(hostTopic, owner)?.value;
         return { ...found, isOnPlan: fact?.plan === plan };
       },
     };
@@ -229,7 +228,7 @@ export class DesiredStateBuilder {
       else if (!this.#deadSinceMs.has(id)) this.#deadSinceMs.set(id, nowMs);
       const sinceMs = this.#deadSinceMs.get(id);
       const isSelf = id === node.self.host;
-      const fact = node.fact(hostTopic, owner)?.value as Partial<HostFact> | undefined;
+      const fact = node.fact(hostTopic, owner)?.value;
       return {
         host: id,
         deadForMs: sinceMs === undefined ? null : nowMs - sinceMs,

@@ -16,7 +16,7 @@ import { leaseDefaults } from '../../crdt/kinds/lease.ts';
 import type { GuardDesired, GuardPeer, LeaseDesired } from '../lease/guard-api.ts';
 import { leasePortDefault } from '../lease/guard-start.ts';
 import { leaseLimits, type ChosenConfig, type LeaseName } from '../lease/model.ts';
-import { eligibilityFromFacts, newestChosen, readChosen, type HostLeaseFact } from './facts.ts';
+import { eligibilityFromFacts, newestChosen, type HostLeaseFact } from './facts.ts';
 import { filesNow, newestFirst, type FilesInput } from './files.ts';
 import { candidatesFor, type Candidates } from '../plan/leases/candidates.ts';
 import type { CandidateDynamics } from '../plan/leases/candidate-dynamics.ts';
@@ -108,7 +108,7 @@ export function guardDesired(
   outlooks: readonly LeaseEvaluation[] = evaluateLeases(input),
 ): GuardDesired {
   const { clusterId, env, self, view, votersWanted } = input;
-  const reported = input.leaseFacts.map(({ fact }) => readChosen(fact.chosen));
+  const reported = input.leaseFacts.map(({ fact }) => fact.chosen);
   return {
     v: 1,
     clusterId,

@@ -4,15 +4,53 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
-import type { LeaseFact } from '../../crdt/facts/lease-fact.ts';
 import { newestSets, type NamedCopySet } from '../lease/copy-set.ts';
 import { chosenConfig, copySetList, Malformed } from '../lease/wire/fields.ts';
 import type { GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, leaseLimits } from '../lease/model.ts';
-import type { ChosenConfig, Epoch, LeaseName } from '../lease/model.ts';
+import type { ChosenConfig, LeaseName } from '../lease/model.ts';
 import { runsWithoutLease, isHeld } from '../plan/leases/holders.ts';
+import { z } from 'zod';
+import { listOf, optional, parsedBy, flagOrFalse, textOrNull } from '../../crdt/shapes.ts';
+import { type FactOf, defineFact, readFact } from '../../crdt/facts/topic.ts';
 
-export const leaseTopic = 'lease';
+const count = z.int().nonnegative();
+const leaseName = z.string().max(leaseLimits.nameCharsMax);
+const perLease = <Fields extends z.ZodRawShape>(fields: Fields) =>
+  listOf(z.object({ name: leaseName, ...fields }), leaseLimits.leasesMax);
+
+export const leaseTopic = defineFact(
+  'lease',
+  z.object({
+    v: z.literal(1),
+    /** The TCP port of the guard process, which manages this host's leases, or 0 if it is not running. */
+    leasePort: count.max(65_535),
+    /** The set of hosts that vote on leases, as known to this host's guard process, or null if it is unknown. */
+    chosen: parsedBy(readChosen),
+    hasQuorum: flagOrFalse,
+    /** Set if this host lost its record of a vote. It has stopped voting, because it could contradict that vote. */
+    hasForgotten: optional(z.boolean()),
+    /** Why exclusive services cannot run on this host, or null if they can. */
+    gateFault: textOrNull,
+    /** `state` is a `LeaseState`: opening, active, frozen, handing-over or parked. */
+    held: perLease({ epoch: count, state: z.string() }),
+    /**
+     * Leases that this host would normally be allowed to acquire but currently cannot. Older releases omit the code of
+     * the reason, such as 'preparing' (it only takes time) or 'start-failed'.
+     */
+    unfit: perLease({ why: z.string(), code: optional(z.string()) }),
+    /** If this host is a voter, the last grant that it made since booting for each service or storage lease. */
+    granted: optional(z.custom(Array.isArray).pipe(perLease({ epoch: count, host: z.string() }))),
+    /** The newest sets of current copies that this host knows as a voter or holder. Omitted if there are none. */
+    copies: optional(z.custom(Array.isArray).transform(readCopySets)),
+    /** Set while the guard process still runs a release that cannot store those sets. */
+    hasOldGuard: optional(z.literal(true)),
+    /** When this host's `lease yield` ends, by its wall clock. Omitted if none is in effect, and during a real shutdown. */
+    yieldsUntilWallMs: optional(count.refine((ms) => !Number.isNaN(new Date(ms).getTime()))),
+  }),
+);
+
+export type LeaseFact = FactOf<typeof leaseTopic>;
 
 export interface HostLeaseFact {
   readonly host: HostId;
@@ -97,7 +135,7 @@ function configToPublish(
   if (own === null || own.config.voters.includes(self) || own.config.voters.length === 1)
     return own;
   const isPublishedByVoter = known.some(({ host, fact }) => {
-    const reported = host === self ? null : readChosen(fact.chosen);
+    const reported = host === self ? null : fact.chosen;
     return (
       reported?.config.env === own.config.env &&
       reported.config.voters.includes(host) &&
@@ -123,48 +161,7 @@ function shortened(why: string): string {
 const unfitMax = 512;
 const grantedMax = 1024;
 
-/** Caches each host's parsed lease status, because it is read again on every change in the cluster. */
-const parsedFacts = new WeakMap<object, LeaseFact | null>();
-
-/** Parses the lease status that a host published, or returns null if it is invalid. */
-export function readLeaseFact(value: unknown): LeaseFact | null {
-  if (typeof value !== 'object' || value === null) return null;
-  const before = parsedFacts.get(value);
-  if (before !== undefined) return before;
-  const fact = read(value);
-  parsedFacts.set(value, fact);
-  return fact;
-}
-
-function read(value: object): LeaseFact | null {
-  const fact = value as Partial<Record<keyof LeaseFact, unknown>>;
-  const port = fact.leasePort;
-  if (fact.v !== 1 || !isCount(port) || port > 65_535) return null;
-  return {
-    v: 1,
-    leasePort: port,
-    chosen: readChosen(fact.chosen),
-    hasQuorum: fact.hasQuorum === true,
-    ...(fact.hasForgotten === true && { hasForgotten: true }),
-    gateFault: typeof fact.gateFault === 'string' ? fact.gateFault : null,
-    held: listOf(fact.held).flatMap(({ name, epoch, state }) =>
-      isName(name) && isCount(epoch) && typeof state === 'string' ? [{ name, epoch, state }] : [],
-    ),
-    unfit: listOf(fact.unfit).flatMap(({ name, why, code }) =>
-      isName(name) && typeof why === 'string'
-        ? [{ name, why, ...(typeof code === 'string' && { code }) }]
-        : [],
-    ),
-    ...(fact.hasOldGuard === true && { hasOldGuard: true }),
-    ...(isTime(fact.yieldsUntilWallMs) && { yieldsUntilWallMs: fact.yieldsUntilWallMs }),
-    ...(fact.copies !== undefined && { copies: readCopySets(fact.copies) }),
-    ...(fact.granted !== undefined && {
-      granted: listOf(fact.granted).flatMap(({ name, epoch, host }) =>
-        isName(name) && isCount(epoch) && typeof host === 'string' ? [{ name, epoch, host }] : [],
-      ),
-    }),
-  };
-}
+export const readLeaseFact = (value: unknown): LeaseFact | null => readFact(leaseTopic, value);
 
 /**
  * Returns a function that tells whether a host is able to acquire a lease, according to the status that the host last
@@ -221,7 +218,7 @@ function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
  * Validates a voter configuration with the same checks as the guard process. An invalid one must be filtered out here,
  * or the guard would reject the entire desired state.
  */
-export function readChosen(value: unknown): ChosenConfig | null {
+function readChosen(value: unknown): ChosenConfig | null {
   // Most hosts report none, and an exception for each of them is expensive.
   if (value === null) return null;
   try {
@@ -239,23 +236,4 @@ function readCopySets(value: unknown): readonly NamedCopySet[] {
     if (error instanceof Malformed) return [];
     throw error;
   }
-}
-
-function listOf(value: unknown): Record<string, unknown>[] {
-  if (!Array.isArray(value)) return [];
-  return value
-    .slice(0, leaseLimits.leasesMax)
-    .filter((one): one is Record<string, unknown> => typeof one === 'object' && one !== null);
-}
-
-function isName(value: unknown): value is LeaseName {
-  return typeof value === 'string' && value.length <= leaseLimits.nameCharsMax;
-}
-
-function isTime(value: unknown): value is number {
-  return isCount(value) && !Number.isNaN(new Date(value).getTime());
-}
-
-function isCount(value: unknown): value is Epoch {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }

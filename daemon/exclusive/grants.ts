@@ -10,7 +10,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { leaseTopic, readLeaseFact, type HostLeaseFact } from './facts.ts';
+import { leaseTopic, type HostLeaseFact, type LeaseFact } from './facts.ts';
 import { majorityOf, type LeaseName } from '../lease/model.ts';
 import { eligibilityOf } from '../plan/placement/eligibility.ts';
 import { leaseNameOf, leaseSubjects } from '../plan/leases/leases.ts';
@@ -105,7 +105,7 @@ export function trustedStorageFact(
 
 interface FactSource {
   hosts(): readonly Pick<HostView, 'id' | 'node' | 'liveness'>[];
-  fact(topic: string, owner: HostView['node']): { readonly value: unknown } | null;
+  fact(topic: typeof leaseTopic, owner: HostView['node']): { readonly value: LeaseFact } | null;
 }
 
 /**
@@ -125,13 +125,8 @@ export class GrantCache {
     if (key.length === this.#key.length && key.every((part, index) => part === this.#key[index]))
       return this.#grants;
     this.#key = key;
-    this.#grants = grantsOf(
-      voters,
-      received.flatMap(({ host, value }) => {
-        const fact = readLeaseFact(value);
-        return fact === null ? [] : [{ host, fact }];
-      }),
-    );
+    const facts = received.flatMap(({ host, value: fact }) => (fact ? { host, fact } : []));
+    this.#grants = grantsOf(voters, facts);
     return this.#grants;
   }
 }

@@ -3,8 +3,8 @@
  * local state.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import { readInventoryFact } from '../../crdt/facts/inventory-fact.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { readInventoryFact, inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { copySetOf } from './copy-sets.ts';
 import { replicasOf } from './files.ts';
@@ -23,8 +23,8 @@ import { leaseFactsOf } from './reported-leases.ts';
 import { withheldOn } from '../plan/withheld.ts';
 import { dialAddresses, natAddresses } from '../member/peer-addresses.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
-import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { instancesTopic, type InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -52,9 +52,9 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
   const { env, self } = node;
   const view = node.envView();
   const hosts = envMembers(node);
-  const byHost = <T>(
-    topic: string,
-    read: (value: unknown, host: HostView) => T | null,
+  const byHost = <Fact, T>(
+    topic: Topic<Fact>,
+    read: (value: Fact, host: HostView) => T | null,
   ): Map<HostId, T> =>
     new Map(
       hosts.flatMap((host) => {
@@ -79,9 +79,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       node,
       hosts.find(({ id }) => id === self.host),
     ),
-    addresses: byHost('host', (fact, host) =>
-      dialAddresses(fact as HostFact, natAddresses(node, host)),
-    ),
+    addresses: byHost(hostTopic, (fact, host) => dialAddresses(fact, natAddresses(node, host))),
     leaseFacts,
     storageFacts,
     hostsWithCopy: (storage) => {
@@ -92,7 +90,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       );
     },
     kept: node.kept,
-    load: byHost('inventory', readLoad),
+    load: byHost(inventoryTopic, readLoad),
     holders: holdersOf(leaseFacts),
     ownHeld: new Set(held),
     ownChosen: status?.chosen ?? null,
@@ -109,7 +107,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
 }
 
 function hasPlan(node: TrellisNode, host: HostView): boolean {
-  const fact = node.fact(hostTopic, host.node)?.value as HostFact | undefined;
+  const fact = node.fact(hostTopic, host.node)?.value;
   return host.liveness === 'alive' && typeof fact?.plan === 'string';
 }
 
@@ -176,7 +174,9 @@ function readLoad(value: unknown): number | null {
   return Math.min(1, Math.max(0, busy, used));
 }
 
-function containersOf(fact: FactEntry | null): ReadonlyMap<string, readonly string[]> {
+function containersOf(
+  fact: FactEntry<InstancesFact> | null,
+): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
   for (const { service, address } of reportedInstances(fact?.value)) {
     if (address !== null) found.set(service, [...(found.get(service) ?? []), address]);

@@ -20,9 +20,12 @@ import { hash32 } from '../../crdt/hash32.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import { asClusterError, invariant } from '../errors.ts';
 import type { Hold, WithLease } from './hold.ts';
-import { leaseLimits, type Epoch, type LeaseName } from '../lease/model.ts';
+import { leaseLimits, type LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
+import { z } from 'zod';
+import { type Parsed, listOf } from '../../crdt/shapes.ts';
+import { defineFact } from '../../crdt/facts/topic.ts';
 
 export interface Job {
   /** The job's id, which names its lease and must match [a-z0-9-]{1,40}. */
@@ -40,19 +43,6 @@ export interface JobRun extends Pick<Hold, 'epoch' | 'signal' | 'assertHeld'> {
   readonly tick: number;
 }
 
-/** The status that a host publishes under the topic 'jobs': its latest run of each job. */
-export interface JobsFact {
-  readonly v: 1;
-  readonly runs: readonly JobRecord[];
-}
-
-export interface JobRecord {
-  readonly id: string;
-  readonly tick: number;
-  readonly epoch: Epoch;
-  readonly state: 'started' | 'done' | 'failed';
-}
-
 export interface JobSchedulerOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'hosts' | 'facts' | 'publishFact' | 'emit'>;
   readonly withLease: WithLease;
@@ -60,7 +50,6 @@ export interface JobSchedulerOptions {
   readonly log: Log;
 }
 
-export const jobsTopic = 'jobs';
 /**
  * The number of lease epochs reserved for each scheduled run (tick). Only the first of them starts the run; the rest
  * leave room for renewals and failed attempts. A failed attempt that one voter has stored cannot be told apart from a
@@ -80,6 +69,16 @@ export const jobLimits = Object.freeze({
   /** The retry delay when another host holds the lease or there is no quorum. */
   retryMs: 5_000,
 });
+
+/** `state` is 'started', 'done' or 'failed'. */
+const jobRecord = z.object({ id: z.string(), tick: z.int(), epoch: z.int(), state: z.string() });
+type JobRecord = Parsed<typeof jobRecord>;
+
+/** A host's latest run of each job. */
+export const jobsTopic = defineFact(
+  'jobs',
+  z.object({ v: z.literal(1), runs: listOf(jobRecord, jobLimits.jobsMax) }),
+);
 
 interface Entry {
   readonly job: Job;
@@ -276,8 +275,7 @@ export class JobScheduler {
 
   #record(run: JobRecord): void {
     this.#runs.set(run.id, run);
-    const fact: JobsFact = { v: 1, runs: [...this.#runs.values()] };
-    this.#options.node.publishFact(jobsTopic, fact);
+    this.#options.node.publishFact(jobsTopic, { v: 1, runs: [...this.#runs.values()] });
   }
 
   #reportSkipped(before: KnownRun, tick: number): void {
@@ -318,20 +316,9 @@ function newestRun(id: string, known: readonly KnownRun[]): KnownRun | null {
   return newest;
 }
 
-/** Returns the job runs that all hosts have published, skipping invalid entries. */
+/** Returns the job runs that all hosts have published. */
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {
-  return node.facts(jobsTopic).flatMap(({ owner, value }) => {
-    const { v, runs } = (value ?? {}) as Partial<JobsFact>;
-    if (v !== 1 || !Array.isArray(runs)) return [];
-    return runs
-      .slice(0, jobLimits.jobsMax)
-      .filter(isRecord)
-      .map((run) => ({ ...run, owner }));
-  });
-}
-
-function isRecord(value: unknown): value is JobRecord {
-  const { id, tick, epoch, state } = (value ?? {}) as Partial<JobRecord>;
-  const isNumbered = Number.isSafeInteger(tick) && Number.isSafeInteger(epoch);
-  return typeof id === 'string' && isNumbered && typeof state === 'string';
+  return node
+    .facts(jobsTopic)
+    .flatMap(({ owner, value }) => value.runs.map((run) => ({ ...run, owner })));
 }

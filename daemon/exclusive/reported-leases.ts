@@ -5,23 +5,16 @@ import type { HostId } from '../../crdt/ids.ts';
 import { majorityOf } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { LeaseApi } from './api.ts';
-import {
-  leaseTopic,
-  newestChosen,
-  readChosen,
-  readLeaseFact,
-  type HostLeaseFact,
-} from './facts.ts';
+import { leaseTopic, newestChosen, type HostLeaseFact } from './facts.ts';
 import { GrantCache, trustedLeaseFact } from './grants.ts';
 
 /** Returns the lease status published by each member of this environment, without claims that the voters contradict. */
 export function leaseFactsOf(node: NodeApi): readonly HostLeaseFact[] {
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host]));
   const known = { grants: node.leaseGrants(), inputs: node.leaseInputs() };
-  return node.facts(leaseTopic).flatMap(({ owner, value }) => {
+  return node.facts(leaseTopic).flatMap(({ owner, value: fact }) => {
     const host = hosts.get(owner);
-    const fact = readLeaseFact(value);
-    if (host === undefined || fact === null) return [];
+    if (host === undefined) return [];
     const reported = { host: host.id, fact };
     return [host.id === node.self.host ? reported : trustedLeaseFact(reported, known)];
   });
@@ -31,10 +24,9 @@ export function leaseFactsOf(node: NodeApi): readonly HostLeaseFact[] {
 export function leaseFactsByOwner(node: NodeApi): ReturnType<LeaseApi['facts']> {
   const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));
-  return node.facts(leaseTopic).flatMap(({ owner, ageMs, value }) => {
+  return node.facts(leaseTopic).map(({ owner, ageMs, value }) => {
     const host = hosts.get(owner);
-    const fact = (host === undefined ? undefined : own.get(host)) ?? readLeaseFact(value);
-    return fact === null ? [] : [{ owner, ageMs, fact }];
+    return { owner, ageMs, fact: (host && own.get(host)) ?? value };
   });
 }
 
@@ -46,9 +38,7 @@ export function onlineLeaseFacts(node: NodeApi): readonly HostLeaseFact[] {
 }
 
 export function reportedVoters(node: NodeApi): readonly HostId[] {
-  const reported = node
-    .facts(leaseTopic)
-    .map(({ value }) => readChosen(readLeaseFact(value)?.chosen));
+  const reported = node.facts(leaseTopic).map(({ value }) => value.chosen);
   return newestChosen(null, reported, node.env)?.config.voters ?? [];
 }
 

@@ -2,47 +2,13 @@
  * The job run history that hosts share with each other. A host that takes over a job also adopts its known history, so
  * the history survives the loss of the host that recorded it.
  */
-import { fieldsOf, numberOr, textOr, enumOr } from '../../crdt/facts/fact-fields.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { OutputLine } from '../../plugins/container-runtime.ts';
 import type { NodeApi } from '../node-api.ts';
-
-/** The topic under which a host publishes its job run history to the other hosts. */
-export const runsTopic = 'runs';
-
-const states = ['running', 'done', 'failed', 'stopped', 'lost'] as const;
-
-export interface RunRecord {
-  /** Identifies the run. See `runNumber`. */
-  readonly number: number;
-  readonly host: HostId;
-  /**
-   * The run's state. `stopped` means that an operator stopped the service, which is not a failure. `lost` means that it
-   * is unknown whether the run finished, or even started.
-   */
-  readonly state: (typeof states)[number];
-  /** When the run started. Like all times in this record, it is from the host's wall clock. */
-  readonly startedMs: number;
-  /** When the run finished. Omitted while it is running. */
-  readonly endedMs?: number;
-  /** The exit code. Omitted while the run is in progress, or if there is no exit code. */
-  readonly exitCode?: number;
-  /** A human-readable reason why the run did not succeed. Omitted if it succeeded or is still running. */
-  readonly why?: string;
-  /** The last output lines of a failed run, which remain after its container is removed. Omitted if none were kept. */
-  readonly output?: readonly OutputLine[];
-  /** The number of scheduled runs that were skipped because this one was still running. Omitted if there were none. */
-  readonly skipped?: number;
-  /** When the last skipped run was due. */
-  readonly lastSkippedMs?: number;
-}
-
-export interface RunsFact {
-  readonly v: 1;
-  readonly jobs: readonly { readonly service: ObjectId; readonly runs: readonly RunRecord[] }[];
-}
-
-export type KnownRuns = ReadonlyMap<ObjectId, readonly RunRecord[]>;
+import { z } from 'zod';
+import { defineFact, type FactOf, readFact } from '../../crdt/facts/topic.ts';
+import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../crdt/shapes.ts';
 
 /** The number of results kept per job. */
 export const runsMax = 10;
@@ -50,6 +16,40 @@ export const runsMax = 10;
 const allRunsMax = 1_000;
 const whyCharsMax = 300;
 const allOutputCharsMax = 60_000;
+
+const runShape = z.object({
+  /** Identifies the run. See `runNumber`. */
+  number: z.int(),
+  host: textAs<HostId>(),
+  /**
+   * The run's state. `stopped` means that an operator stopped the service, which is not a failure. `lost` means that it
+   * is unknown whether the run finished, or even started.
+   */
+  state: z.enum(['running', 'done', 'failed', 'stopped', 'lost']).catch('lost'),
+  /** When the run started. Like all times in this record, it is from the host's wall clock. */
+  startedMs: numberOrZero,
+  /** When the run finished. Omitted while it is running. */
+  endedMs: optional(z.number()),
+  /** The exit code. Omitted while the run is in progress, or if there is no exit code. */
+  exitCode: optional(z.number()),
+  /** A human-readable reason why the run did not succeed. Omitted if it succeeded or is still running. */
+  why: optional(z.string().transform((why) => why.slice(0, whyCharsMax))),
+  /** The last output lines of a failed run, which remain after its container is removed. Omitted if none were kept. */
+  output: optional(z.array(z.unknown()).transform(readOutputTail)),
+  /** The number of scheduled runs that were skipped because this one was still running. Omitted if there were none. */
+  skipped: optional(z.number()),
+  /** When the last skipped run was due. */
+  lastSkippedMs: optional(z.number()),
+});
+const jobShape = z.object({ service: textAs<ObjectId>(), runs: listOf(runShape, runsMax) });
+
+export const runsTopic = defineFact(
+  'runs',
+  z.object({ v: z.literal(1), jobs: listOf(jobShape, allRunsMax) }),
+);
+
+export type RunRecord = Parsed<typeof runShape>;
+export type KnownRuns = ReadonlyMap<ObjectId, readonly RunRecord[]>;
 
 /**
  * Builds a run number from the second at which the run is due and whether it was requested manually. A scheduled and a
@@ -106,47 +106,20 @@ export function runInProgress(runs: readonly RunRecord[] = []): RunRecord | null
 export function knownRuns(node: Pick<NodeApi, 'facts'>): KnownRuns {
   const all = new Map<ObjectId, readonly RunRecord[]>();
   for (const { value } of node.facts(runsTopic))
-    for (const [service, runs] of readRuns(value))
+    for (const { service, runs } of value.jobs)
       all.set(service, merged(all.get(service) ?? [], runs));
   return all;
 }
 
 export function readRuns(value: unknown): KnownRuns {
-  const { v, jobs } = fieldsOf(value);
-  if (v !== 1 || !Array.isArray(jobs)) return new Map();
-  return new Map(
-    jobs.slice(0, allRunsMax).flatMap((job: unknown) => {
-      const { service, runs } = fieldsOf(job);
-      if (typeof service !== 'string' || !Array.isArray(runs)) return [];
-      return [[service as ObjectId, runs.slice(0, runsMax).flatMap(readRun)]] as const;
-    }),
-  );
-}
-
-function readRun(value: unknown): readonly RunRecord[] {
-  const { number, host, state, startedMs, endedMs, exitCode, why, output } = fieldsOf(value);
-  const { skipped, lastSkippedMs } = fieldsOf(value);
-  if (!Number.isSafeInteger(number) || typeof host !== 'string') return [];
-  return [
-    {
-      number: number as number,
-      host: host as HostId,
-      state: enumOr(state, states, 'lost'),
-      startedMs: numberOr(startedMs),
-      ...(typeof endedMs === 'number' ? { endedMs } : {}),
-      ...(typeof exitCode === 'number' ? { exitCode } : {}),
-      ...(why === undefined ? {} : { why: textOr(why).slice(0, whyCharsMax) }),
-      ...(Array.isArray(output) ? { output: readOutputTail(output) } : {}),
-      ...(typeof skipped === 'number' ? { skipped, lastSkippedMs: numberOr(lastSkippedMs) } : {}),
-    },
-  ];
+  return new Map(readFact(runsTopic, value)?.jobs.map(({ service, runs }) => [service, runs]));
 }
 
 /**
  * Builds the run history that this host publishes. If there are too many runs, the oldest are dropped, and only the
  * newest runs keep their output.
  */
-export function runsFact(all: KnownRuns): RunsFact {
+export function runsFact(all: KnownRuns): FactOf<typeof runsTopic> {
   const each = Math.max(1, Math.min(runsMax, Math.floor(allRunsMax / Math.max(1, all.size))));
   const jobs = [...all].slice(0, allRunsMax);
   const whole = new Set(

@@ -14,6 +14,11 @@ import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
 import type { Clock, Log } from '../ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
 import { every } from '../every.ts';
+import { z } from 'zod';
+import { defineFact } from '../../crdt/facts/topic.ts';
+
+const auditHead = z.object({ seq: z.int(), hash: z.string().max(64) });
+export const auditTopic = defineFact('audit', auditHead);
 
 export const watchedMax = 8;
 /**
@@ -33,7 +38,7 @@ export interface AuditHeadsOptions {
   /** Returns the node IDs of all members, sorted. */
   members(): readonly NodeId[];
   /** Returns the latest audit log hash that each host has published. */
-  facts(): readonly FactEntry[];
+  facts(): readonly FactEntry<AuditHead>[];
 }
 
 /**
@@ -70,7 +75,7 @@ export class AuditHeads {
 
   look(): void {
     const { self, clock } = this.#options;
-    const heads = new Map(this.#options.facts().map(({ owner, value }) => [owner, headOf(value)]));
+    const heads = new Map(this.#options.facts().map(({ owner, value }) => [owner, value]));
     const before = JSON.stringify(this.#seen);
     const kept = watchedBy(self, this.#options.members()).flatMap((node) => {
       const head = heads.get(node) ?? null;
@@ -103,13 +108,6 @@ export class AuditHeads {
       log.warn('audit.heads-not-kept', { reason: reasonOf(error) });
     }
   }
-}
-
-function headOf(value: unknown): AuditHead | null {
-  const head = value as Partial<AuditHead> | null;
-  return Number.isSafeInteger(head?.seq) && typeof head?.hash === 'string' && head.hash.length <= 64
-    ? { seq: Number(head.seq), hash: head.hash }
-    : null;
 }
 
 /**

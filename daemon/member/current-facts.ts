@@ -4,14 +4,13 @@
  */
 import { z } from 'zod';
 import { readFact, type Topic } from '../../crdt/facts/topic.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
 import { sendRequest, serveRequests, type Streams } from '../net/requests.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Log } from '../ports.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface CurrentFact<Fact = unknown> {
   /** The host's status under the topic, or null if its running daemon has published none. */
@@ -40,7 +39,7 @@ const replySchema = z.object({ value: z.unknown(), isLeaving: z.boolean() });
 
 export function serveFacts({ node, network }: FactPeer): void {
   serveRequests(network, 'facts', requestSchema, (_from, { topic }) =>
-    Promise.resolve(publishedFact(node, node.self.node, topic)),
+    Promise.resolve(publishedFact(node, node.self.node, topic as Topic)),
   );
 }
 
@@ -75,6 +74,6 @@ export function publishedFact<Fact>(
   const isOfEarlierRun = (fact?.run ?? 0) < (host?.run ?? 0);
   return {
     value: fact === null || isOfEarlierRun ? null : fact.value,
-    isLeaving: (host?.value as HostFact | undefined)?.isLeaving === true,
+    isLeaving: host?.value?.isLeaving === true,
   };
 }

@@ -3,13 +3,13 @@
  * `init` and `join` wait for the host to become ready.
  */
 import { knownLevel } from '../../crdt/levels.ts';
-import { readHostFact, type HostFact } from '../../crdt/facts/host-fact.ts';
+import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import { localAddresses, type LocalAddress } from '../net/local-addresses.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { readFact } from '../../crdt/facts/topic.ts';
 
 /** The daemon settings that determine how this host presents itself to the other members. */
 export interface HostSettings {
@@ -151,7 +151,7 @@ export function lastAddressOf(self: NodeId, facts: readonly SignedBytes[]): stri
   for (const signed of facts) {
     const record = openAs('fact', signed)?.record;
     if (record === undefined || hex(record.owner) !== self) continue;
-    const advertise = readHostFact(record.body)?.advertise ?? '';
+    const advertise = readFact(hostTopic, record.body)?.advertise ?? '';
     if (advertise !== '') return advertise;
   }
   return null;

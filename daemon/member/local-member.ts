@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { DataLoss, SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import { Gateway } from '../net/gateway.ts';
@@ -33,7 +33,7 @@ import { Admission, type JoinAttempt } from '../trust/join-server.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 import { Logins } from '../trust/login.ts';
 import { rosterView, type RosterAccess } from '../trust/roster-access.ts';
-import { AuditHeads } from './audit-heads.ts';
+import { AuditHeads, auditTopic } from './audit-heads.ts';
 import { Introductions } from './introductions.ts';
 import { LocalHostFact, lastAddressOf, type HostSettings } from './local-host-fact.ts';
 import { PeerAddresses, natAddresses } from './peer-addresses.ts';
@@ -47,7 +47,6 @@ import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
 import type { Membership } from './membership-file.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -154,7 +153,7 @@ export class LocalMember {
       clock,
       log,
       members: () => this.node.members().map(({ node }) => node),
-      facts: () => this.node.facts('audit'),
+      facts: () => this.node.facts(auditTopic),
     });
     this.#introductions = new Introductions({
       clock,
@@ -467,7 +466,7 @@ export class LocalMember {
   }
 
   #hostFactOf(node: NodeId): HostFact | undefined {
-    return this.node.fact(hostTopic, node)?.value as HostFact | undefined;
+    return this.node.fact(hostTopic, node)?.value;
   }
 }
 

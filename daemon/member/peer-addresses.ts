@@ -7,12 +7,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import { addressPort, tcpMultiaddr } from '../net/format-address.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
-import {
-  endpointAddress,
-  noTunnel,
-  tunnelTopic,
-  type TunnelFact,
-} from '../../crdt/facts/tunnel-fact.ts';
+import { endpointAddress, noTunnel, tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../node-api.ts';
 
@@ -77,8 +72,7 @@ export function natAddresses(
   node: Pick<NodeApi, 'self' | 'fact'>,
   peer: Pick<HostView, 'id' | 'node'>,
 ): readonly string[] {
-  const tunnelOf = (owner: NodeId) =>
-    (node.fact(tunnelTopic, owner)?.value ?? noTunnel) as TunnelFact;
+  const tunnelOf = (owner: NodeId) => node.fact(tunnelTopic, owner)?.value ?? noTunnel;
   const { seen, relays } = tunnelOf(node.self.node);
   if (!(peer.id in seen || peer.id in relays)) return [];
   return [endpointAddress(seen[peer.id] ?? '') ?? [], tunnelOf(peer.node).address ?? []].flat();

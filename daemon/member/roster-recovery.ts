@@ -6,7 +6,7 @@
  */
 import { decode } from '../../crdt/codec.ts';
 import { hex, type ClusterId, type NodeId } from '../../crdt/ids.ts';
-import { readHostFact } from '../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import type { Config } from '../config.ts';
 import { systemCrypto } from '../crypto.ts';
@@ -18,6 +18,7 @@ import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 import { createNetwork } from '../net/peer-network.ts';
+import { readFact } from '../../crdt/facts/topic.ts';
 
 export interface RosterRecoveryOptions {
   readonly clusterId: ClusterId;
@@ -120,7 +121,7 @@ function knownAddresses({ store, hints }: RosterRecoveryOptions): Map<NodeId, re
   for (const signed of Array.isArray(facts) ? facts : []) {
     const opened = signed instanceof Uint8Array ? openAs('fact', signed) : null;
     if (opened === null) continue;
-    const fact = readHostFact(opened.record.body);
+    const fact = readFact(hostTopic, opened.record.body);
     if (fact === null) continue;
     const node = hex(opened.record.owner) as NodeId;
     const hosts = [fact.advertise, ...fact.addresses].filter((one) => one !== '');

@@ -3,10 +3,10 @@
  * be stopped. The existing network rules and containers are left alone until every other member has reported, or a few
  * seconds have passed.
  */
-import { enginePlugin } from '../health/alerts/host-faults.ts';
 import type { MemberInfo, NodeApi } from '../node-api.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import type { Clock, Timer } from '../ports.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
 
 const othersMsMax = 6_000;
 /**
@@ -61,7 +61,7 @@ export class StartupWait {
     const { node, clock, isGuardKnown } = this.#options;
     // Plugins may ask while they start, before the wait has begun.
     if (this.#startedMs === null) return false;
-    const reported = new Set<string>(node.facts(enginePlugin).map((fact) => fact.owner));
+    const reported = new Set<string>(node.facts(instancesTopic).map((fact) => fact.owner));
     const forMs = clock.monotonicMs() - this.#startedMs;
     const isAwaited = (one: MemberInfo): boolean =>
       !reported.has(one.node) &&
@@ -79,7 +79,7 @@ export class StartupWait {
    */
   #runsUnderLease(): boolean {
     const { node } = this.#options;
-    const own = node.fact(enginePlugin, node.self.node)?.value;
+    const own = node.fact(instancesTopic, node.self.node)?.value;
     return reportedInstances(own).some(({ lease, state }) => lease != null && state === 'running');
   }
 }

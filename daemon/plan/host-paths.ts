@@ -1,5 +1,5 @@
 /** Decides at which address this host reaches the services of another host. */
-import { type HostFact, sharesMachine } from '../../crdt/facts/host-fact.ts';
+import { sharesMachine, hostTopic } from '../../crdt/facts/host-fact.ts';
 import {
   noTunnel,
   reaches,
@@ -20,8 +20,7 @@ export function hostPaths(options: Sources): (host: HostView) => HostPath | null
     address === null ? null : { hostAddress: address };
   const self = options.hosts().find(({ id }) => id === options.self);
   if (self === undefined || !sendsThroughTunnel(options.envView().encryption)) return plain;
-  const hostFact = ({ node }: HostView) =>
-    options.factOf?.('host', node)?.value as HostFact | undefined;
+  const hostFact = ({ node }: HostView) => options.factOf?.(hostTopic, node)?.value;
   const [own, ownHost] = [tunnelOf(options, self), hostFact(self)];
   return (host) => {
     // Containers and forwarding rules use only IPv4.
@@ -50,5 +49,5 @@ export function desiredTunnel(options: Sources, self: HostView): Pick<DesiredVie
 }
 
 function tunnelOf(options: Sources, { node }: HostView): TunnelFact {
-  return (options.factOf?.(tunnelTopic, node)?.value ?? noTunnel) as TunnelFact;
+  return options.factOf?.(tunnelTopic, node)?.value ?? noTunnel;
 }

@@ -18,9 +18,11 @@ import { keyOf } from './placement/order.ts';
 import { withheldReason } from './withheld.ts';
 import { hostPaths } from './host-paths.ts';
 import { hostServiceOf } from '../../crdt/containers/host-services.ts';
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import { instanceReason } from '../../crdt/facts/instance-reason.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { namesTopic } from '../../crdt/facts/names-fact.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 export interface ReportedInstance {
   readonly host: HostView;
@@ -78,10 +80,8 @@ export class HostReports {
     const nodes = new Map(this.members().map(({ id, node }) => [id, node]));
     const hosts = inputs.hosts.map((host) => {
       const node = nodes.get(host.id);
-      const { listening } = fieldsOf(node && this.#options.factOf?.('names', node)?.value);
-      const busyPorts = Array.isArray(listening)
-        ? (listening as number[]).filter((port) => wanted.has(port))
-        : [];
+      const listening = node && this.#options.factOf?.(namesTopic, node)?.value.listening;
+      const busyPorts = listening?.filter((port) => wanted.has(port)) ?? [];
       return busyPorts.length === 0 ? host : { ...host, busyPorts };
     });
     return { ...inputs, hosts };
@@ -97,7 +97,7 @@ export class HostReports {
     host: HostView,
     inputs = this.#options.committed()?.inputs,
   ): Pick<PlanHost, 'withheld'> {
-    const fact = (topic: string): unknown => this.#options.factOf?.(topic, host.node)?.value;
+    const fact = <Fact>(topic: Topic<Fact>) => this.#options.factOf?.(topic, host.node)?.value;
     const withheld = withheldReason(inputs, host, fact);
     return withheld === undefined ? {} : { withheld };
   }
@@ -213,8 +213,8 @@ export class HostReports {
     // forwarding rules, which exist once the host is ready.
     const restarted = new Set(
       this.#options.facts().flatMap(({ owner, run = 0 }) => {
-        const host = this.#options.factOf?.('host', owner);
-        return run < (host?.run ?? 0) || fieldsOf(host?.value)['isReady'] === false ? owner : [];
+        const host = this.#options.factOf?.(hostTopic, owner);
+        return run < (host?.run ?? 0) || host?.value.isReady === false ? owner : [];
       }),
     );
     return this.instances().flatMap(({ host, instance, isDead }) => {

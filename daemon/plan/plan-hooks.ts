@@ -7,6 +7,7 @@ import type { LiveInstance, HostPath } from './render/render-input.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PlannedService } from './explain/planned-services.ts';
 import type { PluginSettings } from '../../crdt/plugin-schema.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 export interface PlanHooks {
   /** Declares the ports on which the plugin listens, so that the firewall opens them. */
@@ -19,7 +20,7 @@ export interface PlanHooks {
   withholds?(
     inputs: PlanInputs,
     host: HostView,
-    fact: (topic: string) => unknown,
+    fact: <Fact>(topic: Topic<Fact>) => Fact | undefined,
   ): string | undefined;
   /** Warns about the problems that a plan introduces. */
   warnings?(before: PlanInputs | null, after: PlanInputs): readonly string[];
@@ -58,5 +59,5 @@ export interface RenderContext {
   /** The ports that all plugins have declared. */
   readonly listeners: readonly Listener[];
   readonly pathTo: (host: HostView) => HostPath | null;
-  facts(topic: string): readonly FactEntry[];
+  facts<Fact>(topic: Topic<Fact>): readonly FactEntry<Fact>[];
 }

@@ -7,11 +7,12 @@ import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
 import type { TurnsFact } from '../../crdt/facts/rollout-steps-fact.ts';
 import type { Config } from '../config.ts';
 import type { Epoch } from '../lease/model.ts';
-import type { CommittedPlan, EventEntry, FactEntry } from '../node-api.ts';
+import type { CommittedPlan, EventEntry, FactEntry, NodeApi } from '../node-api.ts';
 import type { Crypto } from '../ports.ts';
 import type { DataFile, VolumeData } from './data/volume-data.ts';
 import type { PlanningLeases } from './leases/planning-leases.ts';
 import type { WallTime } from './schedule/windows.ts';
+import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
 
 export interface PlanningOptions {
   readonly clusterId: ClusterId;
@@ -30,10 +31,10 @@ export interface PlanningOptions {
   /** Whether other hosts plan with features of a newer release that this host does not fully support. */
   isBehind(): boolean;
   /** Returns the container status that each host last published. */
-  facts(): readonly FactEntry[];
+  facts(): readonly FactEntry<InstancesFact>[];
   /** Returns the status that each host last published on the given topic. If omitted, there is assumed to be none. */
-  factsOf?(topic: string): readonly FactEntry[];
-  factOf?(topic: string, owner: FactEntry['owner']): FactEntry | null;
+  readonly factsOf?: NodeApi['facts'];
+  readonly factOf?: NodeApi['fact'];
   /** Returns the hosts that have files for each storage, as reported by `members`. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
   /** The file that records which hosts have volume data for which instances, if there is one. */
@@ -54,7 +55,7 @@ export interface PlanningOptions {
    * instances without coordination.
    */
   readonly turns?: {
-    facts(): readonly FactEntry[];
+    facts(): readonly FactEntry<TurnsFact>[];
     publish(fact: TurnsFact): void;
     /** The daemon's run number, which increases every time it starts on this host. */
     readonly run: number;

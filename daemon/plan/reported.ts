@@ -10,12 +10,14 @@ import type { EndedJob } from './render/render-input.ts';
 type Reported = readonly { readonly host: HostView; readonly instance: InstanceFact }[];
 
 /** Returns the instances in a host's published container status, or an empty list if it has published none. */
-export function reportedInstances(value: unknown): readonly InstanceFact[] {
-  return (value as InstancesFact | null | undefined)?.instances ?? [];
+export function reportedInstances(
+  value: InstancesFact | null | undefined,
+): readonly InstanceFact[] {
+  return value?.instances ?? [];
 }
 
-export function reportedVolumes(value: unknown): readonly VolumeFact[] {
-  return (value as InstancesFact | null | undefined)?.volumes ?? [];
+export function reportedVolumes(value: InstancesFact | null | undefined): readonly VolumeFact[] {
+  return value?.volumes ?? [];
 }
 
 /**

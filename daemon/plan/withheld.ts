@@ -3,12 +3,13 @@ import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { planHooks } from '../../plugins/generated/plan.ts';
 import type { NodeApi } from '../node-api.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 /** Returns the reason, which follows the host's name in messages. */
 export function withheldReason(
   inputs: PlanInputs | undefined,
   host: HostView,
-  fact: (topic: string) => unknown,
+  fact: <Fact>(topic: Topic<Fact>) => Fact | undefined,
 ): string | undefined {
   for (const hooks of planHooks) {
     const reason = inputs && hooks.withholds?.(inputs, host, fact);

@@ -6,8 +6,24 @@ import { compareText } from '../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { EventEntry, FactEntry } from '../node-api.ts';
 import type { Clock, Damage, Log, Timer } from '../ports.ts';
+import { z } from 'zod';
+import { defineFact, type Topic } from '../../crdt/facts/topic.ts';
+import { listOf, optional, textOrEmpty } from '../../crdt/shapes.ts';
 
-export const eventsTopic = 'events';
+/** The largest timestamp that `Date` supports. Formatting a later one throws. */
+const wallMsMax = 8_640_000_000_000_000;
+
+const eventShape = z.object({
+  host: textOrEmpty,
+  seq: z.int(),
+  atWallMs: z.int().min(-wallMsMax).max(wallMsMax),
+  kind: z.string(),
+  severity: z.enum(['info', 'warn', 'alarm']),
+  text: z.string(),
+  details: optional(z.record(z.string(), z.unknown())),
+});
+export const eventsTopic: Topic<readonly EventEntry[]> = defineFact('events', listOf(eventShape));
+
 /** The minimum interval between event publications. */
 const flushMs = 500;
 
@@ -18,7 +34,7 @@ export interface EventLogOptions {
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly clock: Clock;
   readonly log: Log;
-  readonly publish: (topic: string, value: unknown) => void;
+  readonly publish: (topic: typeof eventsTopic, value: readonly EventEntry[]) => void;
 }
 
 export class EventLog {
@@ -66,15 +82,15 @@ export class EventLog {
    * signed it, regardless of which host it claims to be from. `hostOf` returns null for unknown signers.
    */
   all(
-    facts: readonly FactEntry[],
+    facts: readonly FactEntry<readonly EventEntry[]>[],
     hostOf: (owner: NodeId) => string | null,
   ): readonly EventEntry[] {
     const { self, keptMax } = this.#options;
     const others = facts.flatMap(({ owner, value }) => {
       const host = hostOf(owner);
-      if (owner === self.node || host === null || !Array.isArray(value)) return [];
+      if (owner === self.node || host === null) return [];
       return value
-        .filter(isEvent)
+
         .slice(-keptMax)
         .map((event): EventEntry => ({ ...event, host }));
     });
@@ -87,19 +103,4 @@ export class EventLog {
     this.#isStopped = true;
     this.#timer?.cancel();
   }
-}
-
-/** The largest timestamp that `Date` supports. Formatting a later one throws. */
-const wallMsMax = 8_640_000_000_000_000;
-
-function isEvent(value: unknown): value is EventEntry {
-  const event = value as Partial<EventEntry> | null;
-  return (
-    typeof event?.kind === 'string' &&
-    typeof event.text === 'string' &&
-    ['info', 'warn', 'alarm'].includes(event.severity ?? '') &&
-    Number.isSafeInteger(event.seq) &&
-    Number.isSafeInteger(event.atWallMs) &&
-    Math.abs(event.atWallMs ?? 0) <= wallMsMax
-  );
 }

@@ -13,7 +13,7 @@
  */
 import { compareText, encode, equalBytes } from '../../crdt/codec.ts';
 import { hex, type ClusterId, type Hash, type NodeId } from '../../crdt/ids.ts';
-import { readFact, type Topic } from '../../crdt/facts/topic.ts';
+import { readFact, type Topic, defineFact } from '../../crdt/facts/topic.ts';
 import { openAs, seal, signedBytes } from '../../crdt/records.ts';
 import type { FactRecord, SignedBytes } from '../../crdt/records.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -22,6 +22,7 @@ import { invariant } from '../errors.ts';
 import type { FactEntry } from '../node-api.ts';
 import type { Crypto, KeyPair } from '../ports.ts';
 import { ownEntry } from './own-entry.ts';
+import { z } from 'zod';
 
 /** The maximum number of topics under which one host may publish status records. Further topics are rejected. */
 const topicsPerOwnerMax = 64;
@@ -35,6 +36,9 @@ const topicPattern = /^[a-z0-9][a-z0-9/-]{0,63}$/;
  * ensures that a host can always publish a higher one than before.
  */
 const incarnationMax = 2 ** 48;
+
+/** Only keeps a host's other facts from expiring. */
+export const heartbeatTopic = defineFact('heartbeat', z.number());
 
 export interface StoredFact {
   readonly signed: SignedBytes;

@@ -4,26 +4,21 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import {
-  readInventoryFact,
-  type ReportedInventory,
-  freeAt,
-} from '../../crdt/facts/inventory-fact.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { readInventoryFact, freeAt, inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import type { ReportedInventory } from '../../crdt/facts/inventory-fact.ts';
+import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { HostSettings, HostView, Liveness } from '../../crdt/model.ts';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import type { MemberEntry } from './access/admissions.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
-import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
-import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 export interface HostViewSources {
   readonly members: Iterable<MemberEntry>;
   settings(member: MemberEntry): HostSettings | null;
-  fact(topic: string, owner: NodeId): unknown;
+  fact<Fact>(topic: Topic<Fact>, owner: NodeId): Fact | null;
   liveness(node: NodeId): Liveness;
   /** Returns the roles that a group includes. */
   includedIn?(role: string): readonly string[];
@@ -69,7 +64,8 @@ const built = new WeakMap<
 function viewOf(member: MemberEntry, sources: HostViewSources): HostView {
   const settings = sources.settings(member);
   const from: unknown[] = [settings, sources.liveness(member.node)];
-  for (const topic of ['host', 'inventory', 'docker']) from.push(sources.fact(topic, member.node));
+  for (const topic of [hostTopic, inventoryTopic, instancesTopic])
+    from.push(sources.fact<unknown>(topic, member.node));
   for (const role of [...member.record.roles, ...Object.keys(settings?.roles ?? {})])
     from.push(sources.includedIn?.(role).join());
   const known = built.get(member);
@@ -81,7 +77,7 @@ function viewOf(member: MemberEntry, sources: HostViewSources): HostView {
 
 function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
   const settings = sources.settings(member);
-  const host = sources.fact(hostTopic, member.node) as HostFact | null;
+  const host = sources.fact(hostTopic, member.node);
   const inventory = readInventoryFact(sources.fact(inventoryTopic, member.node));
   const { architecture, emulated } = inventory;
   const liveness = sources.liveness(member.node);
@@ -89,7 +85,7 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
   const meta = { ...member.record.meta, ...settings?.meta, ...origin };
   const assigned = effectiveRoles(member.record.roles, settings?.roles ?? {});
   const included = assigned.flatMap((role) => sources.includedIn?.(role) ?? []);
-  const { dataDir } = (sources.fact(instancesTopic, member.node) as InstancesFact | null) ?? {};
+  const { dataDir } = sources.fact(instancesTopic, member.node) ?? {};
   const disk =
     typeof dataDir === 'string' && diskOf(sources.fact(inventoryTopic, member.node), dataDir);
   return {

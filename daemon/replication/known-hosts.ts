@@ -4,7 +4,6 @@
  */
 import type { Container } from '../../crdt/document/document.ts';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { EnvView, HostView, Liveness } from '../../crdt/model.ts';
 import type { DocName, RemovedHost, MemberInfo, HypotheticalCluster } from '../node-api.ts';
 import { EnvViews } from './env-views.ts';
@@ -189,7 +188,7 @@ export class KnownHosts {
     const view = this.views(env).find((one) => one.id === host);
     if (view === undefined || view.address === null) return null;
     const fact = replica.facts.get('host', view.node, nowMs());
-    const { apiPort } = (fact?.value ?? {}) as Partial<HostFact>;
+    const { apiPort } = fact?.value ?? {};
     return typeof apiPort === 'number' ? { address: view.address, apiPort } : null;
   }
 }

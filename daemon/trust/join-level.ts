@@ -1,10 +1,9 @@
 /** Keeps a host out of an environment whose feature level its release does not support. */
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { levelOf, levelPointer } from '../../crdt/levels.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { CheckRequest } from './join-wire.ts';
 import { refused } from './member-record.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface RequiredRelease {
   readonly level: number;
@@ -17,7 +16,7 @@ const unreported = { version: '0.1.0', level: 6 };
 
 export function requiredRelease(node: NodeApi, env: string): RequiredRelease {
   const level = levelOf(node.reader(`env/${env}`).leaf('settings', levelPointer));
-  const hosts = node.facts(hostTopic).map(({ value }) => value as HostFact);
+  const hosts = node.facts(hostTopic).map(({ value }) => value);
   return { level, version: hosts.find((host) => host.level >= level)?.version };
 }
 

@@ -12,8 +12,8 @@ import type { ClusterError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
 import { dnsLabelOf } from './identity.ts';
 import type { JoinAttempt } from './join-server.ts';
-
-export const progressTopic = 'invited';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import { listOf } from '../../crdt/shapes.ts';
 
 const retentionMs = 3_600_000;
 const attemptsMax = 64;
@@ -26,7 +26,7 @@ const duplicateWindowMs = 10_000;
 
 const text = z.string().max(textCharsMax).nullable();
 
-const attemptSchema = z.looseObject({
+const attemptSchema = z.object({
   invite: z.string().regex(/^[0-9a-f]{32}$/),
   address: z.string().max(64),
   /** The name that the joining host reported, or null if it has not reported one. */
@@ -45,14 +45,18 @@ const attemptSchema = z.looseObject({
 
 export type HostAttempt = Readonly<z.infer<typeof attemptSchema>>;
 
-const factSchema = z.looseObject({ attempts: z.array(z.unknown()).max(attemptsMax) });
+export const progressTopic = defineFact(
+  'invited',
+  z.object({ v: z.literal(1).catch(1), attempts: listOf(attemptSchema, attemptsMax) }),
+);
+type ProgressFact = FactOf<typeof progressTopic>;
 
 export class JoinProgress {
-  readonly #options: { readonly clock: Clock; publish(fact: object): void };
+  readonly #options: { readonly clock: Clock; publish(fact: ProgressFact): void };
   #attempts: readonly HostAttempt[] = [];
   #timer: Timer | null = null;
 
-  constructor(options: { readonly clock: Clock; publish(fact: object): void }) {
+  constructor(options: { readonly clock: Clock; publish(fact: ProgressFact): void }) {
     this.#options = options;
   }
 
@@ -74,14 +78,13 @@ export class JoinProgress {
   }
 }
 
-/** Merges the join attempts published by all members, oldest first. Invalid and expired entries are skipped. */
+/** Merges the join attempts published by all members, oldest first. Expired entries are skipped. */
 export function reportedAttempts(
-  facts: readonly { readonly value: unknown }[],
+  facts: readonly { readonly value: ProgressFact }[],
   nowWallMs: number,
 ): readonly HostAttempt[] {
   return facts
-    .flatMap(({ value }) => factSchema.safeParse(value).data?.attempts ?? [])
-    .flatMap((attempt) => attemptSchema.safeParse(attempt).data ?? [])
+    .flatMap(({ value }) => value.attempts)
     .filter(({ atMs }) => Math.abs(nowWallMs - atMs) < retentionMs)
     .toSorted((a, b) => a.atMs - b.atMs)
     .reduce<readonly HostAttempt[]>(withAttempt, []);

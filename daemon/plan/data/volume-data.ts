@@ -8,7 +8,7 @@
  */
 import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
@@ -17,7 +17,6 @@ import type { FactEntry, NodeApi } from '../../node-api.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { leaseOf } from '../leases/leases.ts';
 import { isHostLocal } from './storage-files.ts';
-import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /** The volumes that have data, each as its instance's name and its path inside the container. */
 export type DataOfHost = readonly (readonly [instance: string, path: string])[];
@@ -51,7 +50,7 @@ export function isDataKnown(node: Pick<NodeApi, 'fact'>, hosts: readonly HostVie
     .filter(({ liveness }) => liveness !== 'left')
     .every(({ node: owner }) => {
       const fact = node.fact(hostTopic, owner);
-      return fact === null || (fact.value as HostFact).plansData === true;
+      return fact === null || fact.value.plansData === true;
     });
 }
 
@@ -102,15 +101,13 @@ export class VolumeData {
    * Updates which hosts have volume data for which instances, from the status that the hosts published. `hosts` lists
    * all current members. Entries for other hosts are dropped, because removing a host abandons its data.
    */
-  look(hosts: readonly Pick<HostView, 'id' | 'node'>[], facts: readonly FactEntry[]): void {
+  look(
+    hosts: readonly Pick<HostView, 'id' | 'node'>[],
+    facts: readonly FactEntry<InstancesFact>[],
+  ): void {
     // An empty list means that the members are not known yet, not that all of them have left.
     if (hosts.length === 0) return;
-    const reported = new Map(
-      facts.map(({ owner, value }) => [
-        owner,
-        value == null ? null : reportedData(value as InstancesFact),
-      ]),
-    );
+    const reported = new Map(facts.map(({ owner, value }) => [owner, reportedData(value)]));
     const now = new Map<HostId, DataOfHost>();
     for (const { id, node } of hosts) {
       const data = reported.get(node) ?? this.#byHost.get(id);

@@ -503,7 +503,7 @@ export class Rollouts {
       // Check that the host's rollout status and container status are from the same daemon run. After a restart, either
       // may still be from the previous one.
       const isWhole = runs.get(owner) === run;
-      return [{ host: host.id, fact: value as TurnsFact, isAlive, isWhole }];
+      return [{ host: host.id, fact: value, isAlive, isWhole }];
     });
   }
 

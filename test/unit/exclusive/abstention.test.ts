@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { Abstention } from '../../../daemon/exclusive/abstention.ts';
 import type { YieldTerms } from '../../../daemon/exclusive/api.ts';
-import type { HostLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import type { HostLeaseFact, LeaseFact } from '../../../daemon/exclusive/facts.ts';
 import type { GuardDesired } from '../../../daemon/lease/guard-api.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 

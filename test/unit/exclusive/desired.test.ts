@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest';
 import type { ClusterId, HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { leaseDefaults } from '../../../crdt/kinds/lease.ts';
 import { placementDefault } from '../../../crdt/kinds/placement.ts';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
@@ -11,14 +10,14 @@ import { guardDesired, evaluateLeases } from '../../../daemon/exclusive/desired.
 import type { LeaseDesiredInput, LeaseEvaluation } from '../../../daemon/exclusive/desired.ts';
 import { failsWith } from '../../../daemon/exclusive/input.ts';
 import { leaseFactOf, newestChosen, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
-import type { HostLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import type { HostLeaseFact, LeaseFact } from '../../../daemon/exclusive/facts.ts';
 import {
   LeaseMoves,
   moveRetryMs,
   movesPerHourMax,
   movesWithinHour,
+  type MoveInput,
 } from '../../../daemon/exclusive/moves.ts';
-import type { MoveInput } from '../../../daemon/exclusive/moves.ts';
 import { CatchUp, catchUpMs, leasesAwaitingCatchUp } from '../../../daemon/exclusive/catch-up.ts';
 import {
   StartFailures,

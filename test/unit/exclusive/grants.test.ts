@@ -2,12 +2,11 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import { placementDefault } from '../../../crdt/kinds/placement.ts';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { leaseFactOf, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
-import type { HostLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import type { HostLeaseFact, LeaseFact } from '../../../daemon/exclusive/facts.ts';
 import {
   trustedLeaseFact,
   trustedStorageFact,

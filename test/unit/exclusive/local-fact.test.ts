@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { LocalLeaseFact } from '../../../daemon/exclusive/local-fact.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import type { LeaseFact } from '../../../daemon/exclusive/facts.ts';
 
 function withoutGuard(parked: readonly object[], yieldsUntilWallMs = (): number | null => null) {
   const clock = new ManualClock();
