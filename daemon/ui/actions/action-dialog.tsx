@@ -7,14 +7,20 @@ import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ApiError, call } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { useIsShown } from '../parts/is-shown.ts';
+import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { capitalizeMessage } from '../parts/sentence.ts';
-import { MessageText } from '../parts/message-text.tsx';
+import { Problem, MessageText } from '../parts/messages.tsx';
+import { capitalizeMessage } from '../parts/format.ts';
 import { executeAction, currentLabels } from './execute.ts';
-import { current, notifyFailure, notice, planIn } from './action.ts';
-import type { Action, ActionAnswer, ActionLabels } from './action.ts';
+import {
+  current,
+  notifyFailure,
+  notice,
+  planIn,
+  type Action,
+  type ActionAnswer,
+  type ActionLabels,
+} from './action.ts';
 import { cluster } from '../data/store.ts';
 
 export function ActionDialog() {

@@ -1,10 +1,10 @@
 /** The dialog for each of the two warnings about an untested edit. The second requires typing the environment's name. */
 import { useSignal } from '@preact/signals';
-import { Field } from '../add/field.tsx';
+import { Field } from '../parts/forms.tsx';
 import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Warning } from './warning.tsx';
-import { capitalize } from '../parts/sentence.ts';
+import { Warning } from '../parts/messages.tsx';
+import { capitalize } from '../parts/format.ts';
 
 export function ChainWarningDialog() {
   const { value } = chainWarning;

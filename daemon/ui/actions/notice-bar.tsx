@@ -2,7 +2,7 @@
 import x from 'icon:x';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import { notice, scheduleDismissal, type Notice } from './action.ts';
 import { UndoNow } from './undo.tsx';
 

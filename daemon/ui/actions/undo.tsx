@@ -1,10 +1,10 @@
 /** The Undo button for a configuration change. It is shown only if the change can be undone. */
 import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
 import { confirmAction, isUndoable } from './action.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
+import { OperatorButton } from '../parts/buttons.tsx';
 
 interface UndoProps {
   readonly edit: HistoryRow;

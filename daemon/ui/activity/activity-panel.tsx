@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { ApiError, call } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
 import { Icon } from '../parts/icon.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import { at as addressOf } from '../route.ts';
 import type { ActivityPage, ActivityQuery } from './entry.ts';
 import { MinuteList, UnreachableHosts } from './minute-list.tsx';

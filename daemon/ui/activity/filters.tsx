@@ -1,10 +1,9 @@
 /** The filter controls of the activity list. Their values are stored in the URL. */
 import { store } from '../data/store.ts';
-import { Choice, choicesOf } from '../parts/choice.tsx';
-import { Filter } from '../parts/filter.tsx';
+import { Choice, choicesOf, Filter } from '../parts/filters.tsx';
 import { setQuery } from '../route.ts';
 import type { ActivityFilter } from './minutes.ts';
-import { Check } from '../add/field.tsx';
+import { Check } from '../parts/forms.tsx';
 
 export function filterIn(query: URLSearchParams): ActivityFilter {
   return {

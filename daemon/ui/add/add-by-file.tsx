@@ -7,7 +7,7 @@ import upload from 'icon:upload';
 import { useMemo, useEffect, useRef } from 'preact/hooks';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { Icon } from '../parts/icon.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import { filesIn } from './dropped.ts';
 import { FilePlan, nameOf, type ApplyError } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
@@ -24,11 +24,10 @@ import {
   sourcesOf,
 } from './new-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
-import { size } from '../data/size.ts';
+import { size } from '../parts/format.ts';
 import { rolesNow, store } from '../data/store.ts';
-import { Field, Check } from './field.tsx';
+import { Field, Check, submitting } from '../parts/forms.tsx';
 import { fieldAsked } from './cli-flags.ts';
-import { submitting } from '../parts/forms.ts';
 
 const example = 'services:\n  web:\n    image: nginx:1.29\n    ports: ["8080:80"]';
 

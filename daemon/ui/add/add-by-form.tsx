@@ -3,7 +3,7 @@ import { useSignal, signal, type Signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import { firstRole } from '../data/first-role.ts';
 import { rolesNow, store } from '../data/store.ts';
-import { Field } from './field.tsx';
+import { Field, submitting } from '../parts/forms.tsx';
 import { FilePlan, type ApplyOptions, type PreparedFile } from './file-plan.ts';
 import {
   validateForm,
@@ -15,14 +15,13 @@ import {
   type FormField,
 } from './form-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import type { ProjectGround } from '../../operations/projects/project-answers.ts';
 import { call } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { isDockerRun } from './docker-run.ts';
 import { pastedForm, pastedVariables } from './pasted.ts';
 import { withoutSecrets } from './secrets.ts';
-import { submitting } from '../parts/forms.ts';
 
 const begin = 'new service.';
 

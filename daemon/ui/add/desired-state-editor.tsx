@@ -10,8 +10,8 @@ import { FilePlan, type PreparedFile, type ApplyOptions } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import { PlanPart, missingSecrets } from './plan-part.tsx';
 import { restoreSecrets, withoutSecrets } from './secrets.ts';
-import { Warning } from '../actions/warning.tsx';
-import { submitting } from '../parts/forms.ts';
+import { Warning } from '../parts/messages.tsx';
+import { submitting } from '../parts/forms.tsx';
 
 interface DesiredStateEditorProps {
   /** The name of the service or project. */

@@ -4,11 +4,10 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
-import { useIsShown } from '../parts/is-shown.ts';
+import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { formatValue } from '../parts/value.ts';
-import { MessageText } from '../parts/message-text.tsx';
+import { Problem, MessageText, Warning } from '../parts/messages.tsx';
+import { formatValue } from '../parts/format.ts';
 import type { FilePlan, Preview, ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
 import {
@@ -21,9 +20,8 @@ import { briefNotes, briefPlan } from '../../compose/project-report.ts';
 import { ProjectReportPart } from './project-report.tsx';
 import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
-import { Warning } from '../actions/warning.tsx';
 import { count } from '../../../crdt/listed.ts';
-import { submitting } from '../parts/forms.ts';
+import { submitting } from '../parts/forms.tsx';
 
 const changesShown = 200;
 const valueCharsMax = 80;

@@ -7,7 +7,7 @@ import { readProject, type ComposeClient } from '../../compose/read-project.ts';
 import { call } from '../data/api.ts';
 import { ExtraFiles, type ExtraFile } from '../../compose/extra-files.ts';
 import { nameOf, type PreparedFile } from './file-plan.ts';
-import { base64 } from '../data/base64.ts';
+import { base64 } from '../data/bytes.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../errors.ts';
 import { callOf } from '../../operations/call.ts';

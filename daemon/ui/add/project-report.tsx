@@ -6,9 +6,8 @@ import {
   describeSurvival,
   type ProjectReport,
 } from '../../compose/project-report.ts';
-import { Warning } from '../actions/warning.tsx';
+import { Warning, MessageText } from '../parts/messages.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { MessageText } from '../parts/message-text.tsx';
 
 const columns = ['Mount', 'Data', 'Services'];
 

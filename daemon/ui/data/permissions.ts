@@ -4,7 +4,7 @@
  */
 import { effect, signal } from '@preact/signals';
 import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
-import { retryUntilSuccess } from './answer.ts';
+import { retryUntilSuccess } from './requests.ts';
 import { call } from './api.ts';
 import { session } from './session.ts';
 import { cluster } from './store.ts';

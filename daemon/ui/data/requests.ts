@@ -1,7 +1,103 @@
-/** Hooks for requests that a component makes itself, such as submitting a form. Failed requests are not retried. */
-import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
+/** Hooks for the requests of a component, for data that the live stream does not include. */
+import { signal, useComputed, useSignal, type ReadonlySignal } from '@preact/signals';
+import { useMemo, useEffect, useRef } from 'preact/hooks';
 import { ApiError, call } from './api.ts';
+import { hasEnded } from './session.ts';
+import { nowMs } from './clock.ts';
+
+/** The delays between retries. The last one is used for all further attempts. */
+const retryDelaysMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
+
+export interface Answered<Data> {
+  /** The response, or null until it arrives. The previous response is kept during a refresh. */
+  readonly answer: ReadonlySignal<Data | null>;
+  /** The API's error message if the most recent request failed. */
+  readonly problem: ReadonlySignal<string | null>;
+}
+
+/**
+ * Calls an API operation, and calls it again whenever the `because` argument changes. No request is made while `params`
+ * is null. Failed requests are retried, because the data would otherwise be missing until the page is reloaded.
+ */
+export function useAnswer<Data>(
+  name: string,
+  params: object | null,
+  because: string | null = null,
+): Answered<Data> {
+  const question = JSON.stringify(params);
+  // Make no requests while the session is expired. Logging in again triggers a new request.
+  const isOut = hasEnded.value;
+  const { answer, problem } = useMemo(
+    () => ({ answer: signal<Data | null>(null), problem: signal<string | null>(null) }),
+    [name, question],
+  );
+  const load = async (ended: AbortSignal): Promise<void> => {
+    if (params === null || isOut) return;
+    const ask = (): Promise<Data> => call<Data>(name, params, { signal: ended });
+    const data = await retryUntilSuccess(ask, ended, (text) => (problem.value = text));
+    if (data === null) return;
+    answer.value = data;
+    problem.value = null;
+  };
+  useAbortable(load, [name, question, because, isOut]);
+  return { answer, problem };
+}
+
+/**
+ * Retries a request until it succeeds, or returns null if it is aborted. API errors are retried, and other errors are
+ * thrown.
+ */
+export async function retryUntilSuccess<Data>(
+  ask: () => Promise<Data>,
+  ended: AbortSignal,
+  onProblem: (text: string) => void = () => undefined,
+): Promise<Data | null> {
+  for (let attempts = 0; !ended.aborted; attempts++) {
+    try {
+      return await ask();
+    } catch (error) {
+      if (ended.aborted) return null;
+      if (!(error instanceof ApiError)) throw error;
+      onProblem(error.message);
+    }
+    await sleep(retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)] ?? 0, ended);
+  }
+  return null;
+}
+
+/** Waits for the given time, or until the signal is aborted. */
+export function sleep(ms: number, ended: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = setTimeout(end, ms);
+    ended.addEventListener('abort', end, { once: true });
+    function end(): void {
+      clearTimeout(timer);
+      ended.removeEventListener('abort', end);
+      resolve();
+    }
+  });
+}
+
+export interface Polled<Data> {
+  /** The response, or null until it arrives. */
+  readonly data: Data | null;
+  readonly problem: string | null;
+  /** Changes with every refresh, so that related requests can be repeated at the same time. */
+  readonly refresh: string;
+}
+
+/** Calls an operation at a fixed interval, and also whenever `because` changes. */
+export function usePolled<Data>(
+  name: string,
+  params: object,
+  intervalMs: number,
+  because = '',
+): Polled<Data> {
+  const period = useComputed(() => Math.floor(nowMs.value / intervalMs));
+  const refresh = `${period.value} ${because}`;
+  const { answer, problem } = useAnswer<Data>(name, params, refresh);
+  return { data: answer.value, problem: problem.value, refresh };
+}
 
 /** An effect whose signal is aborted when the inputs change or the component is removed. */
 export function useAbortable(work: (signal: AbortSignal) => unknown, inputs: unknown[]): void {
@@ -12,7 +108,7 @@ export function useAbortable(work: (signal: AbortSignal) => unknown, inputs: unk
   }, inputs);
 }
 
-/** `attempt` runs a request and keeps the API's error message in `problem` until another attempt succeeds. */
+/** `attempt` runs a request once and keeps the API's error message in `problem` until another attempt succeeds. */
 export function useRequest() {
   const problem = useSignal<string | null>(null);
   const isBusy = useSignal(false);
@@ -43,4 +139,49 @@ export function useEditableList<List>(name: string, because: string | null = nul
     });
   useEffect(() => change(() => Promise.resolve()), [because]);
   return { list: list.value, problem: problem.value, change };
+}
+
+interface Loaded<T> {
+  /** The value, or null until it has loaded. */
+  readonly value: T | null;
+  readonly problem: string | null;
+}
+
+/**
+ * Loads a value, and reloads it whenever the key `of` changes. If `load` resolves to null, the `missing` text is
+ * reported as the error.
+ */
+export function useLoaded<T>(
+  of: string,
+  missing: string,
+  load: (signal: AbortSignal) => Promise<T | null>,
+): Loaded<T> {
+  const found = useSignal<Loaded<T>>({ value: null, problem: null });
+  const reload = async (signal: AbortSignal): Promise<void> => {
+    try {
+      const value = await load(signal);
+      found.value = { value, problem: value === null ? missing : null };
+    } catch (error) {
+      if (signal.aborted) return;
+      if (!(error instanceof Error && 'code' in error)) throw error;
+      found.value = { value: null, problem: error.message };
+    }
+  };
+  useAbortable(reload, [of]);
+  return found.value;
+}
+
+/**
+ * Tracks whether a component is still mounted. A long request can finish after the user has left the page, and its
+ * result must then be shown as a notification instead.
+ */
+export function useIsShown(): { readonly current: boolean } {
+  const isShown = useRef(true);
+  useEffect(
+    () => () => {
+      isShown.current = false;
+    },
+    [],
+  );
+  return isShown;
 }

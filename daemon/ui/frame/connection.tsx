@@ -4,12 +4,12 @@
  */
 import { effect } from '@preact/signals';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from '../parts/format.ts';
 import { exportDrafts } from '../data/drafts.ts';
 import { streamError, lastUpdateMs } from '../data/live.ts';
 import { root } from '../data/base-path.ts';
 import { cluster } from '../data/store.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import { peersInEnvironment } from './environments.ts';
 import { count } from '../../../crdt/listed.ts';
 

@@ -8,8 +8,8 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
 import { begin, hasEnded, lastOperator, type Session } from '../data/session.ts';
-import { Problem } from '../parts/problem.tsx';
-import { bound, submitting } from '../parts/forms.ts';
+import { Problem } from '../parts/messages.tsx';
+import { bound, submitting } from '../parts/forms.tsx';
 
 function useLogin() {
   const code = useSignal('');

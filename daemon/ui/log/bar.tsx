@@ -5,14 +5,14 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import type { LogFeed } from './feed.ts';
 import { FindBar } from './find-bar.tsx';
 import { inOrder, isEnd, formatExit, type LogRow } from './rows.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { readPast, type LogChoice } from './source.ts';
-import { Check } from '../add/field.tsx';
-import { save } from '../data/save.ts';
+import { Check } from '../parts/forms.tsx';
+import { save } from '../data/bytes.ts';
 import { stripAnsi } from './ansi.ts';
 import { useRequest } from '../data/requests.ts';
 

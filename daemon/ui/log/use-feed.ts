@@ -8,7 +8,7 @@ import { streamError } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { LogFeed, type FeedOptions } from './feed.ts';
 import { sourceOf, type LogChoice } from './source.ts';
-import { sleep } from '../data/answer.ts';
+import { sleep } from '../data/requests.ts';
 
 const isConnected = computed(() => streamError.value === null);
 

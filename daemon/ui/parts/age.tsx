@@ -1,6 +1,6 @@
 /** Shows the time elapsed since a timestamp, with the exact time as a tooltip. */
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from './format.ts';
 
 export function Age({ of }: { readonly of: string }) {
   const { value } = nowMs;

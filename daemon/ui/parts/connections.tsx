@@ -1,10 +1,10 @@
 /** Shows how each pair of hosts is connected in the private network. */
 import type { NetworkAnswer } from '../../map/connections.ts';
-import { usePolled } from '../actions/polled.tsx';
-import { Badge } from './badge.tsx';
+import { usePolled } from '../data/requests.ts';
+import { Badge } from './status.tsx';
 import { DataTable, Row } from './data-table.tsx';
-import { MessageText } from './message-text.tsx';
-import { capitalize } from './sentence.ts';
+import { MessageText } from './messages.tsx';
+import { capitalize } from './format.ts';
 
 const tones = { direct: 'ok', relayed: 'idle', unreachable: 'bad', unknown: 'unknown' } as const;
 

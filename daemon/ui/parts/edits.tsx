@@ -5,13 +5,13 @@
 import { count } from '../../../crdt/listed.ts';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { Undo } from '../actions/undo.tsx';
-import { useAnswer, type Answered } from '../data/answer.ts';
+import { useAnswer, type Answered } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { Clock } from './age.tsx';
 import { DataTable, Row } from './data-table.tsx';
 import { formatChanges } from './format-changes.ts';
-import { Problem } from './problem.tsx';
-import { capitalizeMessage } from './sentence.ts';
+import { Problem } from './messages.tsx';
+import { capitalizeMessage } from './format.ts';
 
 const editsShown = 20;
 const changesShown = 3;

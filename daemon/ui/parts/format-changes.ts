@@ -4,7 +4,7 @@
  */
 import type { HistoryChange } from '../../operations/history/history-answers.ts';
 import { formatAction, fieldName, inFileSyntax } from '../../operations/history/format-change.ts';
-import { formatValue } from './value.ts';
+import { formatValue } from './format.ts';
 
 const valueCharsMax = 120;
 

@@ -1,7 +1,7 @@
 /** The status badge of a host. For an offline host, it also shows when the host was last seen. */
 import type { LiveHost } from '../../live/topics.ts';
 import { Age } from './age.tsx';
-import { Badge } from './badge.tsx';
+import { Badge } from './status.tsx';
 import { statusLabel, toneOfHost } from './tone.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 

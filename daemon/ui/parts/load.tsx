@@ -8,7 +8,7 @@ import type {
 } from '../../operations/hosts/load-answers.ts';
 import { call } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
-import { size } from '../data/size.ts';
+import { size } from './format.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { lazy } from './lazy.tsx';
 

@@ -6,10 +6,10 @@ import { count } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/format-steps.ts';
-import { Warning } from '../actions/warning.tsx';
-import { Badge } from './badge.tsx';
+import { Warning } from './messages.tsx';
+import { Badge } from './status.tsx';
 import { DataTable, Row } from './data-table.tsx';
-import { capitalize, capitalizeMessage, sentence } from './sentence.ts';
+import { capitalize, capitalizeMessage, sentence } from './format.ts';
 
 const stepsShown = 100;
 const servicesShown = 100;

@@ -1,9 +1,9 @@
 /** Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed. */
 import { count } from '../../../crdt/listed.ts';
 import type { LiveCluster } from '../../live/topics.ts';
-import { Badge } from './badge.tsx';
-import { Reason } from './reason.tsx';
-import { sentence } from './sentence.ts';
+import { Badge } from './status.tsx';
+import { Reason } from './messages.tsx';
+import { sentence } from './format.ts';
 
 export function QuorumStatus({ quorum }: Pick<LiveCluster, 'quorum'>) {
   const { has, survives, ifOneMoreGoes } = quorum;

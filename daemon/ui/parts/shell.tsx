@@ -12,7 +12,7 @@ import { ShellInput } from '../shell/input.ts';
 import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
 import { copyText } from './copy-text.ts';
-import { Problem } from './problem.tsx';
+import { Problem } from './messages.tsx';
 
 const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
 /** The maximum amount of output that the terminal may buffer before the stream is paused. */

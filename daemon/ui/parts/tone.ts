@@ -4,7 +4,7 @@
  */
 import type { HostState } from '../../operations/hosts/host-answers.ts';
 import type { ServiceRow, WorkState } from '../../operations/services/service-answers.ts';
-import { capitalize } from './sentence.ts';
+import { capitalize } from './format.ts';
 
 /**
  * The visual category of a state. `idle` means intentionally inactive, and `unknown` means that the state cannot be

@@ -2,9 +2,9 @@
 import { useSignal } from '@preact/signals';
 import { availabilityPeriods, availabilityText, formatSpan, usageRows } from '../../load/usage.ts';
 import type { LoadSeries, UsageHistory } from '../../operations/hosts/load-answers.ts';
-import { useAnswer } from '../data/answer.ts';
-import { size } from '../data/size.ts';
-import { Problem } from './problem.tsx';
+import { useAnswer } from '../data/requests.ts';
+import { size } from './format.ts';
+import { Problem } from './messages.tsx';
 
 const dayMs = 86_400_000;
 const periods = { '24 hours': dayMs, '7 days': 7 * dayMs, '30 days': 30 * dayMs };

@@ -3,7 +3,7 @@ import type { ReadonlySignal } from '@preact/signals';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LiveService } from '../../live/topics.ts';
 import type { ServiceDetails } from '../../operations/services/service-answers.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 
 export interface Details extends ServiceDetails {
   readonly spec: Service;

@@ -3,14 +3,12 @@
  * button.
  */
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { ActionButton } from '../actions/action-button.tsx';
+import { ActionButton } from '../parts/buttons.tsx';
 import { Age } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
+import { Badge, StatusIcon } from '../parts/status.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { MessageText } from '../parts/message-text.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { sentence } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { MessageText, Reason } from '../parts/messages.tsx';
+import { sentence } from '../parts/format.ts';
 import { at } from '../route.ts';
 import {
   describeCompletedRollout,

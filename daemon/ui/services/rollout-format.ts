@@ -1,6 +1,6 @@
 /** Formats the progress of a rollout for the web UI, which offers buttons where the CLI suggests commands. */
 import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollout-answers.ts';
-import { capitalize } from '../parts/sentence.ts';
+import { capitalize } from '../parts/format.ts';
 import type { Tone } from '../parts/tone.ts';
 
 /** Returns the heading of the rollout section. */

@@ -1,6 +1,6 @@
 /** Formats job runs for display, like `trellis job history`. */
 import type { JobRow, RunRow } from '../../operations/jobs/job-answers.ts';
-import { capitalize } from '../parts/sentence.ts';
+import { capitalize } from '../parts/format.ts';
 import type { Tone } from '../parts/tone.ts';
 
 const tones: Readonly<Record<RunRow['state'], Tone>> = {

@@ -1,7 +1,7 @@
 /** The service and project actions that the web UI offers. */
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { Action, ActionLabels } from '../actions/action.ts';
-import { capitalize } from '../parts/sentence.ts';
+import { capitalize } from '../parts/format.ts';
 import { describeImmediateRollout } from './rollout-format.ts';
 
 export function scaleTo(service: string, count: string, isPerHost: boolean): Action {

@@ -7,7 +7,7 @@ import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { bound, submitting } from '../parts/forms.ts';
+import { bound, submitting } from '../parts/forms.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { at, route, setQuery } from '../route.ts';

@@ -3,7 +3,7 @@
  * resent with the same sequence number, so the host applies it only once.
  */
 import type { CallInputBody, ClientLine } from '../../operations/wire.ts';
-import { base64 } from '../data/base64.ts';
+import { base64 } from '../data/bytes.ts';
 
 /** Maximum input per request, which keeps each request below the API's limit of 128 KiB. */
 const requestCharsMax = 90_000;

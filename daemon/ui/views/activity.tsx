@@ -14,7 +14,7 @@ import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import { at as addressOf, route, validTime } from '../route.ts';
 
 export default function Activity() {

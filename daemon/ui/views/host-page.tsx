@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { ActionButton } from '../actions/action-button.tsx';
+import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import {
   drain,
@@ -17,24 +17,20 @@ import {
 } from '../actions/host-actions.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
-import { size } from '../data/size.ts';
+import { size, shortenCause, sentence } from '../parts/format.ts';
 import { store, rolesNow } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
-import { Badge, WorkBadge } from '../parts/badge.tsx';
+import { Badge, WorkBadge, StatusIcon } from '../parts/status.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { bound, submitting } from '../parts/forms.ts';
+import { bound, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { shortenCause, sentence } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { Reason, MessageText } from '../parts/messages.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../operations/hosts/host-answers.ts';
-import { MessageText } from '../parts/message-text.tsx';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];

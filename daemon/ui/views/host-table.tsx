@@ -2,18 +2,17 @@
 import { count } from '../../../crdt/listed.ts';
 import type { LiveHost } from '../../live/topics.ts';
 import type { LoadSeries, HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
-import { sleep } from '../data/answer.ts';
+import { sleep, useAbortable } from '../data/requests.ts';
 import { ApiError, call } from '../data/api.ts';
 import { IdleTimeout } from '../data/idle-timeout.ts';
-import { useAbortable } from '../data/requests.ts';
-import { size } from '../data/size.ts';
+import { size } from '../parts/format.ts';
 import { store } from '../data/store.ts';
 import { Table } from '../data/table.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { lastOf } from '../parts/load.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
 

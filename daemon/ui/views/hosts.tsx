@@ -1,6 +1,6 @@
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';
-import { Filter } from '../parts/filter.tsx';
+import { Filter } from '../parts/filters.tsx';
 import { matches } from '../parts/matches.ts';
 import { statusLabel } from '../parts/tone.ts';
 import { route, at } from '../route.ts';

@@ -8,23 +8,19 @@ import type {
   InviteRow,
 } from '../../operations/cluster/invite-answers.ts';
 import type { RoleRow } from '../../operations/hosts/host-answers.ts';
-import { Warning } from '../actions/warning.tsx';
-import { Field, Check } from '../add/field.tsx';
-import { useAnswer } from '../data/answer.ts';
+import { Warning, Problem } from '../parts/messages.tsx';
+import { Field, Check, bound, submitting } from '../parts/forms.tsx';
+import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
 import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { draft } from '../data/drafts.ts';
-import { duration } from '../data/duration.ts';
+import { duration, capitalizeMessage } from '../parts/format.ts';
 import { firstRole } from '../data/first-role.ts';
-import { useRequest, useEditableList } from '../data/requests.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { capitalizeMessage } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { OperatorButton } from '../parts/buttons.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
 

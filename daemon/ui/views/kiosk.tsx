@@ -5,13 +5,13 @@
 import type { ComponentChildren } from 'preact';
 import type { LiveService } from '../../live/topics.ts';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from '../parts/format.ts';
 import { hasEnded } from '../data/session.ts';
 import { cluster, store, openFindings } from '../data/store.ts';
 import { Connection } from '../frame/connection.tsx';
 import { Login } from '../frame/login.tsx';
 import { Age, timeOfDay } from '../parts/age.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import { statusLabel, toneOfHost, shownCondition, toneOfWork, type Tone } from '../parts/tone.ts';
 
 /** The maximum number of problems to show, so that the hosts and services still fit on the screen. */

@@ -9,19 +9,18 @@ import type {
   LeaseHistoryRow,
 } from '../../operations/leases/lease-answers.ts';
 import { confirmAction, type Action } from '../actions/action.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from '../parts/format.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
+import { Badge } from '../parts/status.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { Problem, Reason } from '../parts/messages.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { ServiceLinks } from '../parts/service-links.tsx';
+import { ServiceLinks } from '../parts/links.tsx';
 import { statusLabel, type Tone } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { noHolder } from '../../../crdt/older-reasons.ts';

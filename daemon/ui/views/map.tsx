@@ -6,9 +6,9 @@ import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
 import { call } from '../data/api.ts';
 import { useAbortable, useRequest } from '../data/requests.ts';
-import { save } from '../data/save.ts';
+import { save } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/messages.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 import { Connections } from '../parts/connections.tsx';
 

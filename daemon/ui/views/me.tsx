@@ -4,7 +4,7 @@ import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster
 import type { LoginRow, LoginsAnswer } from '../../operations/operators/operator-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from '../parts/format.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { forget, session } from '../data/session.ts';
@@ -12,10 +12,10 @@ import { KeysSwitch } from '../frame/key-list.tsx';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.ts';
-import { useLinkTarget } from '../parts/link-target.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Problem } from '../parts/problem.tsx';
+import { bound, submitting } from '../parts/forms.tsx';
+import { useLinkTarget } from '../parts/links.tsx';
+import { OperatorButton } from '../parts/buttons.tsx';
+import { Problem } from '../parts/messages.tsx';
 import { theme, type Theme } from '../theme.ts';
 import { SecondFactor } from './second-factor.tsx';
 

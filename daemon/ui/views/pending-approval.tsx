@@ -2,11 +2,10 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { PendingApproval as Pending } from '../../operations/edit-answers.ts';
 import { formatUndoChange } from '../../operations/history/format-change.ts';
-import { ActionButton } from '../actions/action-button.tsx';
+import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
 import { session } from '../data/session.ts';
 import { Clock } from '../parts/age.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
 
 const columns = ['Change', 'Operator', 'Time'];
 

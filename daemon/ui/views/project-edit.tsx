@@ -6,8 +6,8 @@ import { projectText } from '../../compose/compose-export.ts';
 import { prepareEditedFile } from '../add/prepare-file.ts';
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { call } from '../data/api.ts';
-import { useLoaded } from '../parts/loaded.ts';
-import { Problem } from '../parts/problem.tsx';
+import { useLoaded } from '../data/requests.ts';
+import { Problem } from '../parts/messages.tsx';
 import { at, route } from '../route.ts';
 
 export default function ProjectEdit() {

@@ -6,8 +6,8 @@ import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.ts';
-import { Problem } from '../parts/problem.tsx';
+import { bound, submitting } from '../parts/forms.tsx';
+import { Problem } from '../parts/messages.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
   const { list, problem, change } = useEditableList<TotpStatus>('totp/status');

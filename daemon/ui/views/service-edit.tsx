@@ -2,8 +2,8 @@
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { pastedIntoFile } from '../add/pasted.ts';
 import { store } from '../data/store.ts';
-import { useLoaded } from '../parts/loaded.ts';
-import { Problem } from '../parts/problem.tsx';
+import { useLoaded } from '../data/requests.ts';
+import { Problem } from '../parts/messages.tsx';
 import { at, route } from '../route.ts';
 import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';

@@ -14,7 +14,7 @@ import type { LogRow } from '../log/rows.ts';
 import type { LogChoice } from '../log/source.ts';
 import { useFeed } from '../log/use-feed.ts';
 import { Icon } from '../parts/icon.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
+import { OperatorButton } from '../parts/buttons.tsx';
 import { Shell } from '../parts/shell.tsx';
 import { route, setQuery, validTime } from '../route.ts';
 

@@ -1,16 +1,17 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 5_000;
 const keyColumns = ['Comment', 'Fingerprint', 'Actions'];

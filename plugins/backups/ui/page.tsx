@@ -1,17 +1,16 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { BackupStatus } from '../../../daemon/ui/client/api-types.ts';
 import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;

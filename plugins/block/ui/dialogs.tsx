@@ -1,8 +1,7 @@
 /** The dialogs that add a pool and grow a volume. */
 import { useSignal } from '@preact/signals';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
 
 export function AddPoolDialog({ onClose }: { readonly onClose: () => void }) {
   const fields = {

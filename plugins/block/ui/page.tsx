@@ -1,17 +1,16 @@
 /** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
 import { useSignal } from '@preact/signals';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { ActionButton, AdminButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { Reason } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { PoolList, PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   'in sync': 'ok',

@@ -1,17 +1,17 @@
 /** The Capacity view: autoscaled services, rented machines, and moving services. */
 import { useSignal } from '@preact/signals';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
+import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { CapacityAnswer, RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
-import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   starting: 'warn',

@@ -1,20 +1,19 @@
 /** The Checks view: the latest results with failures first, their changes, and the state of each host's system. */
 import { useSignal } from '@preact/signals';
 import { firstOf } from '../../../crdt/listed.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import type { CheckDiff, CheckList, HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
 const systemColumns = ['Host', 'Hardware hash', 'Installed', 'Updates'];

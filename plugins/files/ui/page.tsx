@@ -4,19 +4,18 @@
  */
 import { useSignal } from '@preact/signals';
 import type { FileDetails, FileRow, ValueRow } from '../operations/files-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
+import { Filter } from '../../../daemon/ui/parts/filters.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;

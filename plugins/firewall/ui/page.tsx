@@ -15,18 +15,17 @@ import {
 } from '../operations/format-firewall.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { Choice, choicesOf } from '../../../daemon/ui/parts/choice.tsx';
+import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
+import { Choice, choicesOf, Filter } from '../../../daemon/ui/parts/filters.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/sentence.ts';
-import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
+import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
+import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { route } from '../../../daemon/ui/route.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;

@@ -1,7 +1,8 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import type { LinksAnswer } from '../answers.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 10_000;
 

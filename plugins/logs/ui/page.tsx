@@ -1,13 +1,13 @@
 /** The Logs view: searches the stored logs of all hosts. The filters are stored in the URL. */
 import { useSignal } from '@preact/signals';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { stripAnsi } from '../../../daemon/ui/log/ansi.ts';
 import { dayOf, formatTime } from '../../../daemon/ui/log/times.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { Choice, choicesOf } from '../../../daemon/ui/parts/choice.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
+import { Choice, choicesOf } from '../../../daemon/ui/parts/filters.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { at, route, setQuery } from '../../../daemon/ui/route.ts';
 import type { LogSearchAnswer, StoredLogLine } from '../answers.ts';
 

@@ -1,8 +1,7 @@
 /** The dialogs that open network boot and install machines. */
-import { type Signal, useSignal } from '@preact/signals';
+import { useSignal, type Signal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { ActionForm, Check, Field } from '../../../daemon/ui/parts/forms.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
 

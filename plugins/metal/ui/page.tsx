@@ -1,18 +1,18 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
 import { useSignal } from '@preact/signals';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
+import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { AdminAction } from './action.tsx';
+import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 import type { MachineList, MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   booting: 'warn',

@@ -1,16 +1,14 @@
 /** The versions of each system, their package differences, and the progress of an update. */
 import { useSignal } from '@preact/signals';
-import { usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
+import { MessageText, Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { formatBytes } from '../../shared/sizes.ts';
-import { AdminAction } from './action.tsx';
+import { AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 import type { PackageChange, SystemList } from '../answers.ts';
 
 export function Systems() {

@@ -2,21 +2,18 @@
 import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { notice, confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Check, Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { submitting } from '../../../daemon/ui/parts/forms.ts';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChannelAdded, ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {

@@ -1,11 +1,11 @@
 /** The Packages view, which imports a shipped package or an uploaded one. */
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { FilePlan, type ApplyOptions } from '../../../daemon/ui/add/file-plan.ts';
 import { openAppliedServices, PlanPart } from '../../../daemon/ui/add/plan-part.tsx';
-import { base64 } from '../../../daemon/ui/data/base64.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { base64 } from '../../../daemon/ui/data/bytes.ts';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { shippedNames } from '../names.ts';
 
 const uploads = {

@@ -1,19 +1,18 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
 import { useSignal } from '@preact/signals';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem, Warning } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChangeDetails, ChangeList, ListedChange, PromoteAnswer } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
-import { Warning } from '../../../daemon/ui/actions/warning.tsx';
 import { count } from '../../../crdt/listed.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 3_000;
 

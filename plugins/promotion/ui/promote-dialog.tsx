@@ -2,12 +2,11 @@
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { Warning } from '../../../daemon/ui/actions/warning.tsx';
+import { Warning, Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Plan } from '../../../daemon/ui/parts/plan.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
 import { FieldTable } from './fields.tsx';

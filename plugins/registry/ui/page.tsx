@@ -2,10 +2,11 @@
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ImageRow } from '../../../daemon/operations/images/image-answers.ts';
 import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { size } from '../../../daemon/ui/data/size.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 type Sites = readonly { name: string; service: string; port: number | null }[];
 

@@ -3,21 +3,21 @@ import { useSignal } from '@preact/signals';
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
+import { Filter } from '../../../daemon/ui/parts/filters.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/sentence.ts';
-import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
+import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
+import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;

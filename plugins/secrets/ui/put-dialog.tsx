@@ -2,11 +2,10 @@
 import { useSignal, type Signal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
-import { base64 } from '../../../daemon/ui/data/base64.ts';
+import { Check, Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
+import { base64 } from '../../../daemon/ui/data/bytes.ts';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { submitting } from '../../../daemon/ui/parts/forms.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { cleanValue } from '../clean-value.ts';
 
 interface PutProps {

@@ -1,8 +1,7 @@
 /** The forms of the Network view. */
 import { useSignal } from '@preact/signals';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
 
 interface Closable {
   readonly onClose: () => void;

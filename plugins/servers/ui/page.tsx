@@ -2,16 +2,17 @@
 import { useSignal } from '@preact/signals';
 import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
 import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
 import { AddressDialog, SettingDialog } from './dialogs.tsx';
 import { Connections } from '../../../daemon/ui/parts/connections.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 3_000;
 

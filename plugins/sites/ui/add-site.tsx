@@ -4,13 +4,13 @@
  */
 import { useSignal } from '@preact/signals';
 import type { SiteAddAnswer } from '../operations/site-answers.ts';
-import { Field, Check } from '../../../daemon/ui/add/field.tsx';
+import { Field, Check } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
 
 /** The text fields that are sent as parameters of `site/add`, with their hints. */

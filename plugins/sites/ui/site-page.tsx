@@ -4,16 +4,15 @@ import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
-import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
+import { Reason, MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;

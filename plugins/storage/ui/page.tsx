@@ -5,27 +5,25 @@
 import { useState } from 'preact/hooks';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { size } from '../../../daemon/ui/data/size.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
+import { Filter } from '../../../daemon/ui/parts/filters.tsx';
 import { matches } from '../../../daemon/ui/parts/matches.ts';
 import { Menu } from '../../../daemon/ui/parts/menu.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
+import { Reason, MessageText, Warning } from '../../../daemon/ui/parts/messages.tsx';
+import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
+import { OperatorButton, ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { QuarantinedFiles } from './quarantined-files.tsx';
 import { VerifyButton } from './verify.tsx';
 import { Snapshots } from './snapshots.tsx';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
-import { Warning } from '../../../daemon/ui/actions/warning.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;

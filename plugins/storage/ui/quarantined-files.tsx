@@ -1,13 +1,13 @@
 /** A dialog that browses quarantined data and downloads files from it. */
 import { useState } from 'preact/hooks';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { save } from '../../../daemon/ui/data/save.ts';
-import { size } from '../../../daemon/ui/data/size.ts';
+import { save } from '../../../daemon/ui/data/bytes.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import type { FileChunk, FileEntry, FilesAnswer } from '../operations/storage-answers.ts';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];

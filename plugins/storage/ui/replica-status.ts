@@ -1,6 +1,6 @@
 /** Describes the status of a storage on one host, like `trellis storage ls`. */
 import type { StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
-import { duration } from '../../../daemon/ui/data/duration.ts';
+import { duration } from '../../../daemon/ui/parts/format.ts';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
 
 export interface ReplicaStatus {

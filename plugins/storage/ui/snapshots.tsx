@@ -1,11 +1,11 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow, SnapshotsAnswer } from '../operations/storage-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 

@@ -1,5 +1,5 @@
 /** The button that verifies the replicas of a storage. */
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import type { VerifyAnswer } from '../operations/storage-answers.ts';
 import { describeVerified } from '../verify-text.ts';

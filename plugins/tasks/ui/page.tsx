@@ -1,21 +1,20 @@
 /** The Tasks view: recent tasks with their output, and a form to run one. */
 import { useSignal } from '@preact/signals';
 import { confirmAction, current } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { usePolled, useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { submitting } from '../../../daemon/ui/parts/forms.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import type { HostTask, TaskList, TaskOutput, TaskRunAnswer } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const columns = ['Task', 'Host', 'Status', 'Details', 'Started', 'Actions'];
 

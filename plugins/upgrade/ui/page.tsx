@@ -1,14 +1,15 @@
 /** The Upgrade view: the build of each host, and the progress of the latest upgrade. */
 import { useSignal } from '@preact/signals';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Field } from '../../../daemon/ui/add/field.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Field } from '../../../daemon/ui/parts/forms.tsx';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
+import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
+import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 2_000;
 const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { formatChanges } from '../../../daemon/ui/parts/format-changes.ts';
-import { formatValue } from '../../../daemon/ui/parts/value.ts';
+import { formatValue } from '../../../daemon/ui/parts/format.ts';
 
 test('isolates right-to-left text so that it does not reorder the line', () => {
   const change = {

@@ -1,6 +1,24 @@
-/** Form controls: a text field with a hint or a validation error below it, and a checkbox. */
+/** Form controls, and dialogs that contain a form. */
 import type { Signal } from '@preact/signals';
 import { useId } from 'preact/hooks';
+import type { ComponentChildren } from 'preact';
+import { confirmAction, type Action } from '../actions/action.ts';
+import { Dialog } from './dialog.tsx';
+
+/** Returns the attributes that keep a text field and a signal in sync. */
+export function bound(text: Signal<string>) {
+  const onInput = (event: { readonly currentTarget: HTMLInputElement }): void =>
+    void (text.value = event.currentTarget.value);
+  return { value: text, onInput };
+}
+
+/** Returns a submit handler that runs `work` instead of loading another page. */
+export function submitting(work: () => unknown): (event: Event) => void {
+  return (event) => {
+    event.preventDefault();
+    void work();
+  };
+}
 
 interface FieldProps {
   readonly label: string;
@@ -80,5 +98,34 @@ export function Check({ word, isOn, onChange }: CheckProps) {
       />
       {word}
     </label>
+  );
+}
+
+/** A dialog that collects the parameters of an action, and then shows its plan. */
+export function ActionForm({
+  action,
+  onClose,
+  children,
+}: {
+  readonly onClose: () => void;
+  readonly action: Action;
+  readonly children: ComponentChildren;
+}) {
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    onClose();
+    confirmAction(action);
+  };
+  return (
+    <Dialog title={action.title} onClose={onClose}>
+      <form onSubmit={submit}>
+        {children}
+        <div class="buttons">
+          <button type="submit" class="main" disabled={Object.values(action.params).includes('')}>
+            Show plan
+          </button>
+        </div>
+      </form>
+    </Dialog>
   );
 }

@@ -1,3 +1,5 @@
+/** Binary data for uploads and downloads. */
+
 /**
  * Encodes bytes as base64 for the API. It works in chunks because `String.fromCharCode` accepts only a limited number
  * of arguments.
@@ -7,4 +9,13 @@ export function base64(bytes: Uint8Array): string {
   for (let at = 0; at < bytes.length; at += 8_192)
     text += String.fromCharCode(...bytes.subarray(at, at + 8_192));
   return btoa(text);
+}
+
+/** Downloads content that was generated in the browser as a file. */
+export function save(name: string, content: Blob): void {
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(content);
+  link.download = name;
+  link.click();
+  URL.revokeObjectURL(link.href);
 }

@@ -1,8 +1,19 @@
-/**
- * A drop-down filter for a list, such as by host or role. Its value is stored in the URL, and it is hidden if there is
- * nothing to choose from.
- */
+/** The filters of a list. */
 import { route, setQuery } from '../route.ts';
+
+/** A text field that filters a list. Its value is stored in the URL. */
+export function Filter({ label, hint }: { readonly label: string; readonly hint: string }) {
+  return (
+    <input
+      type="search"
+      class="filter"
+      aria-label={label}
+      placeholder={`Filter by ${hint}`}
+      value={route.value.query.get('find') ?? ''}
+      onInput={(event) => setQuery({ find: event.currentTarget.value })}
+    />
+  );
+}
 
 interface ChoiceProps {
   /** The name of the URL parameter, such as 'host'. */
@@ -13,6 +24,10 @@ interface ChoiceProps {
   readonly choices: readonly (readonly [string, string])[];
 }
 
+/**
+ * A drop-down filter for a list, such as by host or role. Its value is stored in the URL, and it is hidden if there is
+ * nothing to choose from.
+ */
 export function Choice({ name, all, choices }: ChoiceProps) {
   const value = route.value.query.get(name) ?? '';
   if (choices.length < 2 && value === '') return null;

@@ -1,4 +1,4 @@
-/** A colored status icon. Each status also has its own shape. */
+/** Status icons and badges. Each status has its own shape as well as a color. */
 import circleCheck from 'icon:circle-check';
 import circlePause from 'icon:circle-pause';
 import circleQuestionMark from 'icon:circle-question-mark';
@@ -6,7 +6,7 @@ import octagonX from 'icon:octagon-x';
 import refreshCw from 'icon:refresh-cw';
 import triangleAlert from 'icon:triangle-alert';
 import { Icon } from './icon.tsx';
-import type { Tone } from './tone.ts';
+import { statusLabel, toneOfWork, type Tone } from './tone.ts';
 
 const shapes: Readonly<Record<Tone, string>> = {
   ok: circleCheck,
@@ -24,4 +24,19 @@ export function StatusIcon({ tone, word }: { readonly tone: Tone; readonly word?
       <Icon shapes={shapes[tone]} {...(word === undefined ? {} : { label: word })} />
     </span>
   );
+}
+
+/** A status badge, which combines a color, an icon and a label. */
+export function Badge({ tone, label }: { readonly tone: Tone; readonly label: string }) {
+  return (
+    <span class={`badge tone-${tone}`}>
+      <StatusIcon tone={tone} />
+      {label}
+    </span>
+  );
+}
+
+/** The status badge of a service or instance. */
+export function WorkBadge({ condition }: { readonly condition: string }) {
+  return <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />;
 }

@@ -1,0 +1,30 @@
+/** Links to other views, and to sections of a view. */
+import { at, route } from '../route.ts';
+import type { RefObject } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+
+/** A comma-separated list of links to services. */
+export function ServiceLinks({ names }: { readonly names: readonly string[] }) {
+  return (
+    <>
+      {names.map((name, i) => (
+        <span key={name}>
+          {i > 0 && ', '}
+          <a href={at(['services', name])}>{name}</a>
+        </span>
+      ))}
+    </>
+  );
+}
+
+/** Makes a URL such as '?to=log' focus a section. Returns the ref for the section, which must have a `tabIndex`. */
+export function useLinkTarget(name: string): RefObject<HTMLElement | null> {
+  const element = useRef<HTMLElement>(null);
+  const isMeant = route.value.query.get('to') === name;
+  useEffect(() => {
+    if (!isMeant) return;
+    element.current?.scrollIntoView({ block: 'start' });
+    element.current?.focus({ preventScroll: true });
+  }, [isMeant]);
+  return element;
+}
