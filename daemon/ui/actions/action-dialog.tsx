@@ -5,13 +5,13 @@
 import { useSignal, type Signal } from '@preact/signals';
 import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem, MessageText } from '../parts/messages.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
-import { executeAction, currentLabels } from './execute.ts';
+import { executeAction, currentLabels, callAction } from './execute.ts';
 import {
   current,
   notifyFailure,
@@ -54,7 +54,7 @@ function Confirmation({ action }: { readonly action: Action }) {
         return;
       }
       notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
-      if (isShown.current) action.onDone?.(outcome.done);
+      if (isShown.current) action.onDone?.(outcome.done as never);
       if (current.value === action) current.value = null;
     }, problem);
     progress.value = null;
@@ -132,8 +132,7 @@ function usePreview(
     if (action.hasNoPlan === true) return undefined;
     const ending = new AbortController();
     void attempt(async () => {
-      const params = { ...action.params, dryRun: true };
-      const answer = await call<ActionAnswer>(action.call, params, { signal: ending.signal });
+      const answer = await callAction(action, { dryRun: true }, { signal: ending.signal });
       // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
       // changes in between, the host rejects the outdated plan.
       words.value = await currentLabels(action);

@@ -6,13 +6,26 @@ import { signal } from '@preact/signals';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
+import type { Operation, Answer } from '../data/api.ts';
+import type { Params } from '../client/api.ts';
 
-export interface Action {
+/** An action that calls one of the given operations. An operation without a dry run requires `hasNoPlan`. */
+export type Action<Name extends Operation = Operation> = {
+  [One in Name]: ActionOn<One> &
+    ('dryRun' extends keyof Params<One> ? unknown : { readonly hasNoPlan: true });
+}[Name];
+
+/** The operation and the parameters of an action. */
+export type ActionCall<Name extends Operation = Operation> = {
+  [One in Name]: Pick<ActionOn<One>, 'call' | 'params'>;
+}[Name];
+
+interface ActionOn<Name extends Operation> {
   /** The dialog title, such as 'Scale mail to 3'. */
   readonly title: string;
   /** The API operation, as '<group>/<command>'. It is first called with `dryRun` to get the plan. */
-  readonly call: string;
-  readonly params: Readonly<Record<string, unknown>>;
+  readonly call: Name;
+  readonly params: Params<Name>;
   /** Explanations to show in the dialog in addition to the plan. */
   readonly about?: readonly string[];
   /** Warnings about side effects that the plan does not list, such as postponed service moves that will now start. */
@@ -44,7 +57,7 @@ export interface Action {
    * Called on success, but only if the dialog is still open, so that a user who has closed it is not unexpectedly taken
    * to another page.
    */
-  onDone?(answer: unknown): void;
+  onDone?(answer: Answer<Name>): void;
 }
 
 export type ActionLabels = Partial<Pick<Action, 'title' | 'word' | 'done' | 'effects'>>;

@@ -1,24 +1,39 @@
 /** Executes an action exactly as it was previewed. The host rejects the request if the plan has changed in the meantime. */
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, call, type Hooks } from '../data/api.ts';
 import type { CallOptions } from '../client/api.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
-import type { ServiceDetails } from '../../operations/services/service-answers.ts';
-import { planIn, type Action, type ActionAnswer, type ActionLabels } from './action.ts';
+import {
+  planIn,
+  type Action,
+  type ActionAnswer,
+  type ActionLabels,
+  type ActionCall,
+} from './action.ts';
 
 export type Outcome =
   | { readonly done: ActionAnswer }
   /** The action was not executed because the cluster has changed. `now` contains the updated plan. */
   | { readonly now: ActionAnswer };
 
+interface Review {
+  readonly dryRun?: true;
+  readonly seenPlan?: string;
+}
+
+/** Calls the operation of any action. Its parameters were checked where the action was built. */
+export function callAction(action: ActionCall, more: Review, hooks: Hooks = {}) {
+  return call(action.call, { ...action.params, ...more } as never, hooks) as Promise<ActionAnswer>;
+}
+
 /** Executes an action. `seen` is the dry-run result that the user reviewed; if it is null, only a dry run is made. */
 export async function executeAction(
-  { call: name, params, hasNoPlan }: Pick<Action, 'call' | 'params' | 'hasNoPlan'>,
+  action: ActionCall & Pick<Action, 'hasNoPlan'>,
   seen: ActionAnswer | null,
   onProgress: NonNullable<CallOptions['onProgress']>,
 ): Promise<Outcome> {
-  if (hasNoPlan === true) return { done: await call<ActionAnswer>(name, params, { onProgress }) };
-  const preview = (): Promise<ActionAnswer> =>
-    call<ActionAnswer>(name, { ...params, dryRun: true });
+  const act = (more: Review) => callAction(action, more, { onProgress });
+  if (action.hasNoPlan === true) return { done: await act({}) };
+  const preview = () => callAction(action, { dryRun: true });
   if (seen === null) return { now: await preview() };
   const plan = planIn(seen);
   if (plan === null) {
@@ -28,8 +43,6 @@ export async function executeAction(
     if (JSON.stringify(now.plan) !== JSON.stringify(seen.plan)) return { now };
   }
   try {
-    const act = (more: object): Promise<ActionAnswer> =>
-      call<ActionAnswer>(name, { ...params, ...more }, { onProgress });
     return { done: await applyReviewedPlan(plan, act) };
   } catch (error) {
     if (plan === null || !isStale(error)) throw error;
@@ -40,14 +53,14 @@ export async function executeAction(
 /** Returns the dialog's title and button text for an action, based on the current state of the service's latest rollout. */
 export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Promise<ActionLabels> {
   if (ofChange === undefined) return {};
-  const { change } = await call<ServiceDetails>('service/show', { service: ofChange.service });
+  const { change } = await call('service/show', { service: ofChange.service });
   return change === undefined ? {} : ofChange.words(change);
 }
 
 /** Calls `act` with the ID of the plan that the user reviewed. */
 export async function applyReviewedPlan<Data>(
   plan: Pick<PlanAnswer, 'id'> | null,
-  act: (more: { readonly seenPlan?: string }) => Promise<Data>,
+  act: (more: Review) => Promise<Data>,
 ): Promise<Data> {
   if (plan === null) return await act({});
   try {

@@ -1,7 +1,7 @@
 /** The host actions that the web UI offers. */
 import type { Action } from './action.ts';
 
-export function drain(host: string): Action {
+export function drain(host: string): Action<'host/drain'> {
   return {
     title: `Drain ${host}`,
     call: 'host/drain',

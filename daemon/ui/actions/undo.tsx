@@ -39,7 +39,7 @@ const newestAsked = 10;
 /** The Undo button for a change that was just made, which is looked up by its hash. */
 export function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
   const asked = { values: true, max: newestAsked };
-  const { answer } = useAnswer<readonly HistoryRow[]>('history/ls', asked, hash);
+  const { answer } = useAnswer('history/ls', asked, hash);
   const edit = answer.value?.find((row) => row.hash === hash);
   return edit === undefined ? null : <Undo edit={edit} what={what} />;
 }

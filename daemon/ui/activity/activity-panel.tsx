@@ -9,8 +9,6 @@ import { Problem } from '../parts/messages.tsx';
 import { at as addressOf } from '../route.ts';
 import type { ActivityPage, ActivityQuery } from './entry.ts';
 import { MinuteList, UnreachableHosts } from './minute-list.tsx';
-import type { HistoryRow } from '../../operations/history/history-answers.ts';
-import type { MomentAnswer } from '../../operations/overview/overview-answers.ts';
 
 interface ActivityPanelProps {
   readonly at: string;
@@ -90,11 +88,10 @@ export async function fetchActivity(
   asked: ActivityQuery,
   signal: AbortSignal,
 ): Promise<ActivityPage> {
-  const moment = await call<MomentAnswer>('cluster/moment', asked, { signal });
+  const moment = await call('cluster/moment', asked, { signal });
   const edits = moment.rows.filter(({ what }) => what === 'edit').length;
   const valued = { values: true, before: moment.until, max: Math.min(edits, changesWithValuesMax) };
-  const history =
-    edits === 0 ? [] : await call<readonly HistoryRow[]>('history/ls', valued, { signal });
+  const history = edits === 0 ? [] : await call('history/ls', valued, { signal });
   const byHash = new Map(history.map((row) => [row.hash, row]));
   const rows = moment.rows.map((row) => ({ ...row, edit: byHash.get(row.hash ?? '') ?? null }));
   return { ...moment, rows: rows.toReversed() };

@@ -9,7 +9,7 @@ import { isComposeText } from '../../compose/compose-text.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/messages.tsx';
 import { filesIn } from './dropped.ts';
-import { FilePlan, nameOf, type ApplyError } from './file-plan.ts';
+import { FilePlan, nameOf, sourceOf, type ApplyError } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import {
   add,
@@ -67,10 +67,7 @@ export function AddByFile() {
         title={`Apply ${nameOf(fileName.value)}`}
         done={`Applied ${fileName.value || 'the file'}`}
         forget={forget}
-        leave={(answer) => {
-          const source = plan.looked.peek()?.brought.params['source'];
-          openAppliedServices(answer, typeof source === 'string' ? source : '');
-        }}
+        leave={(answer) => openAppliedServices(answer, sourceOf(plan.looked.peek()?.brought))}
       />
     </form>
   );

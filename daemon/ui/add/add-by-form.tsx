@@ -16,7 +16,6 @@ import {
 } from './form-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { Problem } from '../parts/messages.tsx';
-import type { ProjectGround } from '../../operations/projects/project-answers.ts';
 import { call } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { isDockerRun } from './docker-run.ts';
@@ -228,7 +227,7 @@ async function prepareForm(form: Form): Promise<PreparedFile> {
  * leases, which ensure that only one host uses the data at a time.
  */
 async function canMove({ name, role }: Form): Promise<boolean> {
-  const { hosts, roles } = await call<ProjectGround>('project/ground', { project: name.trim() });
+  const { hosts, roles } = await call('project/ground', { project: name.trim() });
   const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));
   return able.some(({ leaseFault }) => leaseFault === null);
 }

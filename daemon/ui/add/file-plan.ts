@@ -8,12 +8,20 @@ import type { DesiredInput } from '../../compose/file-input.ts';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { applyReviewedPlan, isStale } from '../actions/execute.ts';
+import type { Params } from '../client/api.ts';
 
-export interface PreparedFile {
-  /** The parameters for `desired/apply`. */
-  readonly params: Readonly<Record<string, unknown>>;
-  /** The operation to call instead of `desired/apply`. */
-  readonly operation?: string;
+interface FileCalls {
+  'desired/apply': { readonly operation?: never; readonly params: Params<'desired/apply'> };
+  'package/import': {
+    readonly operation: 'package/import';
+    readonly params: Params<'package/import'>;
+  };
+}
+
+export type PreparedFile<Name extends keyof FileCalls = keyof FileCalls> = FileCalls[Name] &
+  FileExtras;
+
+interface FileExtras {
   /** Warnings about the file itself. */
   readonly notes: readonly string[];
   readonly report?: DesiredInput['report'];
@@ -29,6 +37,11 @@ export interface ApplyOptions {
   readonly overwrite?: true;
   /** Remove objects that the file created earlier but no longer defines. */
   readonly prune?: true;
+}
+
+/** Returns the owner that a file's objects get, or '' if it names none. */
+export function sourceOf(file: PreparedFile | undefined): string {
+  return file !== undefined && 'source' in file.params ? (file.params.source ?? '') : '';
 }
 
 export interface Preview {
@@ -64,8 +77,7 @@ export class FilePlan {
   ): Promise<void> {
     await this.#attempt('Computing the plan…', async () => {
       this.looked.value = null;
-      const found = await bring();
-      const brought = { ...found, params: { ...found.params, ...more } };
+      const brought = withOptions(await bring(), more);
       const answer = await dryRun(brought);
       this.looked.value = { brought, answer, of, isOther: false };
     });
@@ -84,7 +96,7 @@ export class FilePlan {
       const onProgress = (text: string): void => void (this.progress.value = text);
       await brought.send?.(onProgress);
       const act = (more: object): Promise<ApplyAnswer> =>
-        call<ApplyAnswer>(operation, { ...brought.params, ...more }, { onProgress });
+        call(operation, { ...brought.params, ...more }, { onProgress });
       try {
         return await inFile(brought, applyReviewedPlan(shown.answer.plan, act));
       } catch (error) {
@@ -114,9 +126,13 @@ export class FilePlan {
   }
 }
 
+function withOptions<File extends PreparedFile>(file: File, more: ApplyOptions): File {
+  return { ...file, params: { ...file.params, ...more } };
+}
+
 function dryRun(brought: PreparedFile): Promise<ApplyAnswer> {
   const params = { ...brought.params, dryRun: true };
-  return inFile(brought, call<ApplyAnswer>(brought.operation ?? 'desired/apply', params));
+  return inFile(brought, call(brought.operation ?? 'desired/apply', params));
 }
 
 async function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {

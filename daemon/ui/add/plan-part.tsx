@@ -8,7 +8,7 @@ import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem, MessageText, Warning } from '../parts/messages.tsx';
 import { formatValue } from '../parts/format.ts';
-import type { FilePlan, Preview, ApplyOptions } from './file-plan.ts';
+import { sourceOf, type FilePlan, type Preview, type ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
 import {
   replicationLines,
@@ -181,7 +181,7 @@ function Absent({ looked, look }: PlanPreviewProps) {
   const { absent, pruned } = looked.answer;
   if (pruned.length > 0)
     return <Warning>Will be permanently removed: {pruned.join(', ')}.</Warning>;
-  if (absent.length === 0 || looked.brought.params['source'] === 'command') return null;
+  if (absent.length === 0 || sourceOf(looked.brought) === 'command') return null;
   return (
     <Warning button={{ word: 'Remove missing objects', act: () => look({ prune: true }) }}>
       {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not be

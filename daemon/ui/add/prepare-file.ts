@@ -4,13 +4,14 @@
  */
 import { isComposeText } from '../../compose/compose-text.ts';
 import { readProject, type ComposeClient } from '../../compose/read-project.ts';
-import { call } from '../data/api.ts';
+import { call, type SendInput } from '../data/api.ts';
 import { ExtraFiles, type ExtraFile } from '../../compose/extra-files.ts';
 import { nameOf, type PreparedFile } from './file-plan.ts';
 import { base64 } from '../data/bytes.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
 import { ClusterError } from '../../errors.ts';
-import { callOf } from '../../operations/call.ts';
+import type { ClientLine } from '../../operations/wire.ts';
+import type { Params } from '../client/api.ts';
 
 export interface UploadedFile {
   readonly text: string;
@@ -47,7 +48,7 @@ export async function prepareEditedFile(
   project: string,
   was: string,
   text: string,
-): Promise<PreparedFile> {
+): Promise<PreparedFile<'desired/apply'>> {
   const file = { fileName: 'compose.yaml', beside: [], source: '', choices: { project } };
   // The original text must convert to exactly what is applied, even if that includes readable passwords.
   const before = await prepareFile({ ...file, text: was, choices: { project, plain: ['*'] } });
@@ -55,12 +56,12 @@ export async function prepareEditedFile(
   const known = new Set(before.notes);
   return {
     ...after,
-    params: { ...after.params, was: before.params['text'] },
+    params: { ...after.params, was: before.params.text },
     notes: after.notes.filter((note) => !known.has(note)),
   };
 }
 
-export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
+export async function prepareFile(given: UploadedFile): Promise<PreparedFile<'desired/apply'>> {
   const { text, source } = given;
   const fileName = nameOf(given.fileName);
   if (!isComposeText(text))
@@ -82,13 +83,13 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile> {
   const { profiles, secretChoices } = project ?? {};
   const params = {
     ...read,
+    text: String(read['text']),
     ...(profiles === undefined ? {} : { profiles }),
     ...(secretChoices === undefined ? {} : { secretChoices }),
     ...(images === undefined ? {} : await checkImages(images)),
   };
   const send = async (onProgress: (text: string) => void): Promise<void> => {
-    const text = String(read['text']);
-    const named = [...files.packed].filter(([hash]) => text.includes(hash));
+    const named = [...files.packed].filter(([hash]) => params.text.includes(hash));
     for (const [hash, archive] of named) {
       onProgress(`Uploading files to the cluster (${named.length} total)…`);
       await upload(hash, archive);
@@ -115,19 +116,17 @@ const pieceBytes = 90_000;
 async function upload(hash: string, archive: Uint8Array): Promise<void> {
   const ending = new AbortController();
   const { signal } = ending;
-  const feed = async (number: string): Promise<void> => {
-    const send = (seq: number, line: object): Promise<unknown> =>
-      call(`calls/${number}/input`, { seq, lines: [line] }, { signal });
+  const feed = async (sendInput: SendInput): Promise<void> => {
     let seq = 0;
+    const send = (line: ClientLine) => sendInput({ seq: seq++, lines: [line] });
     for (let at = 0; at < archive.length; at += pieceBytes)
-      await send(seq++, { type: 'input', bytes: base64(archive.subarray(at, at + pieceBytes)) });
-    await send(seq, { type: 'end' });
+      await send({ type: 'input', bytes: base64(archive.subarray(at, at + pieceBytes)) });
+    await send({ type: 'end' });
   };
-  const onCall = (number: string): void => {
-    feed(number).catch((error: unknown) => ending.abort(error));
+  const onOpen = (send: SendInput): void => {
+    feed(send).catch((error: unknown) => ending.abort(error));
   };
-  const put = callOf('file/put', { hash });
-  await call('calls', put, { signal, onCall });
+  await call('file/put', { hash }, { signal, onOpen });
 }
 
 /**
@@ -137,9 +136,9 @@ async function upload(hash: string, archive: Uint8Array): Promise<void> {
 export async function checkImages({
   builds,
   looks,
-}: Pick<ProjectImages, 'builds' | 'looks'>): Promise<object> {
+}: Pick<ProjectImages, 'builds' | 'looks'>): Promise<Pick<Params<'desired/apply'>, 'looks'>> {
   if (builds.length > 0) {
-    const held = new Set((await call('image/ls')).map(({ reference }) => reference));
+    const held = new Set((await call('image/ls', {})).map(({ reference }) => reference));
     const left = builds.filter(({ image }) => !held.has(image));
     const asked = left.filter(({ isFallback }) => isFallback).map(({ image }) => image);
     const found = asked.length === 0 ? [] : (await call('image/find', { images: asked })).found;

@@ -1,7 +1,14 @@
 /** Calls the public API with the current session, using the same client (`client/api.ts`) that scripts can use. */
-import { readProgress } from '../../operations/wire.ts';
-import { ApiError, makeApi } from '../client/api.ts';
-import type { Answer, CallOptions, Message, OperationName, Params } from '../client/api.ts';
+import { readProgress, type CallInputBody } from '../../operations/wire.ts';
+import {
+  ApiError,
+  makeApi,
+  type CallOptions,
+  type Message,
+  type OperationName,
+  type Params,
+} from '../client/api.ts';
+import type { AnswerTo } from '../../operations/call.ts';
 import { root } from './base-path.ts';
 import { end, session } from './session.ts';
 import { selectedEnv } from './environment.ts';
@@ -9,7 +16,25 @@ import { confirmChainWarning } from './chain-warnings.ts';
 
 export { ApiError };
 
-export interface Hooks<Sent = unknown> extends CallOptions {
+/** The operations that the web UI may call. It sends the selected `env`, so those defined `withoutEnv` are excluded. */
+export type Operation = {
+  [Name in OperationName]: string extends Params<Name>['env' & keyof Params<Name>] ? Name : never;
+}[OperationName];
+
+export type Answer<Name extends Operation> = AnswerTo<Name>;
+
+type KeysOf<Union> = Union extends unknown ? keyof Union : never;
+
+/** The parameters of an operation. `Given` is inferred, to reject unknown parameters in variables and spreads too. */
+export type ExactParams<Name extends Operation, Given> = NoInfer<Params<Name>> & {
+  [Key in keyof Given]?: Key extends KeysOf<Params<Name>> ? unknown : never;
+};
+
+export type SendInput = (body: CallInputBody) => Promise<unknown>;
+
+export interface Hooks<Sent = unknown> extends Omit<CallOptions, 'onCall'> {
+  /** Makes a stream bidirectional. Called when the host has started it. */
+  readonly onOpen?: ((send: SendInput) => void) | undefined;
   /** Called for each message of a stream. If it returns a promise, the next message waits for it. */
   readonly onData?: ((data: Sent) => void | Promise<void> | undefined) | undefined;
 }
@@ -17,19 +42,37 @@ export interface Hooks<Sent = unknown> extends CallOptions {
 const api = makeApi({ base: root, token: () => session.peek()?.token ?? null });
 
 /** Calls an operation. Throws ApiError, or the abort reason of `signal`. */
-export function call<Name extends OperationName>(
+export async function call<Name extends Operation, Given>(
   name: Name,
-  params?: Params<Name>,
-  hooks?: Hooks<Message<Name>>,
-): Promise<Answer<Name>>;
-/** An overload for operation names that are known only at run time. The caller specifies the response type. */
-export function call<Data>(name: string, params?: object, hooks?: Hooks): Promise<Data>;
-export async function call(name: string, params: object = {}, hooks: Hooks = {}): Promise<unknown> {
+  params: ExactParams<Name, Given>,
+  hooks: Hooks<Message<Name>> = {},
+): Promise<Answer<Name>> {
+  const { onOpen, signal } = hooks;
+  const [group, command] = name.split('/');
+  // Logins belong to the whole cluster.
+  const scope = selectedEnv === null || group === 'operator' ? {} : { env: selectedEnv };
+  const onCall = (id: string): void =>
+    onOpen?.((body) => post(`calls/${id}/input`, body, { signal }));
+  const scoped = { ...scope, ...params };
+  try {
+    return (await (onOpen === undefined
+      ? post(name, scoped, hooks)
+      : post('calls', { group, command, params: scoped }, { ...hooks, onCall }))) as Answer<Name>;
+  } catch (error) {
+    const confirmation = await confirmChainWarning(error);
+    if (confirmation === null) throw error;
+    return await call<Name, Given>(name, { ...params, ...confirmation }, hooks);
+  }
+}
+
+async function post(
+  path: string,
+  body: object,
+  hooks: Hooks<never> & CallOptions,
+): Promise<unknown> {
   const under = session.peek();
   const { onProgress } = hooks;
-  // Logins belong to the whole cluster.
-  const scope = selectedEnv === null || name.startsWith('operator/') ? {} : { env: selectedEnv };
-  const messages = api.follow(name as OperationName, { ...scope, ...params } as never, {
+  const messages = api.follow(path as OperationName, body as never, {
     ...hooks,
     onProgress: onProgress && ((text) => onProgress(readProgress({ text }).message)),
   });
@@ -37,16 +80,14 @@ export async function call(name: string, params: object = {}, hooks: Hooks = {})
     for (;;) {
       const { done, value } = await messages.next();
       if (done === true) return value;
-      const isTaken = hooks.onData?.(value);
+      const isTaken = hooks.onData?.(value as never);
       if (isTaken !== undefined) await isTaken;
     }
   } catch (error) {
     // Only LOGIN_REQUIRED ends the session. Other authentication errors, such as a wrong passphrase or an already used
     // login link, leave the current session intact.
     if (error instanceof ApiError && error.code === 'LOGIN_REQUIRED') end(under);
-    const confirmation = await confirmChainWarning(error);
-    if (confirmation === null) throw error;
-    return await call(name, { ...params, ...confirmation }, hooks);
+    throw error;
   } finally {
     // Always close the stream, even if `onData` threw, so that the host stops sending.
     await messages.return(undefined as never);

@@ -11,6 +11,10 @@ export function base64(bytes: Uint8Array): string {
   return btoa(text);
 }
 
+export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(atob(text), (char) => char.charCodeAt(0));
+}
+
 /** Downloads content that was generated in the browser as a file. */
 export function save(name: string, content: Blob): void {
   const link = document.createElement('a');

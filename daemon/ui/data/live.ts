@@ -3,7 +3,6 @@
  * received. It pauses while the tab is hidden.
  */
 import { effect, signal } from '@preact/signals';
-import type { LiveMessage } from '../../live/topics.ts';
 import { ApiError, call } from './api.ts';
 import { isPageActive } from './visibility.ts';
 import { syncClock } from './clock.ts';
@@ -61,9 +60,8 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
     try {
       await call('cluster/live', mark === undefined ? wanted : { ...wanted, after: mark }, {
         signal: silence.signal,
-        onData: (data) => {
+        onData: (message) => {
           silence.heard();
-          const message = data as LiveMessage;
           mark = message.mark;
           lastUpdateMs.value = Date.now();
           streamError.value = null;

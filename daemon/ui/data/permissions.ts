@@ -27,10 +27,7 @@ effect(() => {
 });
 
 async function loadPermissions(operator: string, signal: AbortSignal): Promise<void> {
-  const rows = await retryUntilSuccess(
-    () => call<readonly OperatorRow[]>('operator/ls', {}, { signal }),
-    signal,
-  );
+  const rows = await retryUntilSuccess(() => call('operator/ls', {}, { signal }), signal);
   const own = rows?.find(({ name, state }) => name === operator && state === 'active');
   if (!signal.aborted) rights.value = own?.rights ?? null;
 }

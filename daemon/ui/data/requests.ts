@@ -1,7 +1,7 @@
 /** Hooks for the requests of a component, for data that the live stream does not include. */
 import { signal, useComputed, useSignal, type ReadonlySignal } from '@preact/signals';
 import { useMemo, useEffect, useRef } from 'preact/hooks';
-import { ApiError, call } from './api.ts';
+import { ApiError, call, type Operation, type ExactParams, type Answer } from './api.ts';
 import { hasEnded } from './session.ts';
 import { nowMs } from './clock.ts';
 
@@ -19,21 +19,21 @@ export interface Answered<Data> {
  * Calls an API operation, and calls it again whenever the `because` argument changes. No request is made while `params`
  * is null. Failed requests are retried, because the data would otherwise be missing until the page is reloaded.
  */
-export function useAnswer<Data>(
-  name: string,
-  params: object | null,
+export function useAnswer<Name extends Operation, Given>(
+  name: Name,
+  params: ExactParams<Name, Given> | null,
   because: string | null = null,
-): Answered<Data> {
+): Answered<Answer<Name>> {
   const question = JSON.stringify(params);
   // Make no requests while the session is expired. Logging in again triggers a new request.
   const isOut = hasEnded.value;
   const { answer, problem } = useMemo(
-    () => ({ answer: signal<Data | null>(null), problem: signal<string | null>(null) }),
+    () => ({ answer: signal<Answer<Name> | null>(null), problem: signal<string | null>(null) }),
     [name, question],
   );
   const load = async (ended: AbortSignal): Promise<void> => {
     if (params === null || isOut) return;
-    const ask = (): Promise<Data> => call<Data>(name, params, { signal: ended });
+    const ask = () => call<Name, Given>(name, params, { signal: ended });
     const data = await retryUntilSuccess(ask, ended, (text) => (problem.value = text));
     if (data === null) return;
     answer.value = data;
@@ -87,15 +87,15 @@ export interface Polled<Data> {
 }
 
 /** Calls an operation at a fixed interval, and also whenever `because` changes. */
-export function usePolled<Data>(
-  name: string,
-  params: object,
+export function usePolled<Name extends Operation, Given>(
+  name: Name,
+  params: ExactParams<Name, Given>,
   intervalMs: number,
   because = '',
-): Polled<Data> {
+): Polled<Answer<Name>> {
   const period = useComputed(() => Math.floor(nowMs.value / intervalMs));
   const refresh = `${period.value} ${because}`;
-  const { answer, problem } = useAnswer<Data>(name, params, refresh);
+  const { answer, problem } = useAnswer<Name, Given>(name, params, refresh);
   return { data: answer.value, problem: problem.value, refresh };
 }
 
@@ -129,13 +129,13 @@ export function useRequest() {
 }
 
 /** Loads a list, and reloads it when `because` changes and after each change that is made through `change`. */
-export function useEditableList<List>(name: string, because: string | null = null) {
+export function useEditableList<List>(load: () => Promise<List>, because: string | null = null) {
   const list = useSignal<List | null>(null);
   const { problem, attempt } = useRequest();
   const change = (work: () => Promise<unknown>): void =>
     void attempt(async () => {
       await work();
-      list.value = await call<List>(name);
+      list.value = await load();
     });
   useEffect(() => change(() => Promise.resolve()), [because]);
   return { list: list.value, problem: problem.value, change };

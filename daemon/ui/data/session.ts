@@ -4,14 +4,9 @@
  */
 import { signal } from '@preact/signals';
 import { saveToStorage } from './browser-storage.ts';
+import type { LoginAnswer } from '../../operations/operators/operator-answers.ts';
 
-export interface Session {
-  readonly token: string;
-  readonly operator: string;
-  /** The session ID. */
-  readonly session: string;
-  readonly expiresAt: string;
-}
+export type Session = Required<Pick<LoginAnswer, 'token' | 'operator' | 'session' | 'expiresAt'>>;
 
 const place = 'trellis.session';
 const displayPlace = 'trellis.display';
@@ -33,7 +28,8 @@ export function beginDisplay(given: string | null): void {
   hasEnded.value = false;
 }
 
-export function begin(next: Session): void {
+export function begin(login: Pick<LoginAnswer, keyof Session>): void {
+  const next = { token: '', ...login };
   saveToStorage(sessionStorage, place, JSON.stringify(next));
   saveToStorage(localStorage, namePlace, next.operator);
   session.value = next;

@@ -7,7 +7,7 @@ import { signal } from '@preact/signals';
 import { ApiError, call } from './api.ts';
 import { importDrafts } from './drafts.ts';
 import { page } from './base-path.ts';
-import { begin, beginDisplay, session, type Session } from './session.ts';
+import { begin, beginDisplay, session } from './session.ts';
 
 const draftsQuestion =
   'This link fills in forms with unsaved input. Accept it only if you have just switched here from another host of this cluster.';
@@ -43,7 +43,7 @@ async function redeem(code: string): Promise<void> {
   isRedeemingCode.value = true;
   loginCodeError.value = null;
   try {
-    begin(await call<Session>('operator/redeem', { code }));
+    begin(await call('operator/redeem', { code }));
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
     loginCodeError.value = error.message;

@@ -7,7 +7,7 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
-import { begin, hasEnded, lastOperator, type Session } from '../data/session.ts';
+import { begin, hasEnded, lastOperator } from '../data/session.ts';
 import { Problem } from '../parts/messages.tsx';
 import { bound, submitting } from '../parts/forms.tsx';
 
@@ -25,7 +25,7 @@ function useLogin() {
     const name = operator.value.trim();
     try {
       const given = { passphrase: passphrase.value, ...(name === '' ? {} : { operator: name }) };
-      begin(await call<Session>('operator/login', { ...given, code: code.value }));
+      begin(await call('operator/login', { ...given, code: code.value }));
     } catch (error) {
       if (!(error instanceof ApiError)) throw error;
       code.value = '';

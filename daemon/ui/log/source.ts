@@ -1,11 +1,10 @@
 /** Fetches and streams the logs of a service or instance from the API. */
-import type { OutputEnd, OutputGap, OutputText } from '../../operations/wire.ts';
 import { ApiError, call, type Hooks } from '../data/api.ts';
 import { IdleTimeout } from '../data/idle-timeout.ts';
 import { TimeSlicer } from '../data/time-slicer.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf, type LogRow } from './rows.ts';
-import { callOf } from '../../operations/call.ts';
+import type { Message, Params } from '../client/api.ts';
 
 /** The number of rows per page, divided evenly among the instances. */
 const pageRows = 600;
@@ -26,7 +25,7 @@ export interface LogChoice {
   readonly attempt: number | null;
 }
 
-type Message = OutputText | OutputEnd | OutputGap | { readonly instances: readonly string[] };
+type LogMessage = Message<'service/logs'>;
 
 /** Creates the data source for a log. `instances` is the number of instances that share each page. */
 export function sourceOf(choice: LogChoice, instances: number): LogSource {
@@ -40,16 +39,20 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   };
   const follow: LogSource['follow'] = async (after, { onBegin, onRow, onGap }, signal) => {
     const span = { follow: true, tail: caughtUpMax, after: Object.fromEntries(after) };
-    const asked = callOf('service/logs', { ...paramsOf(choice), ...span });
-    const onMessage = (message: Message): void => {
+    const onMessage = (message: LogMessage): void => {
       if ('isGap' in message) onGap(message.at);
-      else if ('at' in message) onRow(message);
+      else if (isRow(message)) onRow(message);
     };
-    const options = { signal, idleMsMax: silenceMsMax, onCall: onBegin, onMessage };
-    await stream('calls', asked, options).catch(ignoreNotFound);
+    const options = { signal, idleMsMax: silenceMsMax, onOpen: onBegin, onMessage };
+    await stream({ ...paramsOf(choice), ...span }, options).catch(ignoreNotFound);
   };
   // An earlier run of the container produces no new output, so there is nothing to stream.
   return attempt !== null && attempt > 0 ? { past } : { past, follow };
+}
+
+/** The web UI asks for text, so no message contains raw bytes. Gaps occur only while following. */
+function isRow(message: LogMessage): message is LogRow {
+  return 'at' in message;
 }
 
 /** A service that was just added and has no instances yet reports NOT_FOUND. Its log should simply appear empty. */
@@ -64,38 +67,33 @@ export async function readPast(
   signal: AbortSignal,
 ): Promise<{ readonly rows: readonly LogRow[]; readonly missing: readonly MissingOutput[] }> {
   const rows: LogRow[] = [];
-  const onMessage = (message: Message): void => {
-    if ('at' in message) rows.push(message as LogRow);
+  const onMessage = (message: LogMessage): void => {
+    if (isRow(message)) rows.push(message);
   };
-  const { failed } = await stream<{ readonly failed: readonly MissingOutput[] }>(
-    'service/logs',
+  const { failed } = await stream(
     { ...paramsOf(choice), ...span },
     { signal, idleMsMax: pageMsMax, onMessage },
   );
   return { rows, missing: failed };
 }
 
-interface StreamOptions extends Pick<Hooks, 'onCall'> {
+interface StreamOptions extends Pick<Hooks, 'onOpen'> {
   readonly signal: AbortSignal;
   readonly idleMsMax: number;
-  readonly onMessage: (message: Message) => void;
+  readonly onMessage: (message: LogMessage) => void;
 }
 
-/** Calls an operation that streams log messages. It keeps the page responsive, and fails if the host falls silent. */
-async function stream<Answer>(
-  name: string,
-  params: object,
-  options: StreamOptions,
-): Promise<Answer> {
+/** Streams log messages. It keeps the page responsive, and fails if the host falls silent. */
+async function stream(params: Params<'service/logs'>, options: StreamOptions) {
   const silence = new IdleTimeout(options.signal, options.idleMsMax);
   const turns = new TimeSlicer();
   try {
-    return await call<Answer>(name, params, {
+    return await call('service/logs', params, {
       signal: silence.signal,
       onHeard: () => silence.heard(),
-      onCall: options.onCall,
+      onOpen: options.onOpen,
       onData: (data) => {
-        options.onMessage(data as Message);
+        options.onMessage(data);
         return turns.next();
       },
     });
@@ -104,7 +102,7 @@ async function stream<Answer>(
   }
 }
 
-function paramsOf({ service, instance, attempt }: LogChoice): object {
+function paramsOf({ service, instance, attempt }: LogChoice): Params<'service/logs'> {
   return {
     service,
     text: true,

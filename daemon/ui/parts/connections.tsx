@@ -1,5 +1,4 @@
 /** Shows how each pair of hosts is connected in the private network. */
-import type { NetworkAnswer } from '../../map/connections.ts';
 import { usePolled } from '../data/requests.ts';
 import { Badge } from './status.tsx';
 import { DataTable, Row } from './data-table.tsx';
@@ -9,7 +8,7 @@ import { capitalize } from './format.ts';
 const tones = { direct: 'ok', relayed: 'idle', unreachable: 'bad', unknown: 'unknown' } as const;
 
 export function Connections() {
-  const { data } = usePolled<NetworkAnswer>('network/show', {}, 3_000, '');
+  const { data } = usePolled('network/show', {}, 3_000);
   if (data === null || data.pairs.length + data.omittedPairs === 0) return null;
   return (
     <section class="card on-screen" aria-label="Connections between hosts">

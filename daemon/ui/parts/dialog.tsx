@@ -5,12 +5,15 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { Icon } from './icon.tsx';
 import { rememberFocus } from './view-focus.ts';
 
-interface DialogProps {
+export interface Closable {
+  readonly onClose: () => void;
+}
+
+export interface DialogProps extends Closable {
   readonly title: string;
   readonly children: ComponentChildren;
   /** Whether to use the wide layout, which fits a plan or a file. */
   readonly isWide?: boolean;
-  readonly onClose: () => void;
 }
 
 export function Dialog({ title, children, isWide = false, onClose }: DialogProps) {

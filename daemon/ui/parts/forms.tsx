@@ -1,15 +1,24 @@
 /** Form controls, and dialogs that contain a form. */
 import type { Signal } from '@preact/signals';
 import { useId } from 'preact/hooks';
-import type { ComponentChildren } from 'preact';
 import { confirmAction, type Action } from '../actions/action.ts';
-import { Dialog } from './dialog.tsx';
+import { Dialog, type DialogProps } from './dialog.tsx';
 
 /** Returns the attributes that keep a text field and a signal in sync. */
 export function bound(text: Signal<string>) {
   const onInput = (event: { readonly currentTarget: HTMLInputElement }): void =>
     void (text.value = event.currentTarget.value);
   return { value: text, onInput };
+}
+
+/** Returns the trimmed text of a field, or undefined to omit the parameter if the field is empty. */
+export function optional(text: Signal<string>): string | undefined {
+  return text.value.trim() || undefined;
+}
+
+/** Returns the items of a field, which spaces or commas separate. */
+export function wordsOf(text: Signal<string>): string[] {
+  return text.value.split(/[\s,]+/).filter(Boolean);
 }
 
 /** Returns a submit handler that runs `work` instead of loading another page. */
@@ -101,31 +110,40 @@ export function Check({ word, isOn, onChange }: CheckProps) {
   );
 }
 
-/** A dialog that collects the parameters of an action, and then shows its plan. */
-export function ActionForm({
-  action,
-  onClose,
-  children,
-}: {
-  readonly onClose: () => void;
-  readonly action: Action;
-  readonly children: ComponentChildren;
-}) {
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    confirmAction(action);
-  };
+interface FormDialogProps extends DialogProps {
+  /** The label of the submit button. */
+  readonly word?: string;
+  readonly disabled?: boolean;
+  readonly onSubmit: () => unknown;
+}
+
+export function FormDialog(props: FormDialogProps) {
+  const { word = 'Show plan', disabled, onSubmit, children, ...dialog } = props;
   return (
-    <Dialog title={action.title} onClose={onClose}>
-      <form onSubmit={submit}>
+    <Dialog {...dialog}>
+      <form onSubmit={submitting(onSubmit)}>
         {children}
         <div class="buttons">
-          <button type="submit" class="main" disabled={Object.values(action.params).includes('')}>
-            Show plan
+          <button type="submit" class="main" disabled={disabled}>
+            {word}
           </button>
         </div>
       </form>
     </Dialog>
   );
+}
+
+interface ActionFormProps extends Omit<FormDialogProps, 'title' | 'onSubmit'> {
+  readonly action: Action;
+  readonly title?: string;
+}
+
+/** Collects the parameters of an action, and then shows its plan. By default, no parameter may be an empty text. */
+export function ActionForm({ action, ...form }: ActionFormProps) {
+  const submit = (): void => {
+    form.onClose();
+    confirmAction(action);
+  };
+  const disabled = Object.values(action.params).includes('');
+  return <FormDialog title={action.title} disabled={disabled} onSubmit={submit} {...form} />;
 }

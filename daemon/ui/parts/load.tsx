@@ -36,8 +36,8 @@ export function Load(subject: LoadProps) {
   const { attempt } = useRequest();
   const load = async (signal: AbortSignal): Promise<void> => {
     lines.value = isHost
-      ? hostLines(await call<HostLoadAnswer>('host/load', subject, { signal }))
-      : serviceLines(await call<ServiceLoadAnswer>('service/load', subject, { signal }));
+      ? hostLines(await call('host/load', subject, { signal }))
+      : serviceLines(await call('service/load', subject, { signal }));
   };
   useEffect(() => {
     if (!isSeen) return;

@@ -4,8 +4,7 @@
  */
 import { useSignal, type Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import type { OutputChunk } from '../../operations/wire.ts';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError, call, type SendInput } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useAbortable } from '../data/requests.ts';
 import { ShellInput } from '../shell/input.ts';
@@ -13,6 +12,7 @@ import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
 import { copyText } from './copy-text.ts';
 import { Problem } from './messages.tsx';
+import { fromBase64 } from '../data/bytes.ts';
 
 const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
 /** The maximum amount of output that the terminal may buffer before the stream is paused. */
@@ -147,9 +147,9 @@ async function runShell(
   signal: AbortSignal,
 ): Promise<string> {
   const { terminal } = open;
-  const number = Promise.withResolvers<string>();
+  const opened = Promise.withResolvers<SendInput>();
   const input = new ShellInput({
-    send: async (body) => call(`calls/${await number.promise}/input`, body, { signal }),
+    send: async (body) => (await opened.promise)(body),
     isPassing: (error) => error instanceof ApiError && error.code === 'NO_ANSWER',
     wait: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
   });
@@ -168,31 +168,26 @@ async function runShell(
   };
   let heldBytes = 0;
   try {
-    const { exitCode } = await call<{ readonly exitCode: number }>(
-      'calls',
-      { group: 'service', command: 'exec', params },
-      {
-        signal,
-        onCall: (given) => {
-          number.resolve(given);
-          terminal.focus();
-        },
-        onData: (data) => {
-          const { bytes, host, instance: where } = data as OutputChunk;
-          if (state.peek().kind === 'opening')
-            state.value = { kind: 'open', where: `${where} on ${host}` };
-          const chunk = Uint8Array.from(atob(bytes), (char) => char.charCodeAt(0));
-          heldBytes += chunk.length;
-          return new Promise<void>((resolve) => {
-            terminal.write(chunk, () => {
-              heldBytes -= chunk.length;
-              resolve();
-            });
-            if (heldBytes < heldBytesMax) resolve();
-          });
-        },
+    const { exitCode } = await call('service/exec', params, {
+      signal,
+      onOpen: (send) => {
+        opened.resolve(send);
+        terminal.focus();
       },
-    );
+      onData: ({ bytes, host, instance: where }) => {
+        if (state.peek().kind === 'opening')
+          state.value = { kind: 'open', where: `${where} on ${host}` };
+        const chunk = fromBase64(bytes);
+        heldBytes += chunk.length;
+        return new Promise<void>((resolve) => {
+          terminal.write(chunk, () => {
+            heldBytes -= chunk.length;
+            resolve();
+          });
+          if (heldBytes < heldBytesMax) resolve();
+        });
+      },
+    });
     return exitCode === 0 ? 'The shell exited.' : `The shell exited with code ${exitCode}.`;
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;

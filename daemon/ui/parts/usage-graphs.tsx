@@ -18,7 +18,7 @@ export default function UsageGraphs(
 ) {
   const sinceMs = useSignal(dayMs);
   const call = 'host' in subject ? 'host/load' : 'service/load';
-  const { answer, problem } = useAnswer<{ history: UsageHistory }>(call, {
+  const { answer, problem } = useAnswer(call, {
     ...subject,
     sinceMs: sinceMs.value,
   });

@@ -20,5 +20,6 @@ export function useDetails(
   const { image, role, desired, enabled, ports, condition, lastChange } = row ?? {};
   const wanted = JSON.stringify([image, role, desired, enabled, ports, condition, lastChange]);
   const params = row === undefined ? null : { service: name };
-  return useAnswer<Details>('service/show', params, wanted).answer;
+  // The API leaves the type of `spec` open, because plugins add fields to it.
+  return useAnswer('service/show', params, wanted).answer as ReadonlySignal<Details | null>;
 }

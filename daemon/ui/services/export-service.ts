@@ -15,10 +15,9 @@ export const emptyFile = 'apiVersion: trellis/v1\n';
 
 /** Returns the service's desired state as YAML, or null if the service does not exist. */
 export async function exportService(name: string, signal?: AbortSignal): Promise<string | null> {
-  const hooks = signal === undefined ? {} : { signal };
   const source = store.services.row(name)?.source ?? '';
-  const asked = { format: 'json', ...(source === '' ? {} : { source }) };
-  const { services = {} } = await call<Exported>('desired/export', asked, hooks);
+  const asked = { format: 'json', ...(source === '' ? {} : { source }) } as const;
+  const { services = {} } = (await call('desired/export', asked, { signal })) as Exported;
   const service = Object.hasOwn(services, name) ? services[name] : undefined;
   if (service === undefined) return null;
   return yamlText({ apiVersion: 'trellis/v1', services: { [name]: service } });

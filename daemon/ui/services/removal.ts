@@ -2,10 +2,7 @@
  * The actions that remove a service or a whole project. Data is never deleted, and the confirmation dialog lists what
  * is kept.
  */
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
-import type { VolumeRow } from '../../operations/images/image-answers.ts';
 import { confirmAction, notice } from '../actions/action.ts';
-import type { StorageRow } from '../client/api-types.ts';
 import { ApiError, call } from '../data/api.ts';
 import { at, go } from '../route.ts';
 import type { Details } from './details.ts';
@@ -18,8 +15,8 @@ export async function askToRemove(details: Details): Promise<void> {
   try {
     const [was, storage, volumes] = await Promise.all([
       exportService(name),
-      call<readonly StorageRow[]>('storage/ls'),
-      call<readonly VolumeRow[]>('volume/ls'),
+      call('storage/ls', {}),
+      call('volume/ls', {}),
     ]);
     if (was === null) {
       notice.value = { text: `${name} has already been removed`, hash: null };
@@ -48,9 +45,9 @@ export async function askToRemoveAll(source: string): Promise<void> {
   const params = { source, fileName: source, text: emptyFile, prune: true, overwrite: true };
   try {
     const [{ pruned }, storage, volumes] = await Promise.all([
-      call<ApplyAnswer>('desired/apply', { ...params, dryRun: true }),
-      call<readonly StorageRow[]>('storage/ls'),
-      call<readonly VolumeRow[]>('volume/ls'),
+      call('desired/apply', { ...params, dryRun: true }),
+      call('storage/ls', {}),
+      call('volume/ls', {}),
     ]);
     confirmAction({
       title: `Remove project ${name}`,

@@ -20,7 +20,7 @@ const columns = ['Started', 'Status', 'Host', 'Duration', 'Trigger', 'Details'];
 
 export function Runs({ job }: { readonly job: string }) {
   const asked = useSignal(0);
-  const polled = usePolled<JobHistory>('job/history', { job }, refreshMs, String(asked.value));
+  const polled = usePolled('job/history', { job }, refreshMs, String(asked.value));
   const { data: history, problem } = polled;
   const running = history?.runs.find(({ state }) => state === 'running');
   const action = { ...runNow(job, running), onDone: () => void asked.value++ };

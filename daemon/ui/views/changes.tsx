@@ -9,8 +9,7 @@ import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';
-import type { Answer } from '../client/api.ts';
-import { call, ApiError } from '../data/api.ts';
+import { call, ApiError, type Answer } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
@@ -57,14 +56,15 @@ function PendingPlan({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
   const { problem, isBusy, attempt } = useRequest();
   const loadPlan = async (): Promise<void> => {
-    plan.value = await call<PlanAnswer>('plan/show');
+    plan.value = await call('plan/show', {});
   };
   useEffect(() => void attempt(loadPlan), [steps]);
   const approval = plan.value?.approval;
   const apply = (): Promise<void> =>
     attempt(async () => {
+      if (plan.value === null) return;
       try {
-        if (approval === undefined) await call('plan/apply', { id: plan.value?.id });
+        if (approval === undefined) await call('plan/apply', { id: plan.value.id });
         else await call('plan/approve', { id: approval.id });
       } catch (error) {
         // The first of two approvals was recorded, which the reloaded plan shows.

@@ -31,6 +31,7 @@ import { Reason, MessageText } from '../parts/messages.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../operations/hosts/host-answers.ts';
+import type { Params } from '../client/api.ts';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];
@@ -187,7 +188,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       ? 'This is the only host'
       : 'You are connected to this host; open the web UI on another host';
   const notDrained = isDrained(state) ? 'The host is already drained' : undefined;
-  const removal = (how: object): Action => ({
+  const removal = (how: Omit<Params<'host/remove'>, 'host'>): Action => ({
     title: `Permanently remove ${name}`,
     call: 'host/remove',
     params: { host: name, ...how },
@@ -196,7 +197,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
     done: `Removed ${name}`,
     onDone: () => go(at(['hosts'])),
   });
-  const remove = (how: object): void =>
+  const remove = (how: Omit<Params<'host/remove'>, 'host'>): void =>
     confirmAction({
       ...removal(how),
       withDataLoss: {

@@ -125,7 +125,7 @@ function useHostUsage(names: readonly string[]): void {
 async function refresh(host: string, signal: AbortSignal): Promise<void> {
   const timeout = new IdleTimeout(signal, timeoutMs);
   try {
-    const usage = await call<HostLoadAnswer>('host/load', { host }, { signal: timeout.signal });
+    const usage = await call('host/load', { host }, { signal: timeout.signal });
     hostUsage.take({ [host]: usage }, [], false);
   } catch (error) {
     if (signal.aborted) return;

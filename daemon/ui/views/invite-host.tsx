@@ -2,12 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
-import type {
-  InviteAnswer,
-  InvitedHost,
-  InviteRow,
-} from '../../operations/cluster/invite-answers.ts';
-import type { RoleRow } from '../../operations/hosts/host-answers.ts';
+import type { InviteAnswer, InvitedHost } from '../../operations/cluster/invite-answers.ts';
 import { Warning, Problem } from '../parts/messages.tsx';
 import { Field, Check, bound, submitting } from '../parts/forms.tsx';
 import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
@@ -49,13 +44,13 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   const isHeld = useSignal(false);
   const isWitness = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
-  const { answer } = useAnswer<readonly RoleRow[]>('role/ls', {});
+  const { answer } = useAnswer('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
     const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
     const hold = isHeld.value && { hold: true };
     const witness = isWitness.value && { witness: true, roles: [] };
-    onMade(await call<InviteAnswer>('invite/create', { ...given, ...hold, ...witness }));
+    onMade(await call('invite/create', { ...given, ...hold, ...witness }));
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
@@ -109,7 +104,7 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
   // is not responding.
   const { attempt } = useRequest();
   const poll = async (): Promise<void> => {
-    const rows = await call<readonly InviteRow[]>('invite/ls');
+    const rows = await call('invite/ls', {});
     progress.value = rows.find((row) => row.id === id)?.progress ?? [];
   };
   useEffect(() => {
@@ -178,7 +173,7 @@ const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
 
 /** Lists the active invitations. The list reloads when `newest`, the ID of the most recently created one, changes. */
 function Invitations({ newest }: { readonly newest: string | null }) {
-  const { list, problem, change } = useEditableList<readonly InviteRow[]>('invite/ls', newest);
+  const { list, problem, change } = useEditableList(() => call('invite/ls', {}), newest);
   const open = (list ?? []).filter(
     ({ state, expiresAt }) => state === 'open' && Date.parse(expiresAt) > nowMs.value,
   );

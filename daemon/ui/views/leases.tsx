@@ -3,11 +3,7 @@
  * the lease to run it, the failover order and the quorum status.
  */
 import type { LiveRows } from '../../live/topics.ts';
-import type {
-  CandidateRow,
-  LeaseDetails,
-  LeaseHistoryRow,
-} from '../../operations/leases/lease-answers.ts';
+import type { CandidateRow, LeaseHistoryRow } from '../../operations/leases/lease-answers.ts';
 import { confirmAction, type Action } from '../actions/action.ts';
 import { useAnswer } from '../data/requests.ts';
 import { nowMs } from '../data/clock.ts';
@@ -204,7 +200,7 @@ function HandOver({ title, others, not }: HandOverProps) {
 /** Shows a lease's history and the hosts that could take it over, and reloads them whenever the lease changes. */
 function Details({ row }: { readonly row: Lease }) {
   const asked = { name: row.title };
-  const { answer, problem } = useAnswer<LeaseDetails>('lease/show', asked, JSON.stringify(row));
+  const { answer, problem } = useAnswer('lease/show', asked, JSON.stringify(row));
   const { history = [], candidates = [] } = answer.value ?? {};
   const next = candidates
     .filter(({ isHolder, mayTake }) => mayTake && !isHolder)

@@ -1,12 +1,12 @@
 /** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
 import { computed, useSignal } from '@preact/signals';
-import type { MapAnswer, MapBox, MapFile } from '../../map/response.ts';
+import type { MapAnswer, MapBox } from '../../map/response.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
 import { call } from '../data/api.ts';
 import { useAbortable, useRequest } from '../data/requests.ts';
-import { save } from '../data/bytes.ts';
+import { save, fromBase64 } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
 import { Problem } from '../parts/messages.tsx';
 import { at, go, route, setQuery } from '../route.ts';
@@ -32,7 +32,8 @@ export default function ClusterMap() {
       ...(lane === null ? {} : { lane }),
       ...(selected === null ? {} : { select: selected }),
     };
-    map.value = await call<MapAnswer>('cluster/map', asked, { signal });
+    const answer = await call('cluster/map', asked, { signal });
+    if ('boxes' in answer) map.value = answer;
   };
   useAbortable((signal) => attempt(() => load(signal), signal), [seen.value, lane, selected]);
   const savePdf = (): void => void attempt(() => download(map.value?.cluster ?? 'cluster'));
@@ -195,8 +196,8 @@ function Shapes({ shapes }: { readonly shapes: readonly Shape[] }) {
 }
 
 async function download(cluster: string): Promise<void> {
-  const file = await call<MapFile>('cluster/map', { format: 'pdf' });
-  if (file.format !== 'pdf') return;
-  const bytes = Uint8Array.from(atob(file.base64), (char) => char.charCodeAt(0));
+  const file = await call('cluster/map', { format: 'pdf' });
+  if (!('base64' in file)) return;
+  const bytes = fromBase64(file.base64);
   save(`${cluster}.pdf`, new Blob([bytes], { type: 'application/pdf' }));
 }

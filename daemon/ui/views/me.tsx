@@ -1,7 +1,7 @@
 /** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
-import type { LoginRow, LoginsAnswer } from '../../operations/operators/operator-answers.ts';
+import type { LoginRow } from '../../operations/operators/operator-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
@@ -75,7 +75,7 @@ function Preferences() {
 /** Logs out and clears the browser's state, even if the host is unreachable. In that case the token expires on its own. */
 async function logOut(): Promise<void> {
   try {
-    await call('operator/logout');
+    await call('operator/logout', {});
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
   }
@@ -83,7 +83,7 @@ async function logOut(): Promise<void> {
 }
 
 function Logins() {
-  const { list, problem, change } = useEditableList<LoginsAnswer>('operator/logins');
+  const { list, problem, change } = useEditableList(() => call('operator/logins', {}));
   const { logins = [], unheard = [] } = list ?? {};
   return (
     <section class="card" aria-labelledby="logins">
@@ -148,11 +148,11 @@ const displayColumns = ['Display', 'Added', 'Added by', 'Actions'];
  * login until the display is removed.
  */
 function Displays() {
-  const { list, problem, change } = useEditableList<readonly DisplayRow[]>('display/ls');
+  const { list, problem, change } = useEditableList(() => call('display/ls', {}));
   const made = useSignal<DisplayAnswer | null>(null);
   const name = useSignal('');
   const add = async (): Promise<void> => {
-    made.value = await call<DisplayAnswer>('display/add', { name: name.value.trim() });
+    made.value = await call('display/add', { name: name.value.trim() });
     name.value = '';
   };
   const remove = (row: DisplayRow): void => change(() => call('display/rm', { name: row.name }));

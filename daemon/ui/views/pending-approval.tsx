@@ -6,6 +6,7 @@ import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
 import { session } from '../data/session.ts';
 import { Clock } from '../parts/age.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
+import type { Action } from '../actions/action.ts';
 
 const columns = ['Change', 'Operator', 'Time'];
 
@@ -19,7 +20,7 @@ export function PendingApproval({ pending, isBusy, onApprove }: Props) {
   const { id, signedBy, approvers, changes, more } = pending;
   const operator = session.value?.operator ?? '';
   const hasSigned = signedBy.includes(operator) && !approvers.includes(operator);
-  const withdraw = {
+  const withdraw: Action = {
     title: 'Withdraw all pending changes',
     call: 'plan/withdraw',
     params: { id },

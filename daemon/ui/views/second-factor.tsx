@@ -10,7 +10,7 @@ import { bound, submitting } from '../parts/forms.tsx';
 import { Problem } from '../parts/messages.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
-  const { list, problem, change } = useEditableList<TotpStatus>('totp/status');
+  const { list, problem, change } = useEditableList(() => call('totp/status', {}));
   const [passphrase, code, recovery] = [useSignal(''), useSignal(''), useSignal('')];
   const made = useSignal<TotpSetup | null>(null);
   const own = list?.operators.find(({ name }) => name === operator);
@@ -110,7 +110,7 @@ function Policy({ required, operators, change }: PolicyProps) {
         <select
           value={required}
           onChange={({ currentTarget: { value: who } }) =>
-            change(() => call('totp/require', { who }))
+            change(() => call('totp/require', { who: who as typeof required }))
           }
         >
           <option value="off">Nobody</option>

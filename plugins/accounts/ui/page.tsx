@@ -1,6 +1,6 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type ActionCall } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
@@ -10,7 +10,7 @@ import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
-import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 5_000;
@@ -25,7 +25,7 @@ const badges = {
 
 export default function Accounts() {
   const newest = notice.value?.hash ?? '';
-  const accounts = usePolled<readonly AccountRow[]>('account/ls', {}, pollIntervalMs, newest);
+  const accounts = usePolled('account/ls', {}, pollIntervalMs, newest);
   /** The account to add keys to, '' for a new account, or null while the form is closed. */
   const adding = useSignal<string | null>(null);
   return (
@@ -52,12 +52,9 @@ export default function Accounts() {
 function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
   const { name, role, hasSudo, keys, hosts, source } = row;
   const isEditable = source === 'command';
-  const button = (word: string, call: string, params: Action['params']) => {
+  const button = (word: string, call: ActionCall<'account/rm' | 'account/set'>) => {
     const [title, done] = [`${word}: ${name}`, `Updated the access of ${name}`];
-    const action = { title, call, params: { name, ...params }, word, done };
-    return (
-      <AdminButton label={word} onClick={() => confirmAction({ ...action, isToldInLines: true })} />
-    );
+    return <AdminAction {...call} title={title} word={word} done={done} isToldInLines />;
   };
   const groups = [...Map.groupBy(hosts, ({ state, reason }) => `${state} ${reason}`)];
   return (
@@ -79,7 +76,8 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
                 <code>{fingerprint}</code>
                 {options !== '' && <small>{options}</small>}
               </>,
-              isEditable && button('Remove key', 'account/rm', { key: fingerprint }),
+              isEditable &&
+                button('Remove key', { call: 'account/rm', params: { name, key: fingerprint } }),
             ]}
           />
         ))}
@@ -99,10 +97,11 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
       {isEditable && (
         <div class="buttons">
           <AdminButton label="Add key" onClick={onAddKey} />
-          {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', 'account/set', {
-            sudo: hasSudo ? 'off' : 'on',
+          {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', {
+            call: 'account/set',
+            params: { name, sudo: hasSudo ? 'off' : 'on' },
           })}
-          {button('Remove account', 'account/rm', {})}
+          {button('Remove account', { call: 'account/rm', params: { name } })}
         </div>
       )}
     </section>

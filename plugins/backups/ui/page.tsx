@@ -1,16 +1,17 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { notice } from '../../../daemon/ui/actions/action.ts';
+import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
-import type { BackupStatus } from '../../../daemon/ui/client/api-types.ts';
-import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
+import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;
@@ -30,8 +31,8 @@ const badges = {
 
 export default function Backups() {
   const because = notice.value?.text ?? '';
-  const all = usePolled<readonly RepositoryRow[]>('repository/ls', {}, pollIntervalMs, because);
-  const cluster = useAnswer<BackupStatus>('backup/copies', {}, all.refresh);
+  const all = usePolled('repository/ls', {}, pollIntervalMs, because);
+  const cluster = useAnswer('backup/copies', {}, all.refresh);
   const { isDaily = true, targets = [] } = cluster.answer.value ?? {};
   const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
   return (
@@ -73,12 +74,17 @@ export default function Backups() {
   );
 }
 
-function run(title: string, call: string, params: Record<string, string>, done: string) {
+function run<Name extends Operation>(
+  title: string,
+  call: Name,
+  params: Params<Name>,
+  done: string,
+) {
   const about = ['Services keep running. Closing this browser tab cancels the work.'];
   return { title, call, params, about, hasNoPlan: true, word: 'Start', done } as const;
 }
 
-function resume(storage: string) {
+function resume(storage: string): Action {
   return {
     title: `Resume the backups of ${storage}`,
     call: 'backup/resume',
@@ -148,7 +154,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
 }
 
 function List({ name, refresh }: { readonly name: string; readonly refresh: string }) {
-  const { answer, problem } = useAnswer<BackupList>('backup/ls', { repository: name }, refresh);
+  const { answer, problem } = useAnswer('backup/ls', { repository: name }, refresh);
   const backups = answer.value?.backups;
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (!backups?.length) return <p class="muted">{backups ? 'No backups yet.' : 'Loading…'}</p>;
@@ -170,13 +176,13 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
 
 function Backup({ backup }: { readonly backup: BackupRow }) {
   const { id, storage, at, repository, isOwn, cluster, data } = backup;
-  const restore = {
+  const restore = (name: string): Action => ({
     title: `Restore ${storage} from backup ${id}`,
     call: 'backup/restore',
-    params: { name: storage, from: id, repository },
+    params: { name, from: id, repository },
     word: 'Restore',
     done: `Restored ${storage}. Its previous data is on the Storage page`,
-  };
+  });
   return (
     <Row
       cells={[
@@ -186,7 +192,7 @@ function Backup({ backup }: { readonly backup: BackupRow }) {
         versionText(data),
         <code>{id}</code>,
         isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
-        storage !== null && <ActionButton of={restore}>Restore…</ActionButton>,
+        storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
       ]}
     />
   );

@@ -1,31 +1,29 @@
 /** The dialogs that add a pool and grow a volume. */
 import { useSignal } from '@preact/signals';
-import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, ActionForm, optional } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
+import type { Action } from '../../../daemon/ui/actions/action.ts';
 
 export function AddPoolDialog({ onClose }: { readonly onClose: () => void }) {
-  const fields = {
-    host: useSignal(''),
-    size: useSignal(''),
-    path: useSignal(''),
-    disk: useSignal(''),
-  };
-  const params = Object.fromEntries(
-    Object.entries(fields).map(([key, { value }]) => [key, value.trim() || undefined]),
-  );
-  const action = {
+  const [host, size, path, disk] = [useSignal(''), useSignal(''), useSignal(''), useSignal('')];
+  const action: Action = {
     title: 'Add a pool',
     call: 'pool/add',
-    params,
+    params: {
+      host: host.value.trim(),
+      size: optional(size),
+      path: optional(path),
+      disk: optional(disk),
+    },
     word: 'Add pool',
     done: 'Added the pool',
   };
   return (
     <ActionForm action={action} onClose={onClose}>
-      <Field label="Host" text={fields.host} choices={store.hosts.all().map(({ name }) => name)} />
-      <Field label="Size" text={fields.size} hint="Such as 100Gi. Optional for a whole disk" />
-      <Field label="Directory" text={fields.path} placeholder="/var/lib/trellis-pool" />
-      <Field label="Disk" text={fields.disk} hint="An empty disk to format instead, such as sdb" />
+      <Field label="Host" text={host} choices={store.hosts.all().map(({ name }) => name)} />
+      <Field label="Size" text={size} hint="Such as 100Gi. Optional for a whole disk" />
+      <Field label="Directory" text={path} placeholder="/var/lib/trellis-pool" />
+      <Field label="Disk" text={disk} hint="An empty disk to format instead, such as sdb" />
     </ActionForm>
   );
 }
@@ -38,7 +36,7 @@ export function GrowDialog({
   readonly onClose: () => void;
 }) {
   const size = useSignal('');
-  const action = {
+  const action: Action = {
     title: `Grow ${name}`,
     call: 'storage/grow',
     params: { name, size: size.value.trim() },

@@ -1,13 +1,13 @@
 /** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
 import { useSignal } from '@preact/signals';
 import { ActionButton, AdminButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
-import type { PoolList, PoolRow, IscsiVolumeRow } from '../answers.ts';
+import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
@@ -22,7 +22,7 @@ const tones = {
 } as const;
 
 export default function Pools() {
-  const polled = usePolled<PoolList>('pool/ls', {}, 3_000, notice.value?.text ?? '');
+  const polled = usePolled('pool/ls', {}, 3_000, notice.value?.text ?? '');
   const [isAdding, growing] = [useSignal(false), useSignal('')];
   const { pools = [], volumes = [] } = polled.data ?? {};
   return (
@@ -72,7 +72,7 @@ export default function Pools() {
 
 function Pool({ row }: { readonly row: PoolRow }) {
   const { name, path, problem, sizeBytes, reservedBytes, freeBytes } = row;
-  const remove = {
+  const remove: Action = {
     title: `Move the copies out of pool ${name}, and remove it`,
     call: 'pool/rm',
     params: { pool: name },
@@ -98,14 +98,14 @@ function Pool({ row }: { readonly row: PoolRow }) {
 function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow: () => void }) {
   const { name, state, details, sizeBytes, host, copies } = row;
   const params = { name };
-  const repair = {
+  const repair: Action = {
     title: `Replace the lost copy of ${name}`,
     call: 'storage/repair',
     params,
     word: 'Repair',
     done: `Repairing ${name}`,
   };
-  const discard = {
+  const discard: Action = {
     title: `Permanently delete the unused copies of ${name}`,
     call: 'pool/discard',
     params,

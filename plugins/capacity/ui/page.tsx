@@ -6,7 +6,7 @@ import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
-import type { CapacityAnswer, RentingRole } from '../answers.ts';
+import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
 import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
@@ -22,7 +22,7 @@ const tones = {
 } as const;
 
 export default function Capacity() {
-  const polled = usePolled<CapacityAnswer>('capacity/show', {}, 3_000, notice.value?.hash ?? '');
+  const polled = usePolled('capacity/show', {}, 3_000, notice.value?.hash ?? '');
   const dialog = useSignal<'move' | 'split' | null>(null);
   const not = missingPermission('operator');
   const onClose = (): void => void (dialog.value = null);

@@ -10,7 +10,7 @@ import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
-import type { CheckDiff, CheckList, HostCheckRow } from '../answers.ts';
+import type { HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
 import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
@@ -32,7 +32,7 @@ const tones = {
 export default function Checks() {
   const revision = useSignal(0);
   const reviewed = useSignal<string | null>(null);
-  const list = usePolled<CheckList>('check/ls', {}, 5_000, `${revision.value} ${reviewed.value}`);
+  const list = usePolled('check/ls', {}, 5_000, `${revision.value} ${reviewed.value}`);
   return (
     <>
       <PageHead title="Checks" of={list}>
@@ -140,7 +140,7 @@ function CheckLine({
 }
 
 function Changes({ name, onClose }: { readonly name: string; readonly onClose: () => void }) {
-  const { answer, problem } = useAnswer<CheckDiff>('check/diff', { name });
+  const { answer, problem } = useAnswer('check/diff', { name });
   const request = useRequest();
   const accept = (id: string): void =>
     void request.attempt(() => call('check/accept', { name, id }).then(onClose));

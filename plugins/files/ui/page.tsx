@@ -3,7 +3,7 @@
  * file is rendered for a host.
  */
 import { useSignal } from '@preact/signals';
-import type { FileDetails, FileRow, ValueRow } from '../operations/files-answers.ts';
+import type { FileRow, ValueRow } from '../operations/files-answers.ts';
 import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
@@ -24,8 +24,8 @@ const mountColumns = ['Path', 'Used by'];
 
 export default function Files() {
   const newest = notice.value?.hash ?? '';
-  const values = usePolled<readonly ValueRow[]>('config/ls', {}, pollIntervalMs, newest);
-  const files = useAnswer<readonly FileRow[]>('file/ls', {}, values.refresh);
+  const values = usePolled('config/ls', {}, pollIntervalMs, newest);
+  const files = useAnswer('file/ls', {}, values.refresh);
   const problem = values.problem ?? files.problem.value;
   const data = values.data === null ? null : files.answer.value;
   const count = (values.data?.length ?? 0) + (files.answer.value?.length ?? 0);
@@ -201,7 +201,7 @@ function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
 function Texts({ name, turn }: { readonly name: string; readonly turn: string }) {
   const host = useSignal('');
   const params = host.value === '' ? { name } : { name, host: host.value };
-  const { answer, problem } = useAnswer<FileDetails>('file/show', params, turn);
+  const { answer, problem } = useAnswer('file/show', params, turn);
   const { texts = [], filled } = answer.value ?? {};
   const shown = filled === undefined ? texts : [{ ...filled, when: null }];
   return (

@@ -45,7 +45,7 @@ const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
 export default function Firewall() {
   const host = route.value.query.get('host') ?? '';
   const params = host === '' ? {} : { host };
-  const { data, problem } = usePolled<FirewallAnswer>('firewall/show', params, pollIntervalMs);
+  const { data, problem } = usePolled('firewall/show', params, pollIntervalMs);
   return (
     <>
       <PageHead title="Firewall" of={{ data, problem }}>

@@ -1,13 +1,12 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import type { LinksAnswer } from '../answers.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 10_000;
 
 export default function Links() {
-  const links = usePolled<LinksAnswer>('link/ls', {}, pollIntervalMs, '');
+  const links = usePolled('link/ls', {}, pollIntervalMs);
   const { cluster, outgoing = [], incoming = [] } = links.data ?? {};
   const rows = [
     ...outgoing.map((one) => [one.name, 'Outgoing', one.cluster, one.addresses.join(', ')]),

@@ -9,12 +9,20 @@ import { Choice, choicesOf } from '../../../daemon/ui/parts/filters.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { at, route, setQuery } from '../../../daemon/ui/route.ts';
-import type { LogSearchAnswer, StoredLogLine } from '../answers.ts';
+import type { StoredLogLine } from '../answers.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
 /** Keeps a long message from squeezing the other columns. */
 const unsqueezed = { display: 'inline-block', width: 'max-content', maxWidth: '14rem' };
-const filters = ['grep', 'host', 'service', 'source', 'boot', 'level'];
+const filters: string[] = [
+  'grep',
+  'host',
+  'service',
+  'source',
+  'boot',
+  'level',
+] satisfies (keyof Params<'log/search'>)[];
 const levels = [
   ['warn', 'Warnings and errors'],
   ['error', 'Errors'],
@@ -73,9 +81,9 @@ export default function Logs() {
   );
 }
 
-function Results({ params }: { readonly params: object }) {
+function Results({ params }: { readonly params: Params<'log/search'> }) {
   const cursors = useSignal<readonly string[]>([]);
-  const { answer, problem } = useAnswer<LogSearchAnswer>('log/search', {
+  const { answer, problem } = useAnswer('log/search', {
     ...params,
     cursor: cursors.value.at(-1),
   });

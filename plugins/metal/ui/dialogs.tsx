@@ -1,11 +1,9 @@
 /** The dialogs that open network boot and install machines. */
 import { useSignal, type Signal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { ActionForm, Check, Field } from '../../../daemon/ui/parts/forms.tsx';
+import { ActionForm, Check, Field, wordsOf, optional } from '../../../daemon/ui/parts/forms.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
-
-const wordsOf = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
 
 export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
   const [macs, range] = [useSignal(''), useSignal('')];
@@ -14,8 +12,8 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
     title: 'Open network boot',
     call: 'hw/open',
     params: {
-      macs: wordsOf(macs.value),
-      range: range.value.trim() || undefined,
+      macs: wordsOf(macs),
+      range: optional(range),
       isPrivate: isPrivate.value,
     },
     about: ['For one hour, machines that boot from the network are audited and listed here.'],
@@ -46,29 +44,24 @@ export function InstallDialog({
   readonly machines: readonly MachineRow[];
   readonly onClose: () => void;
 }) {
-  const [roles, system, name, address, chosen, diskless, clone] = [
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-  ];
+  const [roles, system, name] = [useSignal(''), useSignal(''), useSignal('')];
+  const [address, chosen] = [useSignal(''), useSignal('')];
+  const [diskless, clone] = [useSignal(''), useSignal('')];
   const single = machines.length === 1 ? machines[0] : undefined;
   const disk = single?.disks.find(({ id }) => id === chosen.value);
-  const texts = Object.entries({ system, name, address, diskless, clone }).map(
-    ([key, { value }]) => [key, value.trim() || undefined],
-  );
   const subject = single?.id ?? `${machines.length} machines`;
   const action: Action = {
     title: `Install ${subject}`,
     call: 'hw/install',
     params: {
       ids: machines.map(({ id }) => id),
-      roles: wordsOf(roles.value),
-      ...Object.fromEntries(texts),
-      [disk?.isEmpty === false ? 'erase' : 'disk']: disk?.id,
+      roles: wordsOf(roles),
+      system: optional(system),
+      name: optional(name),
+      address: optional(address),
+      diskless: optional(diskless),
+      clone: optional(clone),
+      ...(disk?.isEmpty === false ? { erase: disk.id } : { disk: disk?.id }),
     },
     about: ["Compare each ID with the one on the machine's screen."],
     word: 'Install',

@@ -8,7 +8,7 @@ import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import type { MachineList, MachineRow } from '../answers.ts';
+import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
@@ -25,7 +25,7 @@ const tones = {
 } as const;
 
 export default function Machines() {
-  const polled = usePolled<MachineList>('hw/ls', {}, 2_000, notice.value?.text ?? '');
+  const polled = usePolled('hw/ls', {}, 2_000, notice.value?.text ?? '');
   const dialog = useSignal<'open' | readonly MachineRow[] | null>(null);
   const onClose = (): void => void (dialog.value = null);
   const { openUntil, provisioners = [], warnings = [], machines = [] } = polled.data ?? {};

@@ -9,10 +9,11 @@ import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { formatBytes } from '../../shared/sizes.ts';
 import { AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import type { PackageChange, SystemList } from '../answers.ts';
+import type { SystemList } from '../answers.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 export function Systems() {
-  const { data, problem } = usePolled<SystemList>('system/ls', {}, 2_000, notice.value?.text ?? '');
+  const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');
   if (data === null) return <Problem text={problem} />;
   const { names, versions, hosts, state, summary } = data;
   return (
@@ -107,8 +108,8 @@ function Version({ version }: { readonly version: SystemList['versions'][number]
   );
 }
 
-function Differences({ params }: { readonly params: object }) {
-  const { answer, problem } = useAnswer<readonly PackageChange[]>('system/diff', params, '');
+function Differences({ params }: { readonly params: Params<'system/diff'> }) {
+  const { answer, problem } = useAnswer('system/diff', params);
   if (answer.value === null) return <Problem text={problem.value} />;
   if (answer.value.length === 0)
     return <p>The packages are the same as in the previous version.</p>;

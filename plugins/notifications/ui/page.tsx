@@ -1,7 +1,7 @@
 /** The Notifications view: the channels with their last delivery, and a form that adds one. */
 import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { notice, confirmAction } from '../../../daemon/ui/actions/action.ts';
+import { notice, confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Check, Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
@@ -11,9 +11,10 @@ import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
-import type { ChannelAdded, ChannelRow, ChannelTest } from '../answers.ts';
+import type { ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {
@@ -24,7 +25,7 @@ const badges = {
 
 export default function Notifications() {
   const isAdding = useSignal(false);
-  const all = usePolled<readonly ChannelRow[]>('channel/ls', {}, 5_000, notice.value?.text ?? '');
+  const all = usePolled('channel/ls', {}, 5_000, notice.value?.text ?? '');
   const rows = all.data ?? [];
   return (
     <>
@@ -65,9 +66,8 @@ function detailsOf({ type, severity, afterMs, to }: ChannelRow): string {
 function ChannelLine({ row }: { readonly row: ChannelRow }) {
   const { name } = row;
   const { problem, isBusy, attempt } = useRequest();
-  const test = async (): Promise<void> =>
-    showTest(name, await call<ChannelTest>('channel/test', { name }));
-  const removal = {
+  const test = async (): Promise<void> => showTest(name, await call('channel/test', { name }));
+  const removal: Action = {
     title: `Remove ${name}`,
     call: 'channel/rm',
     params: { name },
@@ -100,14 +100,14 @@ function AddDialog({ onClose }: { readonly onClose: () => void }) {
   const isBadOnly = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
   const add = async (): Promise<void> => {
-    const params = {
+    const params: Params<'channel/add'> = {
       name: name.value.trim(),
       type: type.value,
       secretUrl: url.value,
       severity: isBadOnly.value ? 'bad' : 'warn',
       to: type.value === 'mail' ? to.value.split(/[\s,;]+/).filter(Boolean) : [],
     };
-    const { test, hash } = await call<ChannelAdded>('channel/add', params);
+    const { test, hash } = await call('channel/add', params);
     if (test === undefined)
       notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
     else showTest(params.name, test);

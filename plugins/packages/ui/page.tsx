@@ -2,27 +2,42 @@
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
 import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
-import { FilePlan, type ApplyOptions } from '../../../daemon/ui/add/file-plan.ts';
+import {
+  FilePlan,
+  type ApplyOptions,
+  type PreparedFile,
+} from '../../../daemon/ui/add/file-plan.ts';
 import { openAppliedServices, PlanPart } from '../../../daemon/ui/add/plan-part.tsx';
 import { base64 } from '../../../daemon/ui/data/bytes.ts';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { shippedNames } from '../names.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const uploads = {
   content: 'Package file',
   signature: 'Signature',
   hints: 'Hints',
   envFile: 'Variables',
-};
+} satisfies Partial<Params<'package/import'>>;
 
 export default function Packages() {
   const plan = useMemo(() => new FilePlan(), []);
   const [name, role, project] = [useSignal(''), useSignal(''), useSignal('')];
   const [files, unsigned] = [useSignal<{ content?: string }>({}), useSignal(false)];
-  const filled = Object.entries({ name, role, project, unsigned }).filter(([, one]) => one.value);
   const isShipped = shippedNames.includes(name.value);
-  const of = JSON.stringify({ ...Object.fromEntries(filled), ...(!isShipped && files.value) });
-  const prepare = async () => ({ operation: 'package/import', params: JSON.parse(of), notes: [] });
+  const params: Params<'package/import'> = {
+    name: name.value,
+    role: role.value || undefined,
+    project: project.value || undefined,
+    unsigned: unsigned.value || undefined,
+    ...(!isShipped && files.value),
+  };
+  const of = JSON.stringify(params);
+  const prepare = async (): Promise<PreparedFile> => ({
+    operation: 'package/import',
+    params,
+    notes: [],
+  });
   const look = (more?: ApplyOptions): void => void plan.look(of, prepare, more);
   const read = async (key: string, file: File | undefined): Promise<void> => {
     const bytes = file && base64(new Uint8Array(await file.arrayBuffer()));

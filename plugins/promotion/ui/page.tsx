@@ -8,7 +8,7 @@ import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem, Warning } from '../../../daemon/ui/parts/messages.tsx';
-import type { ChangeDetails, ChangeList, ListedChange, PromoteAnswer } from '../answers.ts';
+import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
@@ -26,7 +26,7 @@ const badges = {
 } as const;
 
 export default function Promotion() {
-  const polled = usePolled<ChangeList>('change/ls', {}, pollIntervalMs, notice.value?.text);
+  const polled = usePolled('change/ls', {}, pollIntervalMs, notice.value?.text);
   const request = useSignal<Request | null>(null);
   const list = polled.data;
   const open = (one: Request): void => void (request.value = one);
@@ -64,7 +64,7 @@ function Button({ label, onClick }: { readonly label: string; readonly onClick: 
 
 function Waiting({ list }: { readonly list: ChangeList }) {
   const { env, previous, revision } = list;
-  const { answer, problem } = useAnswer<PromoteAnswer>(
+  const { answer, problem } = useAnswer(
     'cluster/promote',
     previous === null ? null : { dryRun: true },
     revision,
@@ -98,7 +98,7 @@ function requestFor(
     !['pending', 'reverted'].includes(states[where ?? ''] ?? 'pending');
   if (type === 'waiting') return null;
   if (type === 'published' && has(env))
-    return origin === env ? null : { verb: 'Revert', params: { names: [id] } };
+    return origin === env ? null : { verb: 'Revert', params: { names: [id ?? name] } };
   const isOffered = type === 'draft' ? origin === env : has(previous) || origin === previous;
   return isOffered ? { verb: 'Promote', params: { what: [id ?? name] } } : null;
 }
@@ -160,7 +160,7 @@ function Details({
   readonly change: ListedChange;
   readonly onClose: () => void;
 }) {
-  const { answer, problem } = useAnswer<ChangeDetails>(
+  const { answer, problem } = useAnswer(
     'change/show',
     type === 'waiting' ? {} : { name: id ?? name },
   );

@@ -11,11 +11,11 @@ import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
 import { FieldTable } from './fields.tsx';
 import { isStale } from '../../../daemon/ui/actions/execute.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
-export interface Request {
-  readonly verb: 'Promote' | 'Revert';
-  readonly params: Readonly<Record<string, unknown>>;
-}
+export type Request =
+  | { readonly verb: 'Promote'; readonly params: Params<'cluster/promote'> }
+  | { readonly verb: 'Revert'; readonly params: Params<'change/revert'> };
 
 const verbs = {
   Promote: { operation: 'cluster/promote', done: 'Promoted', where: 'to' },
@@ -41,20 +41,14 @@ export function PromoteDialog({
   const state = useSignal<{ params: Request['params']; answer: PromoteAnswer } | null>(null);
   const { problem, isBusy, attempt } = useRequest();
   const preview = async (params: Request['params']): Promise<void> => {
-    state.value = {
-      params,
-      answer: await call<PromoteAnswer>(operation, { ...params, dryRun: true }),
-    };
+    state.value = { params, answer: await call(operation, { ...params, dryRun: true }) };
   };
   useAbortable((signal) => attempt(() => preview(request.params), signal), []);
   const { params = {}, answer } = state.value ?? {};
   const questions = answer?.questions ?? [];
   const run = async (): Promise<void> => {
     try {
-      const { changes, hash } = await call<PromoteAnswer>(operation, {
-        ...params,
-        expect: answer?.digest,
-      });
+      const { changes, hash } = await call(operation, { ...params, expect: answer?.digest });
       notice.value = { text: `${done} ${listed(changes)} ${where} ${env}`, hash };
       onClose();
     } catch (error) {

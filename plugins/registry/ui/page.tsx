@@ -1,18 +1,16 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ImageRow } from '../../../daemon/operations/images/image-answers.ts';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
-type Sites = readonly { name: string; service: string; port: number | null }[];
-
 export default function Images() {
-  const images = usePolled<readonly ImageRow[]>('image/ls', {}, 5_000, notice.value?.hash ?? '');
-  const sites = usePolled<Sites>('site/ls', {}, 30_000, '').data;
+  const images = usePolled('image/ls', {}, 5_000, notice.value?.hash ?? '');
+  const sites = usePolled('site/ls', {}, 30_000).data;
   const site = sites?.find(({ service, port }) => service === apiService && port === null);
   const domain = site?.name ?? 'trellis.example.com';
   return (
@@ -40,7 +38,13 @@ export default function Images() {
 
 function Image({ reference, imageId, platform, sizeBytes }: ImageRow) {
   const [title, done] = [`Remove ${reference}`, `Removed ${reference}`];
-  const action = { title, done, call: 'image/rm', params: { images: [reference] }, word: 'Remove' };
+  const action: Action = {
+    title,
+    done,
+    call: 'image/rm',
+    params: { images: [reference] },
+    word: 'Remove',
+  };
   const remove = (
     <OperatorButton aria-label={title} onClick={() => confirmAction(action)}>
       Remove

@@ -18,6 +18,8 @@ import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;
@@ -26,13 +28,8 @@ const operatorColumns = [...viewerColumns, 'Actions'];
 const vaultColumns = ['Host', 'Status', 'Versions', 'Details'];
 
 export default function Secrets() {
-  const secrets = usePolled<readonly SecretRow[]>(
-    'secret/ls',
-    {},
-    pollIntervalMs,
-    notice.value?.hash ?? '',
-  );
-  const vault = useAnswer<VaultAnswer>('secret/vault', {}, secrets.refresh);
+  const secrets = usePolled('secret/ls', {}, pollIntervalMs, notice.value?.hash ?? '');
+  const vault = useAnswer('secret/vault', {}, secrets.refresh);
   const editing = useSignal<{ readonly secret: string | null } | null>(null);
   const mayChange = missingPermission('operator') === undefined;
   const all = secrets.data ?? [];
@@ -151,8 +148,12 @@ function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: Se
 /** Returns the actions that apply to a secret, each with the label of its button. */
 function actionsFor(row: SecretRow): readonly (readonly [string, Action])[] {
   const { name, generate, previous, source, usedBy } = row;
-  const action = (word: string, call: string, params: Action['params'], done: string) =>
-    [[word, { title: `${word} ${name}`, call, params, word, done: `${done} ${name}` }]] as const;
+  const action = <Name extends Operation>(
+    word: string,
+    call: Name,
+    params: Params<Name>,
+    done: string,
+  ) => [[word, { title: `${word} ${name}`, call, params, word, done: `${done} ${name}` }]] as const;
   // A secret that a file declares is removed by editing the file.
   const isRemovable = source === 'command' && usedBy.length === 0;
   return [

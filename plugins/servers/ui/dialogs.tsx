@@ -2,15 +2,14 @@
 import { useSignal } from '@preact/signals';
 import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-
-interface Closable {
-  readonly onClose: () => void;
-}
+import type { Action } from '../../../daemon/ui/actions/action.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 export function AddressDialog({ onClose }: Closable) {
   const [role, address] = [useSignal(''), useSignal('')];
   const params = { role: role.value.trim(), address: address.value.trim() };
-  const action = {
+  const action: Action = {
     title: 'Set a floating address',
     call: 'address/set',
     params,
@@ -33,12 +32,13 @@ export function AddressDialog({ onClose }: Closable) {
   );
 }
 
-export function SettingDialog({
-  name,
-  hint,
-  value,
-  onClose,
-}: Closable & Record<'name' | 'hint' | 'value', string>) {
+export interface Setting {
+  readonly name: Params<'env/set'>['key'];
+  readonly hint: string;
+  readonly value: string;
+}
+
+export function SettingDialog({ name, hint, value, onClose }: Closable & Setting) {
   const text = useSignal(value);
   const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
   return (

@@ -1,6 +1,5 @@
 /** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
-import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
 import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
@@ -10,7 +9,7 @@ import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
-import { AddressDialog, SettingDialog } from './dialogs.tsx';
+import { AddressDialog, SettingDialog, type Setting } from './dialogs.tsx';
 import { Connections } from '../../../daemon/ui/parts/connections.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
@@ -62,15 +61,12 @@ const groups = [
   ],
 ] as const;
 
-function useList<Answer>(call: string) {
-  return usePolled<Answer>(call, {}, pollIntervalMs, notice.value?.hash ?? '');
-}
-
 export default function Network() {
-  const addresses = useList<readonly FloatingAddressRow[]>('address/ls');
-  const servers = useList<readonly NetworkServerRow[]>('server/ls').data;
-  const env = useList<EnvDetails>('env/show').data;
-  const editing = useSignal<{ name: string; hint: string; value: string } | null>(null);
+  const newest = notice.value?.hash ?? '';
+  const addresses = usePolled('address/ls', {}, pollIntervalMs, newest);
+  const servers = usePolled('server/ls', {}, pollIntervalMs, newest).data;
+  const env = usePolled('env/show', {}, pollIntervalMs, newest).data;
+  const editing = useSignal<Setting | null>(null);
   return (
     <>
       <PageHead title="Network" of={addresses}>
@@ -88,7 +84,7 @@ export default function Network() {
               columns={['Setting', 'Value', 'Details', 'Actions']}
             >
               {Object.entries(keys).map(([key, hint]) => {
-                const name = `${group}.${key}`;
+                const name = `${group}.${key}` as Setting['name'];
                 const value = env.settings?.[name] ?? '';
                 const edit = (
                   <AdminButton

@@ -3,7 +3,6 @@
  * DNS records to create.
  */
 import { useSignal } from '@preact/signals';
-import type { SiteAddAnswer } from '../operations/site-answers.ts';
 import { Field, Check } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
@@ -12,6 +11,7 @@ import { confirmAction } from '../../../daemon/ui/actions/action.ts';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 /** The text fields that are sent as parameters of `site/add`, with their hints. */
 const hints = {
@@ -24,7 +24,7 @@ const hints = {
   aliases: 'Other domains that redirect to this site',
   allow: 'Leave empty to allow all clients',
   protocol: 'The protocol that the service uses; choose h2c for gRPC',
-};
+} satisfies { [Key in keyof Params<'site/add'>]: string };
 
 const protocols = ['http', 'https', 'h2c'];
 
@@ -59,7 +59,7 @@ async function showPlan(password: string): Promise<void> {
     done: `Added ${domain}`,
     onDone: (answer) => {
       discard('site.');
-      go(at(['sites'], { site: (answer as SiteAddAnswer).site?.name ?? domain }));
+      go(at(['sites'], { site: answer.site?.name ?? domain }));
     },
   });
 }

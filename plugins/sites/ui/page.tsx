@@ -26,7 +26,7 @@ export default function Sites() {
 }
 
 function List() {
-  const sites = usePolled<readonly SiteRow[]>('site/ls', {}, pollIntervalMs, notice.value?.text);
+  const sites = usePolled('site/ls', {}, pollIntervalMs, notice.value?.text);
   const rows = sites.data;
   const wanted = route.value.query.get('find') ?? '';
   const found = (rows ?? []).filter((row) =>

@@ -40,11 +40,7 @@ interface PartProps {
 }
 
 export function SitePage({ name }: { readonly name: string }) {
-  const { data: site, problem } = usePolled<SiteDetails>(
-    'site/show',
-    { site: name },
-    pollIntervalMs,
-  );
+  const { data: site, problem } = usePolled('site/show', { site: name }, pollIntervalMs);
   const tone = (state: string): Tone => (problem === null ? toneOf(state) : 'unknown');
   return (
     <>

@@ -31,12 +31,7 @@ const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
   // Refresh periodically, and also whenever a new notification appears, which means that a user action has completed.
-  const list = usePolled<readonly StorageRow[]>(
-    'storage/ls',
-    {},
-    pollIntervalMs,
-    notice.value?.text,
-  );
+  const list = usePolled('storage/ls', {}, pollIntervalMs, notice.value?.text);
   const rows = list.data;
   const wanted = route.value.query.get('find') ?? '';
   const shown = (rows ?? []).filter((row) => matches(wanted, searchTerms(row)));

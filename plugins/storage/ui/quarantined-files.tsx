@@ -2,13 +2,14 @@
 import { useState } from 'preact/hooks';
 import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { save } from '../../../daemon/ui/data/bytes.ts';
+import { save, fromBase64 } from '../../../daemon/ui/data/bytes.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
-import type { FileChunk, FileEntry, FilesAnswer } from '../operations/storage-answers.ts';
+import type { FileEntry } from '../operations/storage-answers.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */
@@ -23,7 +24,7 @@ export function QuarantinedFiles({ of, onClose }: Props) {
   const [directories, setDirectories] = useState<readonly string[]>([]);
   const [failure, setFailure] = useState<string | null>(null);
   const path = ['.', ...directories].join('/');
-  const { answer, problem } = useAnswer<FilesAnswer>('storage/files', { ...of, path });
+  const { answer, problem } = useAnswer('storage/files', { ...of, path });
   const download = (file: string): void => {
     setFailure(null);
     readFile({ ...of, path: `${path}/${file}` }).then(
@@ -87,11 +88,8 @@ function EntryButton({ entry: { name, type, bytes }, onOpen, onDownload }: Entry
   );
 }
 
-async function readFile(params: object): Promise<Blob> {
+async function readFile(params: Params<'storage/cat'>): Promise<Blob> {
   const parts: Uint8Array<ArrayBuffer>[] = [];
-  const onData = (chunk: unknown): void => {
-    parts.push(Uint8Array.from(atob((chunk as FileChunk).bytes), (one) => one.charCodeAt(0)));
-  };
-  await call<unknown>('storage/cat', params, { onData });
+  await call('storage/cat', params, { onData: ({ bytes }) => void parts.push(fromBase64(bytes)) });
   return new Blob(parts);
 }

@@ -1,5 +1,5 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
-import type { SnapshotRow, SnapshotsAnswer } from '../operations/storage-answers.ts';
+import type { SnapshotRow } from '../operations/storage-answers.ts';
 import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
@@ -11,7 +11,7 @@ const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
 /** Shows the snapshots of a storage, and reloads them whenever the `refresh` key changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
-  const { answer, problem } = useAnswer<SnapshotsAnswer>('storage/snapshots', { name }, refresh);
+  const { answer, problem } = useAnswer('storage/snapshots', { name }, refresh);
   const { snapshots = [], unreachable = [] } = answer.value ?? {};
   const take: Action = {
     title: `Take a snapshot of ${name}`,

@@ -1,7 +1,6 @@
 /** The button that verifies the replicas of a storage. */
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import type { VerifyAnswer } from '../operations/storage-answers.ts';
 import { describeVerified } from '../verify-text.ts';
 
 interface Props {
@@ -17,7 +16,7 @@ export function VerifyButton({ name, onResult }: Props) {
     about: ['This reads all files on each host. Keep this dialog open to see the result.'],
     word: 'Verify',
     done: `The verification of ${name} has ended`,
-    onDone: (answer) => onResult((answer as VerifyAnswer).replicas.map(describeVerified)),
+    onDone: (answer) => onResult(answer.replicas.map(describeVerified)),
   };
   return <ActionButton of={verify}>Verify…</ActionButton>;
 }

@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { confirmAction, current } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, submitting, wordsOf, optional } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
@@ -12,9 +12,10 @@ import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
-import type { HostTask, TaskList, TaskOutput, TaskRunAnswer } from '../answers.ts';
+import type { HostTask, TaskOutput } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const columns = ['Task', 'Host', 'Status', 'Details', 'Started', 'Actions'];
 
@@ -29,11 +30,11 @@ export default function Tasks() {
 }
 
 function TaskTable() {
-  const list = usePolled<TaskList>('task/ls', { max: 200 }, 5_000, current.value?.title);
+  const list = usePolled('task/ls', { max: 200 }, 5_000, current.value?.title);
   const isAdding = useSignal(false);
   /** Hosts that did not start the last task have no record of it. */
   const skipped = useSignal<readonly HostTask[]>([]);
-  const run = (params: Record<string, unknown>): void => {
+  const run = (params: Params<'task/run'>): void => {
     isAdding.value = false;
     confirmAction({
       title: 'Run task',
@@ -41,8 +42,7 @@ function TaskTable() {
       params,
       word: 'Run as root',
       done: 'The list shows the result on each host',
-      onDone: (answer) =>
-        (skipped.value = (answer as TaskRunAnswer).tasks.filter((task) => task.startedAt === null)),
+      onDone: (answer) => (skipped.value = answer.tasks.filter((task) => task.startedAt === null)),
     });
   };
   const tasks = [...skipped.value, ...(list.data?.tasks ?? [])];
@@ -154,12 +154,12 @@ function RunDialog({
   onRun,
   onClose,
 }: {
-  readonly onRun: (params: Record<string, unknown>) => void;
+  readonly onRun: (params: Params<'task/run'>) => void;
   readonly onClose: () => void;
 }) {
   const [script, names, role] = [useSignal(''), useSignal(''), useSignal('')];
-  const hosts = names.value.match(/[^\s,]+/g) ?? [];
-  const params = { cmd: ['sh', '-c', script.value], hosts, role: role.value.trim() || undefined };
+  const hosts = wordsOf(names);
+  const params = { cmd: ['sh', '-c', script.value], hosts, role: optional(role) };
   const isComplete = script.value.trim() !== '' && (hosts.length > 0 || params.role !== undefined);
   const all = store.hosts.all();
   return (

@@ -1,15 +1,16 @@
 /** The Upgrade view: the build of each host, and the progress of the latest upgrade. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Field } from '../../../daemon/ui/parts/forms.tsx';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { Field, wordsOf, optional, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { AdminButton, ActionButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 
 const pollIntervalMs = 2_000;
 const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];
@@ -24,43 +25,26 @@ const badges = {
   failed: { tone: 'bad', label: 'Failed' },
 } as const;
 
-function confirm(word: string, command: string, done: string, params: Action['params'] = {}): void {
-  confirmAction({
-    title: word,
-    call: `upgrade/${command}`,
-    params,
-    word,
-    done,
-    isToldInLines: true,
-  });
+function actionOf<Name extends Operation>(
+  word: string,
+  call: Name,
+  done: string,
+  params: Params<Name>,
+) {
+  return { title: word, call, params, word, done, isToldInLines: true } as const;
 }
 
 export default function Upgrade() {
-  const polled = usePolled<UpgradeStatus>('upgrade/status', {}, pollIntervalMs, notice.value?.text);
+  const polled = usePolled('upgrade/status', {}, pollIntervalMs, notice.value?.text);
   const isStarting = useSignal(false);
   return (
     <>
       <PageHead title="Upgrade" of={polled}>
-        <Button label="Upgrade hosts" onClick={() => (isStarting.value = true)} />
+        <AdminButton label="Upgrade hosts" onClick={() => (isStarting.value = true)} />
       </PageHead>
       {polled.data !== null && <Progress status={polled.data} />}
       {isStarting.value && <StartDialog onClose={() => (isStarting.value = false)} />}
     </>
-  );
-}
-
-interface ButtonProps {
-  readonly label: string;
-  readonly needs?: 'admin' | 'operator';
-  readonly onClick: () => void;
-}
-
-function Button({ label, needs = 'admin', onClick }: ButtonProps) {
-  const missing = missingPermission(needs);
-  return (
-    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
-      {label}
-    </button>
   );
 }
 
@@ -88,23 +72,21 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
         ))}
       </DataTable>
       <div class="buttons">
-        {state === 'awaiting-approval' && (
-          <Button
-            label="Approve"
-            needs="operator"
-            onClick={() => confirm('Approve upgrade', 'approve', 'Approved the upgrade', { id })}
-          />
+        {state === 'awaiting-approval' && id !== null && (
+          <ActionButton
+            of={actionOf('Approve upgrade', 'upgrade/approve', 'Approved the upgrade', { id })}
+          >
+            Approve
+          </ActionButton>
         )}
         {(isOpen(status) || state === 'failed') && (
-          <Button
-            label="Cancel upgrade"
-            onClick={() => confirm('Cancel upgrade', 'cancel', 'Canceled the upgrade')}
+          <AdminAction
+            {...actionOf('Cancel upgrade', 'upgrade/cancel', 'Canceled the upgrade', {})}
           />
         )}
         {!isOpen(status) && hosts.some((host) => host.state === 'done') && (
-          <Button
-            label="Roll back"
-            onClick={() => confirm('Roll back', 'rollback', 'Requested the rollback')}
+          <AdminAction
+            {...actionOf('Roll back', 'upgrade/rollback', 'Requested the rollback', {})}
           />
         )}
       </div>
@@ -114,32 +96,21 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
 
 function StartDialog({ onClose }: { readonly onClose: () => void }) {
   const [release, bundle, hosts] = [useSignal(''), useSignal(''), useSignal('')];
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    const names = hosts.value.split(/[\s,]+/).filter((name) => name !== '');
-    confirm('Start upgrade', 'start', 'Requested the upgrade', {
-      ...(names.length === 0 ? { all: true } : { hosts: names }),
-      ...(release.value.trim() !== '' && { release: release.value.trim() }),
-      to: bundle.value.trim() === '' ? [] : [bundle.value.trim()],
-    });
-  };
+  const names = wordsOf(hosts);
+  const start = actionOf('Start upgrade', 'upgrade/start', 'Requested the upgrade', {
+    ...(names.length === 0 ? { all: true } : { hosts: names }),
+    release: optional(release),
+    to: bundle.value.trim() === '' ? [] : [bundle.value.trim()],
+  });
   return (
-    <Dialog title="Upgrade hosts" onClose={onClose}>
-      <form onSubmit={submit}>
-        <Field label="Release" text={release} hint="A published version to download, or latest" />
-        <Field
-          label="Bundle"
-          text={bundle}
-          hint="Or the path of a bundle on the host that serves this page. Leave both empty for the build that this host runs"
-        />
-        <Field label="Hosts" text={hosts} hint="Leave empty for all hosts" />
-        <div class="buttons">
-          <button type="submit" class="main">
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <ActionForm title="Upgrade hosts" action={start} onClose={onClose}>
+      <Field label="Release" text={release} hint="A published version to download, or latest" />
+      <Field
+        label="Bundle"
+        text={bundle}
+        hint="Or the path of a bundle on the host that serves this page. Leave both empty for the build that this host runs"
+      />
+      <Field label="Hosts" text={hosts} hint="Leave empty for all hosts" />
+    </ActionForm>
   );
 }

@@ -55,7 +55,7 @@ afterAll(() => {
 const ignoreProgress = (): void => undefined;
 
 describe('executing an action', () => {
-  const stop = { call: 'service/stop', params: { service: 'mail' } };
+  const stop = { call: 'service/stop', params: { service: 'mail' } } as const;
   const shown = async () => {
     const outcome = await executeAction(stop, null, ignoreProgress);
     return 'now' in outcome ? outcome.now : null;

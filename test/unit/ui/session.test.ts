@@ -29,7 +29,7 @@ const refusal = (code: string): Response =>
 test('ends the session when its own request is rejected, but not on a late response to an older session', async () => {
   const late = Promise.withResolvers<Response>();
   answer = () => late.promise;
-  const asked = call('host/ls');
+  const asked = call('host/ls', {});
   begin(login('second'));
   late.resolve(refusal('LOGIN_REQUIRED'));
   await expect(asked).rejects.toBeInstanceOf(ApiError);
@@ -38,7 +38,7 @@ test('ends the session when its own request is rejected, but not on a late respo
     expect.stringContaining('second'),
   ]);
   answer = async () => refusal('LOGIN_REQUIRED');
-  await expect(call('host/ls')).rejects.toBeInstanceOf(ApiError);
+  await expect(call('host/ls', {})).rejects.toBeInstanceOf(ApiError);
   expect([hasEnded.value, sessionStorage.getItem('trellis.session')]).toEqual([true, null]);
 });
 
@@ -65,5 +65,5 @@ test('closes a stream when its handler throws', async () => {
 test('reports a truncated response as NO_ANSWER', async () => {
   answer = async () =>
     new Response('[{"name":', { headers: { 'content-type': 'application/json' } });
-  await expect(call('host/ls')).rejects.toMatchObject({ code: 'NO_ANSWER', status: 200 });
+  await expect(call('host/ls', {})).rejects.toMatchObject({ code: 'NO_ANSWER', status: 200 });
 });
