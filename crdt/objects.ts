@@ -7,8 +7,9 @@ import type { ContainerSettings } from './containers/container-settings.ts';
 import type { FileMount, ResolvedInputs } from './files/model.ts';
 import type { HostId, ObjectId, Hash } from './ids.ts';
 import type { SecretMount } from './files/secrets.ts';
+import type { RoleFields, ServiceFields, StorageFields } from './plugin-schema.ts';
 
-export interface Service extends ContainerSettings {
+export interface Service extends ContainerSettings, Partial<ServiceFields> {
   readonly id: ObjectId;
   readonly name: string;
   /** The file or command that created the service, used by `apply --prune`. */
@@ -200,7 +201,7 @@ export interface LeaseSettings {
 }
 
 /** A directory on the hosts of a role that is active on one of them at a time. */
-export interface Storage {
+export interface Storage extends Partial<StorageFields> {
   readonly id: ObjectId;
   readonly name: string;
   readonly source: string;
@@ -266,7 +267,7 @@ export interface StorageInit {
   readonly use: number;
 }
 
-export interface Role {
+export interface Role extends Partial<RoleFields> {
   readonly id: ObjectId;
   readonly name: string;
   readonly source: string;
@@ -274,8 +275,6 @@ export interface Role {
   readonly minHosts: number;
   /** Whether a host with this role is barred from having other roles. */
   readonly isDedicated: boolean;
-  /** The kernel parameters of the role's hosts. */
-  readonly sysctls?: Readonly<Record<string, string>>;
   /** Set if nothing is deployed to the role while it has fewer than `minHosts` hosts. */
   readonly isStrict?: true;
   /** Set if nothing is deployed to the role while the hardware of its hosts differs. */

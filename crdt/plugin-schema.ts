@@ -1,11 +1,36 @@
-/** The hooks of a plugin's `schema.ts`, which adds kinds of objects and settings to the replicated configuration. */
+/** The hooks of a plugin's `schema.ts`, which adds kinds of objects, fields and settings to the replicated configuration. */
 import type { LeafValue } from './document/leaves.ts';
 import type { Problem } from './document/problem.ts';
 import type { FileErrors, FileNode } from './file/file-tree.ts';
 import type { SettingPrivilege } from './privileges/privilege.ts';
+import type { Field } from './kinds/field.ts';
 
 /** The environment settings of all plugins, as fields of `EnvView`. A plugin adds its own with `declare module`. */
 export interface PluginSettings {}
+
+/** The fields that plugins add to the kinds of the core. A plugin adds its own with `declare module`. */
+export interface ServiceFields {}
+export interface RoleFields {}
+export interface StorageFields {}
+
+/**
+ * An added field is optional and has no default, so objects without it stay as they are. Changing it never recreates a
+ * container.
+ */
+export interface PluginField<Value = unknown> extends Pick<
+  Field<Value>,
+  'title' | 'about' | 'form' | 'promotion' | 'privilege' | 'isFreeText'
+> {
+  readonly example: string;
+  /** The feature level of the first release with the field; see `levels.ts`. */
+  readonly level: number;
+  /** The field's name in files, if it differs from its key. */
+  readonly inFile?: string;
+  /** The field before which this one is stored and exported. By default it comes last. */
+  readonly before?: string;
+}
+
+type Declared<Added> = { readonly [Key in keyof Added]?: PluginField<NonNullable<Added[Key]>> };
 
 /**
  * `View`, `File` and `Existing` are the parts of `EnvView`, of a desired-state file and of its context that the plugin
@@ -14,6 +39,12 @@ export interface PluginSettings {}
 export interface PluginSchema<Kinds, View, File, Existing> {
   /** The field tables of the plugin's kinds of objects, by the name that is stored in each object. */
   readonly kinds?: Kinds;
+  /** Fields for the kinds of the core. A Compose file sets those of services and storage under `x-trellis`. */
+  readonly fields?: {
+    readonly service?: Declared<ServiceFields>;
+    readonly role?: Declared<RoleFields>;
+    readonly storage?: Declared<StorageFields>;
+  };
   readonly settings?: {
     /** The feature level at which the settings were introduced; see `levels.ts`. */
     readonly level: number;

@@ -8,6 +8,7 @@ import { perRoleMax } from '../kinds/count.ts';
 import { entryOf, nodeAt } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
+import { pluginFieldNames } from '../kinds/kinds.ts';
 
 /** These add to what the service's Compose fields produce. */
 const mergedFields = ['env', 'placement', 'resources', 'secrets', 'update'];
@@ -21,6 +22,7 @@ export const passedFields: readonly string[] = [
   'relocatable',
   'scale',
   'window',
+  ...pluginFieldNames('service'),
 ];
 
 /** Whether `x-trellis` sets the number of instances, which needs a service that is spread across hosts. */

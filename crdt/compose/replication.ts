@@ -5,11 +5,13 @@
 import { FieldReader } from '../file/field-reader.ts';
 import type { FileErrors, MapEntry } from '../file/file-tree.ts';
 import type { Form } from '../kinds/field.ts';
-import { isEmpty } from '../kinds/group.ts';
+import { isEmpty, printParts } from '../kinds/group.ts';
 import { storageKind } from '../kinds/storage.ts';
 import type { Storage } from '../objects.ts';
 import { plainValue } from './extension.ts';
 import { extensionKey } from './parse-file.ts';
+import { pluginFieldNames, tableOf } from '../kinds/kinds.ts';
+import { withEscapedDollars } from './export/extension.ts';
 
 /** Maps keys in the file to storage fields. */
 const fields = {
@@ -24,7 +26,10 @@ const fields = {
   placement: 'placement',
 } as const;
 
-export const replicationKeys = Object.keys(fields);
+/** These are passed on to the desired-state file, which validates them. */
+const pluginKeys = pluginFieldNames('storage');
+
+export const replicationKeys = [...Object.keys(fields), ...pluginKeys];
 
 /** Reads the replication settings and returns them in desired-state file format. */
 export function readReplication(
@@ -40,7 +45,10 @@ export function readReplication(
     const isPartial = field === 'lease' || field === 'placement';
     return [[key, isPartial ? plainValue(node) : formOf(field).print(value, {})] as const];
   });
-  return Object.fromEntries(valid);
+  const passed = [...entries]
+    .filter(([key]) => pluginKeys.includes(key))
+    .map(([key, { value }]) => [key, plainValue(value)] as const);
+  return Object.fromEntries([...valid, ...passed]);
 }
 
 export function printReplication(storage: Partial<Storage> = {}): Record<string, unknown> {
@@ -48,7 +56,11 @@ export function printReplication(storage: Partial<Storage> = {}): Record<string,
     const value = storage[field];
     return value === undefined ? [] : [[key, formOf(field).print(value, {})] as const];
   });
-  return Object.fromEntries(all.filter(([, value]) => !isEmpty(value)));
+  const printed = Object.entries(printParts(tableOf('storage').fields, storage));
+  return {
+    ...Object.fromEntries(all.filter(([, value]) => !isEmpty(value))),
+    ...withEscapedDollars(Object.fromEntries(printed.filter(([key]) => pluginKeys.includes(key)))),
+  };
 }
 
 type Field = (typeof fields)[keyof typeof fields];

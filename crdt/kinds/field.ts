@@ -82,6 +82,8 @@ export interface Field<Value = unknown, Spec = Value> extends Part<Value, Spec> 
   readonly promotion: Promotion | ((leaf: unknown) => Promotion);
   /** How changing the field affects running containers. If omitted, the planner decides. */
   readonly change?: 'nothing' | 'restart';
+  /** Set if hosts act on the field even while no service uses the object, so that it needs a plan. */
+  readonly hasOwnEffect?: true;
 }
 
 export type Fields = Readonly<Record<string, Field>>;

@@ -1,19 +1,20 @@
 /** Registers the kinds of objects that files can define. A plugin adds its own kinds in its `schema.ts`. */
 import type { AnyKind, Kind } from './field.ts';
 import { fileKind } from './file.ts';
-import { roleKind } from './role.ts';
-import { serviceKind } from './service.ts';
-import { storageKind } from './storage.ts';
+import { roleKind, type RoleSpec } from './role.ts';
+import { serviceKind, type ServiceSpec } from './service.ts';
+import { storageKind, type StorageSpec } from './storage.ts';
 import { valueKind } from './value.ts';
 import { pluginSchemas } from '../../plugins/generated/schema.ts';
-import type { KindsOf } from '../plugin-schema.ts';
+import type { KindsOf, PluginField } from '../plugin-schema.ts';
 import { secretKind } from './secret.ts';
+import type { Role, Service, Storage } from '../objects.ts';
 
 /** The kinds of configuration objects, keyed by the value of each object's stored `/kind` field. */
 export const kinds = {
-  role: roleKind,
-  service: serviceKind,
-  storage: storageKind,
+  role: withPluginFields('role', roleKind) as Kind<Role, RoleSpec, 'roles'>,
+  service: withPluginFields('service', serviceKind) as Kind<Service, ServiceSpec, 'services'>,
+  storage: withPluginFields('storage', storageKind) as Kind<Storage, StorageSpec, 'storage'>,
   ...(Object.assign({}, ...pluginSchemas.map((one) => one.kinds)) as KindsOf<typeof pluginSchemas>),
   value: valueKind,
   file: fileKind,
@@ -49,6 +50,40 @@ export type SpecLists = Lists<{
 }>;
 
 export const objectKinds = Object.keys(kinds) as readonly ObjectKind[];
+
+type ExtensibleKind = 'role' | 'service' | 'storage';
+
+function pluginFields(kind: ExtensibleKind): readonly (readonly [string, PluginField])[] {
+  return pluginSchemas.flatMap(({ fields }) => Object.entries<PluginField>(fields?.[kind] ?? {}));
+}
+
+/** Returns the names in files of the fields that plugins add to a kind. */
+export function pluginFieldNames(kind: ExtensibleKind): readonly string[] {
+  return pluginFields(kind).map(([key, { inFile = key }]) => inFile);
+}
+
+function withPluginFields(kind: ExtensibleKind, table: AnyKind): AnyKind {
+  const fields = Object.entries(table.fields);
+  const reserved = ['id', 'kind', 'name', 'source', 'needs', 'deleted'];
+  for (const [key, field] of pluginFields(kind)) {
+    const used = fields.flatMap(([name, { inFile, leaf }]) => [name, inFile, leaf]);
+    const taken = new Set([...reserved, ...Object.keys(table.notes ?? {}), ...used]);
+    if (taken.has(key) || taken.has(field.inFile ?? key))
+      throw new Error(`a plugin adds the ${kind} field '${key}', but its name is already in use`);
+    const at = fields.findIndex(([name]) => name === field.before);
+    const added = { ...field, change: 'nothing', hasOwnEffect: true } as const;
+    fields.splice(at < 0 ? fields.length : at, 0, [key, added]);
+  }
+  return { ...table, fields: Object.fromEntries(fields) };
+}
+
+/** Whether an object sets a field on which hosts act even while no service uses the object. */
+export function hasOwnEffect(kind: ObjectKind, object: object): boolean {
+  const { fields } = tableOf(kind);
+  return Object.entries(object).some(
+    ([key, one]) => one !== undefined && fields[key]?.hasOwnEffect,
+  );
+}
 
 /** Returns a kind's field table without its specific types, for generic code. */
 export function tableOf(kind: ObjectKind): AnyKind {

@@ -1,34 +1,17 @@
 /** Declares roles, which group hosts by purpose. Every service and storage belongs to one role. */
 import type { Role } from '../objects.ts';
-import type { Kind, ObjectSpec, Form } from './field.ts';
+import type { Kind, ObjectSpec, Form, Named } from './field.ts';
 import { checkedText, flag, mark, nameOf, whole } from './forms.ts';
 import { readHostAddress } from '../addresses/host-address.ts';
 import { listForm } from './lists.ts';
 import { providerForm } from './provider.ts';
 import { labelPattern } from '../file/field-reader.ts';
-import { sysctlsForm } from './sysctls.ts';
+import type { RoleFields } from '../plugin-schema.ts';
 
 export interface RoleSpec
-  extends
-    ObjectSpec,
-    Partial<
-      Pick<
-        Role,
-        | 'minHosts'
-        | 'isDedicated'
-        | 'includes'
-        | 'conflicts'
-        | 'requires'
-        | 'signers'
-        | 'provider'
-        | 'sysctls'
-      >
-    > {
+  extends ObjectSpec, Partial<Omit<Role, keyof Named | 'isStrict' | 'isIdentical'>> {
   readonly isStrict?: boolean;
   readonly isIdentical?: boolean;
-  readonly service?: string;
-  readonly address?: string;
-  readonly addressHook?: string;
 }
 
 export const minHostsMax = 10_000;
@@ -73,7 +56,7 @@ const signersForm: Form<readonly string[]> = {
     ),
 };
 
-export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
+export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
   section: 'roles',
   about: 'Roles group hosts by purpose. A service runs on the hosts that have its role.',
   countMax: 1_000,
@@ -134,6 +117,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
     },
     address: {
       title: 'floating address',
+      hasOwnEffect: true,
       promotion: 'stays',
       about:
         "An unused IP address that one of the role's hosts holds, and that moves to another if that host fails.",
@@ -191,23 +175,6 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
       change: 'nothing',
       privilege: 'none',
     },
-    sysctls: {
-      title: 'kernel parameters',
-      promotion: 'travels',
-      about:
-        "Kernel parameters (sysctls) for the role's hosts. A parameter that you remove returns to its previous value.",
-      example: "{ vm.max_map_count: '262144' }",
-      form: sysctlsForm,
-      level: 7,
-      change: 'nothing',
-      privilege: (sysctls: Readonly<Record<string, string>>, { name }: RoleSpec) =>
-        Object.entries(sysctls).map(([item, detail]) => ({
-          what: 'sets kernel parameters',
-          item,
-          detail,
-          role: name,
-        })),
-    },
     signers: {
       title: 'signers',
       promotion: 'stays',
@@ -227,6 +194,7 @@ export const roleKind: Kind<Role, RoleSpec, 'roles'> = {
     },
     provider: {
       title: 'provider',
+      hasOwnEffect: true,
       promotion: 'stays',
       about:
         "Rents additional hosts while the role's instances do not fit, or while it has fewer than `minHosts`.",

@@ -1,7 +1,6 @@
 /** Declares services: containers that run on the hosts of a role. */
-import { stopGraceMsMax } from '../durations.ts';
+import { stopGraceMsMax, formatSize, parseCpu, parseSize } from '../durations.ts';
 import { settingNames } from '../containers/container-settings.ts';
-import { formatSize, parseCpu, parseSize } from '../durations.ts';
 import { cpuMin, memoryBytesMin } from '../resource-minimums.ts';
 import {
   checkTemplate,
@@ -36,6 +35,7 @@ import { secretsField } from './secret.ts';
 import { isHostAddress } from '../addresses/host-address.ts';
 import { dependsOn, type DependencySpec } from './depends-on.ts';
 import { scaleForm } from './scale.ts';
+import type { ServiceFields } from '../plugin-schema.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -168,7 +168,7 @@ function readVariables(
   return Object.fromEntries(variables);
 }
 
-export const serviceKind: Kind<Service, ServiceSpec, 'services'> = {
+export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 'services'> = {
   section: 'services',
   isRemovalHarmless: true,
   about: 'Containers that run on the hosts of a role.',

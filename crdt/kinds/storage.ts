@@ -9,25 +9,17 @@ import type { LeafValue } from '../document/leaves.ts';
 import type { Storage, StorageInit } from '../objects.ts';
 import { storagePathProblem } from '../storage-path.ts';
 import { backupForm } from './backup.ts';
-import type { Form, Kind, ObjectSpec } from './field.ts';
+import type { Form, Kind, ObjectSpec, Named } from './field.ts';
 import { flag, isText, isWhole, mark, nameOf, oneLeaf, oneOf, time, whole } from './forms.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
 import { placementDefault, placementForm, type PlacementSpec } from './placement.ts';
 import type { Rules } from '../privileges/privilege.ts';
+import type { StorageFields } from '../plugin-schema.ts';
 
-type ReplicationField = 'replication' | 'intervalMs' | 'keepHourly' | 'keepDaily';
-type VolumeField = 'sizeBytes' | 'copies';
+type Redeclared = keyof Named | 'isShared' | 'lease' | 'placement';
 
 /** A storage as the user defined it. A complete `Storage` is also a valid spec. */
-export interface StorageSpec
-  extends
-    ObjectSpec,
-    Partial<
-      Pick<
-        Storage,
-        'driver' | 'isExclusive' | 'begin' | 'backup' | 'dataDisk' | ReplicationField | VolumeField
-      >
-    > {
+export interface StorageSpec extends ObjectSpec, Partial<Omit<Storage, Redeclared>> {
   readonly role: string;
   readonly path: string;
   readonly isShared?: boolean;
@@ -109,7 +101,7 @@ export function beginLeaf({ host, use }: StorageInit): LeafValue {
   return [host, String(use)];
 }
 
-export const storageKind: Kind<Storage, StorageSpec, 'storage'> = {
+export const storageKind: Kind<Omit<Storage, keyof StorageFields>, StorageSpec, 'storage'> = {
   section: 'storage',
   isRemovalHarmless: true,
   about: 'Directories on the hosts of a role. Services use them through `follows`.',

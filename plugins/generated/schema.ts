@@ -8,6 +8,7 @@ import clones from '../clones/schema.ts';
 import reboots from '../reboots/schema.ts';
 import logs from '../logs/schema.ts';
 import accounts from '../accounts/schema.ts';
+import sysctls from '../sysctls/schema.ts';
 import backups from '../backups/schema.ts';
 import notifications from '../notifications/schema.ts';
 import checks from '../checks/schema.ts';
@@ -28,6 +29,7 @@ export const pluginSchemas = [
   reboots,
   logs,
   accounts,
+  sysctls,
   backups,
   notifications,
   checks,

@@ -1,9 +1,16 @@
 /** Defines the kernel parameters of a role's hosts. */
-import { reportInvalid, scalarText } from '../file/field-reader.ts';
-import { join } from '../file/file-tree.ts';
-import { longPairs } from '../file/short-forms.ts';
-import type { Form } from './field.ts';
-import { textMap } from './forms.ts';
+import { reportInvalid, scalarText } from '../../crdt/file/field-reader.ts';
+import { join } from '../../crdt/file/file-tree.ts';
+import { longPairs } from '../../crdt/file/short-forms.ts';
+import type { Form, ObjectSpec } from '../../crdt/kinds/field.ts';
+import { textMap } from '../../crdt/kinds/forms.ts';
+import { defineSchema } from '../../crdt/plugin-schema.ts';
+
+declare module '../../crdt/plugin-schema.ts' {
+  interface RoleFields {
+    readonly sysctls?: Readonly<Record<string, string>>;
+  }
+}
 
 const sysctlsMax = 100;
 
@@ -38,7 +45,7 @@ const map = textMap((node, path, errors) => {
   );
 });
 
-export const sysctlsForm: Form<Readonly<Record<string, string>>> = {
+const sysctlsForm: Form<Readonly<Record<string, string>>> = {
   ...map,
   find: (leaves, at) => {
     const found = Object.entries(map.find(leaves, at) ?? {});
@@ -47,3 +54,27 @@ export const sysctlsForm: Form<Readonly<Record<string, string>>> = {
   },
   fits: (value) => map.fits(value) && Object.entries(value as object).every(isValid),
 };
+
+export default defineSchema({
+  fields: {
+    role: {
+      sysctls: {
+        title: 'kernel parameters',
+        promotion: 'travels',
+        about:
+          "Kernel parameters (sysctls) for the role's hosts. A parameter that you remove returns to its previous value.",
+        example: "{ vm.max_map_count: '262144' }",
+        form: sysctlsForm,
+        level: 7,
+        before: 'signers',
+        privilege: (sysctls: Readonly<Record<string, string>>, { name }: ObjectSpec) =>
+          Object.entries(sysctls).map(([item, detail]) => ({
+            what: 'sets kernel parameters',
+            item,
+            detail,
+            role: name,
+          })),
+      },
+    },
+  },
+});
