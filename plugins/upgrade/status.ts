@@ -24,7 +24,18 @@ export function membersInOrder(node: NodeApi, upgrade: Upgrade | null): readonly
 export function upgradeStatus(node: NodeApi): UpgradeStatus {
   const upgrade = latestUpgrade(node);
   const members = membersInOrder(node, upgrade);
-  const hosts = members.map((member) => rowOf(node, member, upgrade));
+  const turn = members.findIndex(
+    ({ fact }) => fact?.step?.request === upgrade?.id && isSwitching(fact?.step),
+  );
+  const hosts = members.map((member, index): UpgradeRow => {
+    const row = rowOf(node, member, upgrade);
+    if (turn < 0 || member.fact !== null || row.target === null) return row;
+    // A daemon that has just restarted has no reports from the others. But a host switches only when those before it
+    // are done, and the rest are waiting.
+    return index < turn
+      ? { ...row, state: 'done', details: '', build: row.target }
+      : { ...row, state: 'waiting' };
+  });
   const included = hosts.filter(({ target }) => target !== null);
   if (upgrade === null || included.length === 0)
     return { id: null, state: 'none', summary: 'no upgrade is in progress', todo: null, hosts };

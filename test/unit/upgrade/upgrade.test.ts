@@ -2,13 +2,13 @@
 import { hash } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test, onTestFinished } from 'vitest';
 import { pluginChecks } from '../../../daemon/health/checks.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../../../plugins/upgrade/answers.ts';
 import { chooseUpgrade } from '../../../plugins/upgrade/operations/select.ts';
 import { formatRequest, latestUpgrade, parseRequest } from '../../../plugins/upgrade/request.ts';
 import { approvedPointer, requestPointer } from '../../../plugins/upgrade/schema.ts';
-import { membersInOrder, turnBlocker } from '../../../plugins/upgrade/status.ts';
+import { membersInOrder, turnBlocker, upgradeStatus } from '../../../plugins/upgrade/status.ts';
 import { ben, turnOn, twoOperatorWorld } from '../../page/approving.ts';
 import type { PageWorld } from '../../page/world.ts';
 import {
@@ -19,6 +19,7 @@ import {
   publishStep,
   writeBundle,
 } from './simulated-hosts.ts';
+import { upgradeTopic } from '../../../plugins/upgrade/builds.ts';
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-upgrade-`);
 const bundle = writeBundle(dir, 'next.tar.gz', next);
@@ -56,6 +57,27 @@ function mayBegin(): readonly boolean[] {
     return turnBlocker(node, latestUpgrade(node)!) === null;
   });
 }
+
+test('a daemon that has restarted for its switch shows the hosts before it as done', async () => {
+  const own = await twoOperatorWorld();
+  onTestFinished(() => own.stop());
+  for (const index of all) publishBuild(own, index);
+  own.pass(1_000);
+  await own.call('upgrade/rollback', { hosts: ['h1', 'h2', 'h3'] });
+  own.pass(1_000);
+  publishStep(own, 1, 'switching');
+  // The reports of the other hosts have not arrived yet.
+  for (const index of [0, 2]) own.host(index).node.publishFact(upgradeTopic, null);
+  own.pass(1_000);
+  expect(upgradeStatus(own.host(1).node)).toMatchObject({
+    state: 'running',
+    hosts: [
+      { state: 'done', details: '', build: '0.0.9 (aaaaaaaa)' },
+      { state: 'switching' },
+      { state: 'waiting' },
+    ],
+  });
+});
 
 describe('the plan of an upgrade', () => {
   test.each([
