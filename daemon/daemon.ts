@@ -45,7 +45,7 @@ import type { Login } from './trust/login-files.ts';
 import { recoveryFileText } from './trust/recovery.ts';
 import { writeSecretFile } from './trust/secret-file.ts';
 import { pinnedScript } from '../bootstrap/join-script.ts';
-import { firstLevel, knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
+import { knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
 import type { EditSession, NodeApi } from './node-api.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import { discardRuntime, silenceGuard } from './member/discard-runtime.ts';
@@ -66,6 +66,7 @@ import { mountKey } from './api/mount.ts';
 import { reportStep } from './operations/progress.ts';
 import { auditTopic } from './member/audit-heads.ts';
 import { Timers } from '../plugins/timers.ts';
+import { DamagedFiles } from './health/alerts/damaged-files.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -80,6 +81,7 @@ export class Daemon implements Lifecycle, MachineControl {
   readonly #settings: DaemonSettings;
   readonly #state: StateDir;
   readonly #tokens: TokenTable;
+  readonly #damaged = new DamagedFiles();
   readonly #bus: Bus;
   readonly #api: Api;
   readonly #joining: JoinFiles;
@@ -107,7 +109,7 @@ export class Daemon implements Lifecycle, MachineControl {
       log,
       onAuditHead: (head) => this.#life?.member.node.publishFact(auditTopic, head),
     });
-    const displays = new Displays(joinPath(paths.state, displaysFile), log);
+    const displays = new Displays(joinPath(paths.state, displaysFile), log, this.#damaged.report);
     this.#tokens = new TokenTable(() => clock.wallMs(), displays);
     this.#page = new PageSource({ keptDir: joinPath(paths.state, 'page'), log });
     this.#joining = new JoinFiles({ stateDir: paths.state, log, cluster: () => this.cluster() });
@@ -182,7 +184,10 @@ export class Daemon implements Lifecycle, MachineControl {
       await this.#state.keepRecords(founding.records);
       const membership = { v: 1, clusterId: founding.clusterId, hints: [] } as const;
       const life = await this.#becomeMember(membership, founding.login);
-      return { ...(await endFormerLife(life)), ...(await this.#restore(life, request, control)) };
+      return {
+        ...(await removePreviousMembership(life)),
+        ...(await this.#restore(life, request, control)),
+      };
     });
     return {
       ...created,
@@ -240,7 +245,7 @@ export class Daemon implements Lifecycle, MachineControl {
         `${warningMark}no other host has responded yet, so this host has no configuration; run \`trellis doctor\` to check the connection`,
       );
     return {
-      ...(await endFormerLife(life)),
+      ...(await removePreviousMembership(life)),
       clusterId,
       name: clusterName,
       env: member.env,
@@ -282,7 +287,7 @@ export class Daemon implements Lifecycle, MachineControl {
     const decided = Promise.withResolvers<void>();
     const onDecided = (): Promise<void> => {
       decided.resolve();
-      return new Promise((resolve) => clock.setTimer(responseMs, resolve));
+      return new Timers(clock).pause(responseMs);
     };
     this.#departure = decided.promise;
     this.leave({ isForced, reason, onDecided }, { signal: new AbortController().signal, progress })
@@ -432,6 +437,7 @@ export class Daemon implements Lifecycle, MachineControl {
         store: this.#state.store,
         membership,
         repaired,
+        damaged: this.#damaged,
         api: this.#api,
         bus: this.#bus,
         machine: this,
@@ -566,7 +572,9 @@ export class Daemon implements Lifecycle, MachineControl {
 }
 
 /** Removes containers left over from this host's previous cluster membership and returns their names. */
-async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, 'ended'>> {
+async function removePreviousMembership(
+  life: MemberLifecycle,
+): Promise<Pick<JoinOutcome, 'ended'>> {
   const ended = await life.workload.removePreviousMembership();
   return ended.length === 0 ? {} : { ended };
 }
@@ -576,7 +584,6 @@ async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, '
  * releases. Throws DISK_FULL.
  */
 async function initEnvironment(node: NodeApi, session: EditSession): Promise<void> {
-  if (knownLevel === firstLevel) return;
   const { env } = node;
   const edit = {
     message: `create environment ${env}`,

@@ -1,6 +1,6 @@
 /** Reports readiness to systemd. Node cannot write to a Unix datagram socket, so systemd's own tool sends the message. */
-import { execFile } from 'node:child_process';
 import type { Log } from './ports.ts';
+import { programOutput } from '../plugins/shared/start-program.ts';
 
 /** Returns the function that reports readiness. Removes NOTIFY_SOCKET from `env`, so that other child processes do not use it. */
 export function readinessNotifier(env: NodeJS.ProcessEnv, log: Log): () => void {
@@ -8,8 +8,8 @@ export function readinessNotifier(env: NodeJS.ProcessEnv, log: Log): () => void 
   delete env['NOTIFY_SOCKET'];
   return () => {
     if (unitEnv['NOTIFY_SOCKET'] === undefined) return;
-    execFile('systemd-notify', ['--ready'], { env: unitEnv }, (error) => {
-      if (error !== null) log.error('daemon.notify-failed', { reason: error.message });
+    void programOutput('systemd-notify', ['--ready'], { env: unitEnv }).then(({ code, stderr }) => {
+      if (code !== 0) log.error('daemon.notify-failed', { reason: stderr || `exit code ${code}` });
     });
   };
 }

@@ -14,7 +14,7 @@ import {
 } from '../plugins/api.ts';
 import type { ContainerRuntime } from '../plugins/container-runtime.ts';
 import type { HostId } from '../crdt/ids.ts';
-import type { InstancesFact } from '../crdt/facts/instances-fact.ts';
+import { type InstancesFact, instancesTopic } from '../crdt/facts/instances-fact.ts';
 import { BlobReplicas } from './member/blob-replicas.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
@@ -42,7 +42,6 @@ import { withHostServices } from '../plugins/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
 import { Timers } from '../plugins/timers.ts';
-import { DamagedFiles } from './health/alerts/damaged-files.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -70,7 +69,6 @@ export class Workload {
   readonly #options: WorkloadOptions;
   readonly #host: PluginHost;
   readonly #timers: Timers;
-  readonly #damaged = new DamagedFiles();
   #reconciler: Reconciler | null = null;
   /** The plugins of this host, in start order. */
   readonly #parts: readonly HostPart[];
@@ -80,7 +78,6 @@ export class Workload {
   #changeTimer: Timer | null = null;
   #changeRestUntilMs = 0;
   readonly #copies: BlobReplicas;
-  #stopCollecting: () => void = () => {};
   readonly #initialSync: StartupWait;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
@@ -117,6 +114,7 @@ export class Workload {
     this.#initialSync = new StartupWait({
       node: member.node,
       clock,
+      timers: this.#timers,
       isGuardKnown: () => leases.link.status() !== null && leases.workload.isSettled,
       onWaitOver: () => this.#reconciler?.request(),
     });
@@ -136,10 +134,10 @@ export class Workload {
       },
       publish: (topic, value) => {
         member.node.publishFact(topic, value);
-        if (topic === dockerKey)
+        if (topic === instancesTopic)
           member.ownFact.publish({ engine: (value as InstancesFact).engine.state });
       },
-      reportDamage: this.#damaged.report,
+      reportDamage: this.#options.member.damaged.report,
       once: (lease, number) => leases.holds.claim(lease, number, onceMsMax),
       onLateStart: (started) => this.#addLatePlugin(started),
     });
@@ -152,7 +150,7 @@ export class Workload {
       timers: this.#timers,
       statePlace: (plugin) => ({
         stateDir: this.#options.store.pluginDir(plugin),
-        reportDamage: this.#damaged.report,
+        reportDamage: this.#options.member.damaged.report,
       }),
       find: (key) => this.find(key),
       requestReconcile: (filter = () => true) => this.#reconciler?.requestSome(filter),
@@ -206,7 +204,7 @@ export class Workload {
     this.#attachLeases();
     this.#reconciler.request();
     this.#copies.start();
-    this.#stopCollecting = collectBlobs(member.node, blobs, { clock, log }, () =>
+    collectBlobs(member.node, blobs, { timers: this.#timers, log }, () =>
       daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node, blobs) ?? []),
     );
     this.load.start();
@@ -309,7 +307,7 @@ export class Workload {
     await this.#stopBackgroundWork();
     for (const { background } of this.#parts) background?.purge?.();
     // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.
-    return this.#host.purge(AbortSignal.timeout(purgeMsMax));
+    return this.#host.purge(this.#timers.timeout(purgeMsMax));
   }
 
   async #stopBackgroundWork(): Promise<void> {
@@ -317,8 +315,6 @@ export class Workload {
     this.#stopListening();
     this.#changeTimer?.cancel();
     this.#copies.stop();
-    this.#stopCollecting();
-    this.#initialSync.stop();
     this.load.stop();
     for (const { background } of this.#parts) background?.stop?.();
     await this.#reconciler?.stop();
@@ -375,7 +371,7 @@ export class Workload {
     const failures = this.#reconciler?.failures() ?? [];
     return [
       ...hostFaults({ failures, disabled: this.#host.disabled }),
-      ...this.#damaged.faults(),
+      ...this.#options.member.damaged.faults(),
       ...this.#parts.flatMap(({ background }) => background?.faults?.() ?? []),
     ];
   }
@@ -408,9 +404,9 @@ export class Workload {
         failure: failure.code,
         reason: failure.message,
       });
-    const grounds = JSON.stringify(this.#storage?.grounds());
-    if (grounds !== this.#storageLocations) this.#reconciler?.request();
-    this.#storageLocations = grounds;
+    const disks = JSON.stringify(this.#storage?.grounds());
+    if (disks !== this.#storageLocations) this.#reconciler?.request();
+    this.#storageLocations = disks;
     if (plugin === dockerKey && this.#docker !== null) {
       this.#clearFormerHosts();
       // Publish the container engine's state immediately. A host cannot acquire leases until it reports a working

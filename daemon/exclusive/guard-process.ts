@@ -3,7 +3,6 @@
  * and keeps the leases when the daemon stops or crashes. Its parent is a supervisor shell that restarts it if it is
  * killed, even while no daemon is running.
  */
-import { spawn } from 'node:child_process';
 import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from 'node:fs';
 import { setPriority } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -19,6 +18,7 @@ import {
 import { supervisorCommand } from '../guard/supervisor.ts';
 import type { Log } from '../ports.ts';
 import { privateDirMode, privateFileMode } from '../store/durable.ts';
+import { startProgram } from '../../plugins/shared/start-program.ts';
 
 /** The locations of the guard's systemd unit, which applies to a daemon that uses the default directories. */
 const unitFiles = [
@@ -52,7 +52,7 @@ export function startGuard(
   try {
     const guard = [process.execPath, ...guardNodeFlags, guardProgram(), ...guardArguments(start)];
     const { program, args } = supervisorCommand(start.runDir, guard);
-    const child = spawn(program, args, {
+    const { child } = startProgram(program, args, {
       // Use a separate session, so that neither Ctrl-C nor the end of the daemon's session reaches the guard.
       detached: true,
       cwd: '/',

@@ -15,6 +15,7 @@ import type { GuardReply, GuardStatus, LeaseDesired, LeaseStatus } from '../leas
 import { leaseLimits, type Epoch, type LeaseName, type ProfileName } from '../lease/model.ts';
 import { profiles } from '../lease/profiles.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** A held lease, as passed to the task that runs under it. */
 export interface Hold {
@@ -176,7 +177,7 @@ export class LeaseHolds {
       if (reply.isOk) return reply.epoch ?? 0;
       const { askAgainMs } = holdLimits;
       if (reply.code !== 'LEASE_BUSY' || waitMs <= askAgainMs) throw this.#toError(name, reply);
-      await this.#pause(askAgainMs, signal);
+      await new Timers(this.#options.clock).sleep(askAgainMs, signal);
     }
   }
 
@@ -218,11 +219,6 @@ export class LeaseHolds {
     } catch (error) {
       log.debug('lease.not-released', { name, error: reasonOf(error) });
     }
-  }
-
-  async #pause(forMs: number, signal: AbortSignal): Promise<void> {
-    await new Promise<void>((resolve) => this.#options.clock.setTimer(forMs, resolve));
-    signal.throwIfAborted();
   }
 
   #toError(name: LeaseName, reply: GuardReply & { readonly isOk: false }): ClusterError {

@@ -160,7 +160,12 @@ export class Leases implements PlanningLeases {
       founding: this.#founding,
       starts: this.#starts,
       probes: this.#probes,
-      storageEpochs: new StorageEpochs({ node, dir: this.#start.stateDir, log }),
+      storageEpochs: new StorageEpochs({
+        node,
+        dir: this.#start.stateDir,
+        log,
+        reportDamage: member.damaged.report,
+      }),
       requestReconcile: () => this.#requestReconcile(),
     });
   }
@@ -200,6 +205,7 @@ export class Leases implements PlanningLeases {
       isLeaving: (lease) => this.#moves.isLeaving(lease),
       runtime: () => this.#runtime,
       stateDir,
+      reportDamage: member.damaged.report,
       clock,
       log,
     });

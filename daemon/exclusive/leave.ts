@@ -16,6 +16,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import { isHeld } from '../plan/leases/holders.ts';
 import type { Clock, Log } from '../ports.ts';
 import { reasonOf } from '../../plugins/shared/reason.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 export interface YieldOptions {
   readonly link: Pick<LeaseApi, 'status' | 'command'>;
@@ -159,7 +160,7 @@ async function handOver({ name, reason, send, clock, signal }: GiveUpSteps): Pro
   for (;;) {
     const reply = await send({ kind: 'switch', name, to: null, reason });
     if (reply.isOk || reply.details['reason'] !== handoverInProgress) return reply;
-    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
+    await new Timers(clock).pause(pollMs);
     signal.throwIfAborted();
   }
 }
@@ -184,7 +185,7 @@ async function waitForVoteHandover(options: LeaveOptions): Promise<boolean> {
   const dueMs = clock.monotonicMs() + voteMsMax;
   while (isVoter(options)) {
     if (signal.aborted || clock.monotonicMs() >= dueMs) return false;
-    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
+    await new Timers(clock).pause(pollMs);
   }
   return true;
 }

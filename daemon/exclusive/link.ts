@@ -33,6 +33,7 @@ import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/mo
 import { isOpenHere } from '../plan/leases/holders.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 export interface LeaseLinkOptions {
   readonly start: GuardStart;
@@ -157,7 +158,7 @@ export class LeaseLink implements LeaseApi {
       this.#guard !== null &&
       !signal.aborted
     )
-      await new Promise<void>((resolve) => this.#options.clock.setTimer(startupPollMs, resolve));
+      await new Timers(this.#options.clock).pause(startupPollMs);
     return await this.#request<GuardReply>(
       (id) => ({ kind: 'command', id, command }),
       limitOf(command),

@@ -22,10 +22,11 @@ import { asClusterError, invariant } from '../errors.ts';
 import type { Hold, WithLease } from './hold.ts';
 import { leaseLimits, type LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
 import { z } from 'zod';
 import { type Parsed, listOf } from '../../crdt/shapes.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 export interface Job {
   /** The job's id, which names its lease and must match [a-z0-9-]{1,40}. */
@@ -102,10 +103,11 @@ export class JobScheduler {
   readonly #entries: Entry[] = [];
   readonly #runs = new Map<string, JobRecord>();
   readonly #ending = new AbortController();
-  #timer: Timer | null = null;
+  readonly #timers: Timers;
 
   constructor(options: JobSchedulerOptions) {
     this.#options = options;
+    this.#timers = new Timers(options.clock);
   }
 
   register(job: Job): void {
@@ -136,18 +138,12 @@ export class JobScheduler {
   }
 
   start(): void {
-    this.#timer ??= this.#options.clock.setTimer(jobLimits.lookMs, () => {
-      this.#timer = null;
-      if (this.#ending.signal.aborted) return;
-      this.look();
-      this.start();
-    });
+    this.#timers.every(jobLimits.lookMs, () => this.look());
   }
 
   /** Stops the scheduler and aborts any runs in progress. */
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
+    this.#timers.stop();
     this.#ending.abort(new Error('the daemon is stopping'));
   }
 

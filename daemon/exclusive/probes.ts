@@ -6,9 +6,10 @@
  */
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
 import { isNotFound } from '../store/durable.ts';
 import { readFileSync, statSync } from 'node:fs';
+import { Timers } from '../../plugins/timers.ts';
 
 const probeEveryMs = 1_000;
 /** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */
@@ -45,7 +46,7 @@ export interface LeaseProbesOptions {
 
 export class LeaseProbes {
   readonly #options: LeaseProbesOptions;
-  #timer: Timer | null = null;
+  readonly #timers: Timers;
   #isWriting = false;
   /** How long the current probe write has been pending, and for how much of that time the disk has completed no I/O. */
   #waitedMs = 0;
@@ -58,22 +59,18 @@ export class LeaseProbes {
   /** True if the engine was absent and has not responded since, which means that it is starting rather than hung. */
   #wasEngineAbsent = false;
   #failing: readonly string[] = [];
-  #isStopped = false;
 
   constructor(options: LeaseProbesOptions) {
     this.#options = options;
+    this.#timers = new Timers(options.clock);
   }
 
   start(): void {
-    this.#timer = this.#options.clock.setTimer(probeEveryMs, () => {
-      this.#probe();
-      if (!this.#isStopped) this.start();
-    });
+    this.#timers.every(probeEveryMs, () => this.#probe());
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#timers.stop();
   }
 
   /** Returns the sorted names of the failing probes: 'disk', 'engine' or 'run directory'. */

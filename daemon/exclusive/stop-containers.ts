@@ -2,7 +2,6 @@
  * Stops containers during a shutdown of the machine, after the daemon has exited and while the guard still renews their leases.
  * `trellis-containers.service` runs this, so it also works on a host whose daemon was not running.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import type Docker from 'dockerode';
 import { EngineClient } from '../../plugins/docker/engine/engine-client.ts';
 import { terminateGate } from '../../plugins/docker/exclusive/gate-processes.ts';
@@ -12,6 +11,8 @@ import { findCgroupTree, Gates } from '../guard/gates/gates.ts';
 import { pauseMsMax } from '../lease/holder/gate.ts';
 import type { Log } from '../ports.ts';
 import type { HostId } from '../../crdt/ids.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../clock.ts';
 
 /**
  * The longest stop grace period that is left to Docker's own shutdown, which must finish within systemd's default limit
@@ -25,6 +26,7 @@ const longGraceSeconds = 60;
 const fallbackGraceMs = 90_000;
 const callTimeoutMs = 10_000;
 const pollMs = 200;
+const timers = new Timers(systemClock);
 
 /** With `host`, stops all of that host's containers instead, so that they also stay down after a reboot. */
 export async function stopContainers(log: Log, host?: HostId): Promise<void> {
@@ -36,7 +38,7 @@ export async function stopContainers(log: Log, host?: HostId): Promise<void> {
       await stopByEngine(new EngineClient(endpoint), log, host);
     } catch (error) {
       log.warn('shutdown.engine-unreachable', { reason: reasonOf(error) });
-      const limits = { graceMs: fallbackGraceMs, signal: stopped.signal };
+      const limits = { graceMs: fallbackGraceMs, signal: stopped.signal, timers };
       await Promise.all(gates.map(({ name }) => terminateGate(name, limits)));
     } finally {
       stopped.abort();
@@ -116,6 +118,6 @@ async function killIfFrozen({ name, gates }: Gate, stopped: AbortSignal, log: Lo
       log.warn('shutdown.killing-frozen-processes', { gate: name });
       return await gates.expel(name);
     }
-    await pause(pollMs);
+    await timers.pause(pollMs);
   }
 }

@@ -12,6 +12,7 @@ import type { GuardCommand, GuardNotice } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/model.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Reason } from '../../crdt/reason.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** The storage operations needed to acquire and give up a lease. The storage plugin implements them. */
 export interface StorageControl {
@@ -301,7 +302,7 @@ export class LeaseWorkload {
     const dueMs = clock.monotonicMs() + prepareLimitMs;
     let why = obstacle();
     while (why !== null && clock.monotonicMs() < dueMs && !this.#ending.signal.aborted) {
-      await new Promise<void>((resolve) => clock.setTimer(preparePollMs, resolve));
+      await new Timers(clock).pause(preparePollMs);
       why = obstacle();
     }
     return why ?? '';

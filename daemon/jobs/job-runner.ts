@@ -8,7 +8,7 @@
  * the run, even if other hosts never learn of it. See the ADR on jobs in `daemon/docs/adr/`.
  */
 import { join } from 'node:path';
-import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import { type InstanceFact, instancesTopic } from '../../crdt/facts/instances-fact.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
@@ -18,11 +18,11 @@ import { epochsPerTick, jobLeaseOf } from '../exclusive/periodic-tasks.ts';
 import type { Epoch, LeaseName } from '../lease/model.ts';
 import type { NodeApi } from '../node-api.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
-import type { DesiredJobRun } from '../../plugins/api.ts';
+import type { DesiredJobRun, StatePlace } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../plugins/shared/timestamps.ts';
 import { reportedInstances } from '../plan/reported.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
 import { LatestFile } from '../store/latest-file.ts';
 import { zoneOffset } from '../time-zones.ts';
 import { countSkipped, dueRun, lateMsMax, type Due } from './due-run.ts';
@@ -32,7 +32,6 @@ import {
   isManual,
   knownRuns,
   merged,
-  readRuns,
   runsFact,
   runsTopic,
   runInProgress,
@@ -40,11 +39,12 @@ import {
   outputTailLinesMax,
   readOutputTail,
   type RunRecord,
+  runsState,
 } from './runs.ts';
-import { jsonOrNull } from '../../crdt/json.ts';
-import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { readState } from '../../plugins/shared/state.ts';
+import { Timers } from '../../plugins/timers.ts';
 
-export interface JobRunnerOptions {
+export interface JobRunnerOptions extends StatePlace {
   readonly node: Pick<
     NodeApi,
     'committedPlan' | 'emit' | 'env' | 'fact' | 'facts' | 'publishFact' | 'self'
@@ -59,7 +59,6 @@ export interface JobRunnerOptions {
   readonly isLeaving: (lease: LeaseName) => boolean;
   /** Returns the container runtime, or null if the container engine has not been detected yet. */
   readonly runtime: () => Pick<ContainerRuntime, 'pastLines'> | null;
-  readonly stateDir: string;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -91,23 +90,24 @@ export class JobRunner {
   readonly #orphanedMs = new Map<ObjectId, number>();
   #jobs: { readonly inputs: PlanInputs; readonly all: readonly Service[] } | null = null;
   readonly #ending = new AbortController();
-  #timer: Timer | null = null;
+  readonly #timers: Timers;
 
   constructor(options: JobRunnerOptions) {
     this.#options = options;
-    this.#file = new LatestFile(join(options.stateDir, 'job-runs.json'));
-    // A corrupt file is ignored, because other hosts have the run history too.
-    this.#history = new Map(readRuns(jsonOrNull(this.#file.read())));
+    this.#timers = new Timers(options.clock);
+    this.#file = new LatestFile(join(options.stateDir, runsState.name));
+    const { jobs } = readState(runsState, options);
+    this.#history = new Map(jobs.map(({ service, runs }) => [service, runs]));
   }
 
   start(): void {
     if (this.#history.size > 0) this.#publish();
-    this.#tick();
+    this.#timers.every(pollMs, () => this.look());
   }
 
   /** Stops scheduling runs. Runs in progress keep running. */
   stop(): void {
-    this.#timer?.cancel();
+    this.#timers.stop();
     this.#ending.abort(new Error('the daemon is stopping'));
   }
 
@@ -146,14 +146,6 @@ export class JobRunner {
     const inputs = this.#options.node.committedPlan()?.inputs;
     if (inputs === undefined) return [];
     return this.#jobsOf(inputs).filter(({ id }) => leaseNameOfService(id, inputs) === lease);
-  }
-
-  #tick(): void {
-    this.#timer = this.#options.clock.setTimer(pollMs, () => {
-      if (this.#ending.signal.aborted) return;
-      this.look();
-      this.#tick();
-    });
   }
 
   /** Checks all jobs once. The timer calls this periodically. */

@@ -7,8 +7,9 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { OutputLine } from '../../plugins/container-runtime.ts';
 import type { NodeApi } from '../node-api.ts';
 import { z } from 'zod';
-import { defineFact, type FactOf, readFact } from '../../crdt/facts/topic.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../crdt/shapes.ts';
+import { defineState } from '../../plugins/shared/state.ts';
 
 /** The number of results kept per job. */
 export const runsMax = 10;
@@ -47,6 +48,14 @@ export const runsTopic = defineFact(
   'runs',
   z.object({ v: z.literal(1), jobs: listOf(jobShape, allRunsMax) }),
 );
+
+/** Lease epochs keep a run from being repeated, even without this file. */
+export const runsState = defineState({
+  name: 'job-runs.json',
+  shape: z.object({ v: z.literal(1), jobs: z.array(jobShape.extend({ runs: z.array(runShape) })) }),
+  empty: { v: 1, jobs: [] },
+  ifDamaged: { report: 'the results of earlier job runs on this host may be missing' },
+});
 
 export type RunRecord = Parsed<typeof runShape>;
 export type KnownRuns = ReadonlyMap<ObjectId, readonly RunRecord[]>;
@@ -109,10 +118,6 @@ export function knownRuns(node: Pick<NodeApi, 'facts'>): KnownRuns {
     for (const { service, runs } of value.jobs)
       all.set(service, merged(all.get(service) ?? [], runs));
   return all;
-}
-
-export function readRuns(value: unknown): KnownRuns {
-  return new Map(readFact(runsTopic, value)?.jobs.map(({ service, runs }) => [service, runs]));
 }
 
 /**

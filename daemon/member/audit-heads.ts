@@ -5,7 +5,6 @@
  *
  * Each host watches only the few hosts that follow it in ID order, so the cost does not grow with the cluster.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
@@ -13,9 +12,10 @@ import type { FactEntry } from '../node-api.ts';
 import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
 import type { Clock, Log } from '../ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
-import { every } from '../every.ts';
 import { z } from 'zod';
 import { defineFact } from '../../crdt/facts/topic.ts';
+import { defineState, readState } from '../../plugins/shared/state.ts';
+import type { StatePlace } from '../../plugins/api.ts';
 
 const auditHead = z.object({ seq: z.int(), hash: z.string().max(64) });
 export const auditTopic = defineFact('audit', auditHead);
@@ -26,12 +26,19 @@ export const watchedMax = 8;
  * limit.
  */
 const headsMax = 48;
-const pollIntervalMs = 60_000;
 const apartMs = 3_600_000;
-const fileName = 'audit-heads.json';
 
-export interface AuditHeadsOptions {
-  readonly stateDir: string;
+const seenHeads = z.array(auditHead.extend({ atWallMs: z.number() }));
+const headsState = defineState({
+  name: 'audit-heads.json',
+  shape: z.object({ v: z.literal(1), seen: z.record(z.string(), seenHeads) }),
+  empty: { v: 1, seen: {} },
+  ifDamaged: {
+    report: "this host cannot detect changes to earlier entries of other hosts' audit logs",
+  },
+});
+
+export interface AuditHeadsOptions extends StatePlace {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;
@@ -54,19 +61,10 @@ export function watchedBy(watcher: NodeId, members: readonly NodeId[]): readonly
 export class AuditHeads {
   readonly #options: AuditHeadsOptions;
   #seen: Readonly<Record<string, readonly SeenHead[]>>;
-  #stopPolling = (): void => {};
 
   constructor(options: AuditHeadsOptions) {
     this.#options = options;
-    this.#seen = this.#read();
-  }
-
-  start(): void {
-    this.#stopPolling = every(this.#options.clock, pollIntervalMs, () => this.look());
-  }
-
-  stop(): void {
-    this.#stopPolling();
+    this.#seen = readState(headsState, options).seen;
   }
 
   of(node: NodeId): readonly SeenHead[] {
@@ -87,23 +85,13 @@ export class AuditHeads {
     if (JSON.stringify(this.#seen) !== before) this.#write();
   }
 
-  #read(): Readonly<Record<string, readonly SeenHead[]>> {
-    try {
-      const text = readFileSync(join(this.#options.stateDir, fileName), 'utf8');
-      const value = JSON.parse(text) as { v?: unknown; seen?: Record<string, SeenHead[]> } | null;
-      return value?.v === 1 ? (value.seen ?? {}) : {};
-    } catch (error) {
-      // The file does not exist on the first start. If it is corrupt, start over, because its contents cannot be
-      // recovered.
-      this.#options.log.debug('audit.heads-not-read', { reason: reasonOf(error) });
-      return {};
-    }
-  }
-
   #write(): void {
     const { stateDir, log } = this.#options;
     try {
-      writeSecretFile(join(stateDir, fileName), `${JSON.stringify({ v: 1, seen: this.#seen })}\n`);
+      writeSecretFile(
+        join(stateDir, headsState.name),
+        `${JSON.stringify({ v: 1, seen: this.#seen })}\n`,
+      );
     } catch (error) {
       log.warn('audit.heads-not-kept', { reason: reasonOf(error) });
     }

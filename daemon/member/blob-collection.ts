@@ -6,10 +6,10 @@ import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import { neededBlobs } from './blob-replicas.ts';
 import type { BlobTransfer } from '../net/blob-transfer.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { Clock, Log } from '../ports.ts';
-import { every } from '../every.ts';
+import type { Log } from '../ports.ts';
 import { isBefore } from '../../crdt/environments.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
+import type { Timers } from '../../plugins/timers.ts';
 
 const collectIntervalMs = 10 * 60_000;
 /** The first collection comes early, so that a host that restarts often still frees its disk. */
@@ -20,13 +20,13 @@ const firstCollectionMs = 2 * 60_000;
  */
 const graceMs = 60 * 60_000;
 
-/** Starts the periodic collection, and returns a function that stops it. */
+/** Starts the periodic collection. */
 export function collectBlobs(
   node: NodeApi,
   blobs: BlobTransfer,
-  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  { timers, log }: { readonly timers: Timers; readonly log: Log },
   neededByPlugins: () => readonly string[],
-): () => void {
+): void {
   const collect = (): void => {
     const roots = neededByPlugins() as readonly Hash[];
     const needed = new Set([
@@ -53,7 +53,7 @@ export function collectBlobs(
         (error: unknown) => log.warn('blobs.not-collected', { error: String(error) }),
       );
   };
-  return every(clock, collectIntervalMs, collect, firstCollectionMs);
+  timers.every(collectIntervalMs, collect, firstCollectionMs);
 }
 
 /**

@@ -2,6 +2,7 @@
 import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 const firstContactMsMax = 5_000;
 
@@ -14,14 +15,9 @@ export function hasHeardFromOthers(node: Pick<NodeApi, 'self' | 'facts'>): boole
 export async function waitForFirstContact(node: NodeApi, clock: Clock): Promise<boolean> {
   if (hasHeardFromOthers(node)) return true;
   const heard = Promise.withResolvers<boolean>();
-  const limit = clock.setTimer(firstContactMsMax, () => heard.resolve(false));
   const stopListening = node.onChange(() => {
     if (hasHeardFromOthers(node)) heard.resolve(true);
   });
-  try {
-    return await heard.promise;
-  } finally {
-    limit.cancel();
-    stopListening();
-  }
+  const timers = new Timers(clock);
+  return await timers.within(firstContactMsMax, heard.promise, () => false).finally(stopListening);
 }

@@ -3,6 +3,7 @@ import type { CopySources, SoleCopy } from '../operations/data/copy-survey.ts';
 import { isLastHost, refuseSoleCopies, soleCopies } from '../operations/data/sole-copies.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Clock } from '../ports.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** How long the new holders have to report which data they took over. */
 const settleMsMax = 10_000;
@@ -35,6 +36,6 @@ export async function soleCopiesAfterHandover(
     const copies = await ownSoleCopies(sources, { willHandOver: false });
     const isExpected = copies.every(({ what }) => expected.some((one) => one.what === what));
     if (isExpected || clock.monotonicMs() >= dueMs) return copies;
-    await new Promise<void>((resolve) => clock.setTimer(pollMs, resolve));
+    await new Timers(clock).pause(pollMs);
   }
 }

@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
-import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { DataLoss, SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import { Gateway } from '../net/gateway.ts';
@@ -13,7 +13,7 @@ import { createNetwork, type PeerNetwork } from '../net/peer-network.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
 import type { EditSession, MemberInfo } from '../node-api.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
-import type { Clock, Log, Random } from '../ports.ts';
+import type { Log, Random } from '../ports.ts';
 import type { Right } from '../replication/access/authorization.ts';
 import { assertWritable } from '../store/durable.ts';
 import type { Store } from '../store/open-store.ts';
@@ -41,12 +41,16 @@ import { SessionWatch } from './session-watch.ts';
 import { TrellisNode } from '../node.ts';
 import { systemCrypto } from '../crypto.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { every } from '../every.ts';
 import { readFileSync } from 'node:fs';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
 import type { Membership } from './membership-file.ts';
+import type { DamagedFiles } from '../health/alerts/damaged-files.ts';
+import { z } from 'zod';
+import { textAs } from '../../crdt/shapes.ts';
+import { defineState, readState } from '../../plugins/shared/state.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -63,6 +67,7 @@ export interface MemberState {
    * damaged file.
    */
   readonly repaired: string[];
+  readonly damaged: DamagedFiles;
 }
 
 export interface LocalMemberOptions extends MemberSettings, MemberState {
@@ -78,7 +83,18 @@ export interface LocalMemberOptions extends MemberSettings, MemberState {
  * that miss it receive it in a later periodic sync.
  */
 const admitPushMs = 300;
-const loginCheckMs = 60_000;
+const checkIntervalMs = 60_000;
+
+const volumes = z.array(z.tuple([z.string(), z.string()]));
+export const keptDataState = defineState({
+  name: 'kept-data.json',
+  shape: z.object({ hosts: z.array(z.tuple([textAs<HostId>(), volumes])) }),
+  empty: { hosts: [] },
+  ifDamaged: {
+    report:
+      'this host may not know which offline hosts have data in volumes, so their services may start elsewhere without it',
+  },
+});
 
 export class LocalMember {
   readonly node: TrellisNode;
@@ -91,6 +107,7 @@ export class LocalMember {
   readonly sessionWatch: SessionWatch;
   readonly addresses: PeerAddresses;
   readonly ownFact: LocalHostFact;
+  readonly damaged: DamagedFiles;
   readonly bootId = readBootId();
   /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
@@ -98,17 +115,19 @@ export class LocalMember {
   readonly #gateway: Gateway;
   readonly #introductions: Introductions;
   readonly #joinProgress: JoinProgress;
-  #stopLoginChecks: () => void = () => {};
+  readonly #timers: Timers;
   #stopWatching: () => void = () => {};
 
   /** Throws ROSTER_LOST or STATE_DAMAGED if the stored state is unusable. */
   constructor(options: LocalMemberOptions) {
     const { store, membership, paths, log, clock } = options;
     this.#options = options;
+    this.damaged = options.damaged;
+    this.#timers = new Timers(clock);
     this.#gateway = new Gateway(log);
     this.addresses = new PeerAddresses(
       membership.hints,
-      (node) => this.#hostFactOf(node),
+      (node) => this.node.fact(hostTopic, node)?.value,
       (node) => this.#natAddressesOf(node),
     );
     [this.node, this.network] = this.#createNode();
@@ -149,6 +168,7 @@ export class LocalMember {
     this.admission = this.#createAdmission(issuing);
     this.auditHeads = new AuditHeads({
       stateDir: store.stateDir,
+      reportDamage: this.damaged.report,
       self: this.node.self.node,
       clock,
       log,
@@ -170,8 +190,8 @@ export class LocalMember {
     await this.network.start();
     this.logins.resume();
     this.#revokeStaleKeys();
-    this.#stopLoginChecks = every(this.#options.clock, loginCheckMs, () => this.#revokeStaleKeys());
-    this.auditHeads.start();
+    this.#timers.every(checkIntervalMs, () => this.#revokeStaleKeys());
+    this.#timers.every(checkIntervalMs, () => this.auditHeads.look());
     this.ownFact.publish();
     this.node.onChange(() => this.#onNodeChange());
     this.#stopWatching = watchLocalAddresses(() => {
@@ -188,9 +208,8 @@ export class LocalMember {
   async stop(): Promise<void> {
     this.#introductions.stop();
     this.#joinProgress.stop();
-    this.auditHeads.stop();
     this.sessionWatch.stop();
-    this.#stopLoginChecks();
+    this.#timers.stop();
     this.#stopWatching();
     this.#gateway.stop();
     this.certificate.stop();
@@ -298,7 +317,7 @@ export class LocalMember {
     this.node.membership.leave(clock.monotonicMs());
     const notified = this.network.connected().length;
     this.node.addRecord(record);
-    await settle(clock, admitPushMs);
+    await this.#timers.pause(admitPushMs);
     return notified;
   }
 
@@ -323,7 +342,7 @@ export class LocalMember {
       limits,
       random,
     });
-    const dataFile = new LatestFile(join(stateDir, 'kept-data.json'));
+    const dataFile = new LatestFile(join(stateDir, keptDataState.name));
     const node = new TrellisNode({
       clusterId,
       self: { node: identity.nodeId, host: identity.hostId },
@@ -338,7 +357,7 @@ export class LocalMember {
       hasGateway: () => this.#gateway.answers(),
       leases,
       dataFile: {
-        read: () => dataFile.read(),
+        read: () => readState(keptDataState, { stateDir, reportDamage: this.damaged.report }).hosts,
         keep: (text) => dataFile.keep(text, log),
       },
       onDead: (peer) => network.disconnect(peer, 'dead'),
@@ -394,7 +413,7 @@ export class LocalMember {
       peers: () => this.#peerHints(),
       requiredRelease: (env) => requiredRelease(this.node, env),
       admit: (record) => this.keepMember(record),
-      settled: () => settle(clock, admitPushMs),
+      settled: () => this.#timers.pause(admitPushMs),
       onAttempt: (attempt, fault) => {
         this.#joinProgress.note(attempt, fault);
         this.#options.onJoinAttempt(attempt);
@@ -464,14 +483,6 @@ export class LocalMember {
     const id = this.node.replica.roster.members().get(node)?.host;
     return id === undefined ? [] : natAddresses(this.node, { id, node });
   }
-
-  #hostFactOf(node: NodeId): HostFact | undefined {
-    return this.node.fact(hostTopic, node)?.value;
-  }
-}
-
-function settle(clock: Clock, forMs: number): Promise<void> {
-  return new Promise((resolve) => clock.setTimer(forMs, resolve));
 }
 
 /** Reads the kernel's boot ID, which changes on every boot. */

@@ -5,8 +5,9 @@
  */
 import type { MemberInfo, NodeApi } from '../node-api.ts';
 import { reportedInstances } from '../plan/reported.ts';
-import type { Clock, Timer } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import type { Timers } from '../../plugins/timers.ts';
 
 const othersMsMax = 6_000;
 /**
@@ -19,6 +20,7 @@ const pollMs = 50;
 export interface StartupWaitOptions {
   readonly node: Pick<NodeApi, 'self' | 'fact' | 'facts' | 'members'>;
   readonly clock: Clock;
+  readonly timers: Timers;
   /** Whether the daemon has learned which leases this host holds from the guard, the separate process that manages them. */
   readonly isGuardKnown: () => boolean;
   /** Called once, when the startup wait is over. */
@@ -27,7 +29,6 @@ export interface StartupWaitOptions {
 
 export class StartupWait {
   readonly #options: StartupWaitOptions;
-  #timer: Timer | null = null;
   #startedMs: number | null = null;
   #isOver = false;
 
@@ -37,24 +38,17 @@ export class StartupWait {
 
   start(): void {
     this.#startedMs = this.#options.clock.monotonicMs();
-    this.#schedulePoll();
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
+    const stop = this.#options.timers.every(pollMs, () => {
+      if (!this.isOver()) return;
+      stop();
+      this.#options.onWaitOver();
+    });
   }
 
   /** Whether every host has reported its instances or is known to be offline. Once true, this stays true. */
   isOver(): boolean {
     this.#isOver ||= this.#hasAllReports();
     return this.#isOver;
-  }
-
-  #schedulePoll(): void {
-    this.#timer = this.#options.clock.setTimer(pollMs, () => {
-      if (this.isOver()) this.#options.onWaitOver();
-      else this.#schedulePoll();
-    });
   }
 
   #hasAllReports(): boolean {

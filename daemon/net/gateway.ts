@@ -6,10 +6,10 @@
  * Some cloud gateways respond only to ARP, not to pings or connections. For those the kernel's ARP table is checked
  * instead; each ping makes the kernel revalidate the gateway's entry.
  */
-import { spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import type { Log } from '../ports.ts';
 import { respondsToTcp } from './tcp-probe.ts';
+import { startProgram } from '../../plugins/shared/start-program.ts';
 
 const pollIntervalMs = 1_000;
 const timeoutSeconds = 1;
@@ -84,8 +84,9 @@ export class Gateway {
    */
   async #probe(address: string): Promise<boolean> {
     if (this.#hasPing) {
-      const code = await exitCode('ping', ['-n', '-c', '1', '-W', String(timeoutSeconds), address]);
-      if (code === 0 || code === noAnswer) return code === 0;
+      const args = ['-n', '-c', '1', '-W', String(timeoutSeconds), address];
+      const { code, signal } = await startProgram('ping', args, { stdio: 'ignore' }).ended;
+      if (code === 0 || code === noAnswer || signal !== null) return code === 0;
       // ping is missing or not permitted to send packets, so its exit code says nothing about the gateway.
       this.#hasPing = false;
       this.#log.info('gateway.no-ping', { instead: 'connection' });
@@ -96,15 +97,6 @@ export class Gateway {
 
 /** The exit code of ping when it sent a packet but received no reply. */
 const noAnswer = 1;
-
-/** Runs a program and returns its exit code, or null if it cannot be started. */
-function exitCode(program: string, args: readonly string[]): Promise<number | null> {
-  return new Promise((resolve) => {
-    const child = spawn(program, [...args], { stdio: 'ignore' });
-    child.on('error', () => resolve(null));
-    child.on('exit', (code) => resolve(code ?? 1));
-  });
-}
 
 /** The TCP discard port. Almost nothing listens on it, so nearly every device responds by refusing the connection. */
 const discardPort = 9;

@@ -2,9 +2,9 @@
  * Starts plugins in order and stops them in reverse. If a plugin fails or is slow to start, the node reports
  * it and continues, then adds the plugin once it has started. Failed starts are retried with exponential backoff.
  */
-import type { Blobs, Plugin, PluginContext, RunningPlugin } from '../../plugins/api.ts';
+import type { Plugin, PluginContext, RunningPlugin } from '../../plugins/api.ts';
 import { reasonOf } from '../errors.ts';
-import type { Clock, Log } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 import { backoff, Timers } from '../../plugins/timers.ts';
 
 /** How long to wait for a plugin to start. It may still finish starting afterward. */
@@ -18,19 +18,13 @@ export interface Started {
   readonly running: RunningPlugin;
 }
 
-export interface PluginHostOptions {
-  readonly self: PluginContext['self'];
+export interface PluginHostOptions extends Omit<
+  PluginContext,
+  'stateDir' | 'requestReconcile' | 'timers'
+> {
   readonly clock: Clock;
-  readonly log: Log;
-  readonly blobs: Blobs;
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
-  readonly publish: PluginContext['publish'];
-  readonly reportDamage: PluginContext['reportDamage'];
-  /** Passed to each plugin as `PluginContext.once`, where it is documented. */
-  readonly once?: PluginContext['once'];
-  readonly secrets?: PluginContext['secrets'];
-  readonly allowedPaths?: PluginContext['allowedPaths'];
   /** Called when a plugin finishes starting after `start` has already returned. */
   onLateStart(started: Started): void;
 }
@@ -137,8 +131,7 @@ export class PluginHost {
   }
 
   #context(plugin: string): PluginContext {
-    const { self, clock, log, blobs, once, secrets, allowedPaths, publish, reportDamage } =
-      this.#options;
+    const { clock, log } = this.#options;
     const timers = new Timers(clock);
     this.#pluginTimers.set(plugin, timers);
     const tagged =
@@ -146,8 +139,7 @@ export class PluginHost {
       (event: string, values?: Record<string, unknown>) =>
         log[level](event, { ...values, plugin });
     return {
-      self,
-      clock,
+      ...this.#options,
       log: {
         debug: tagged('debug'),
         info: tagged('info'),
@@ -156,13 +148,7 @@ export class PluginHost {
       },
       stateDir: this.#options.stateDir(plugin),
       requestReconcile: (reason) => this.#options.requestReconcile(plugin, reason),
-      publish,
-      reportDamage,
       timers,
-      blobs,
-      allowedPaths,
-      ...(once === undefined ? {} : { once }),
-      ...(secrets === undefined ? {} : { secrets }),
     };
   }
 }

@@ -16,6 +16,7 @@ import type { Config } from '../config.ts';
 import type { Clock, Log, Random, Timer } from '../ports.ts';
 import { reasonOf } from '../errors.ts';
 import type { Started } from './plugin-host.ts';
+import { Timers, backoff } from '../../plugins/timers.ts';
 
 /** The timeout after which a run is aborted and retried. It is long because a run may pull images. */
 const runLimitMs = 15 * 60_000;
@@ -185,10 +186,7 @@ class PluginLoop {
     this.#abort.abort();
     if (this.#current === null) return;
     const { clock, log } = this.#options;
-    const late = Promise.withResolvers<'late'>();
-    const limit = clock.setTimer(stopLimitMs, () => late.resolve('late'));
-    const first = await Promise.race([this.#current, late.promise]);
-    limit.cancel();
+    const first = await new Timers(clock).within(stopLimitMs, this.#current, () => 'late');
     if (first === 'late') log.warn('reconcile.does-not-end', { plugin: this.name });
   }
 
@@ -256,10 +254,8 @@ class PluginLoop {
       this.#timer = clock.setTimer(config.reconcileIntervalMs, this.#onPeriod);
       return;
     }
-    const backoffMs = Math.min(
-      config.reconcileBackoffMsMax,
-      config.reconcileBackoffMsMin * 2 ** Math.min(this.#attempt - 1, 10),
-    );
+    const { reconcileBackoffMsMin, reconcileBackoffMsMax } = config;
+    const backoffMs = backoff(this.#attempt, reconcileBackoffMsMin, reconcileBackoffMsMax);
     this.#timer = clock.setTimer(backoffMs * (0.75 + 0.5 * random.next()), () => this.request());
   }
 }

@@ -25,10 +25,13 @@ export const privateFileMode = 0o600;
 const damagedFilesMax = 4;
 
 /** Atomically replaces a file. On failure, throws DISK_FULL and leaves the file unchanged. */
-export function writeFileDurablySync(path: string, bytes: Uint8Array): void {
-  const temporary = `${path}.tmp`;
+export function writeFileDurablySync(
+  path: string,
+  bytes: Uint8Array,
+  { temporary = `${path}.tmp`, flags = 'w' } = {},
+): void {
   try {
-    withFileSync(temporary, 'w', (fd) => {
+    withFileSync(temporary, flags, (fd) => {
       writeAllSync(fd, bytes);
       fsyncSync(fd);
     });

@@ -66,6 +66,8 @@ export function needsQuarantine(record: MachineRecord | null): boolean {
 export function recordMachine(stateDir: string, log: Log): void {
   const before = readMachine(stateDir);
   const now = currentMachine();
+  if (before === null && existsSync(join(stateDir, fileName)))
+    log.warn('machine.record-damaged', { file: fileName });
   const isKnown = before !== null && !isOtherMachine(before);
   try {
     if (!isKnown) updateMachine(stateDir, now);

@@ -12,7 +12,7 @@ import { clusterDomain, issueCertificate, renewBeforeMs } from './certificates.t
 import type { Certificate, CertificateAuthority } from './certificates.ts';
 import { writeSecretFile } from './secret-file.ts';
 import { readIfExists } from '../store/durable.ts';
-import { every } from '../every.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /**
  * How often to check whether the certificate needs renewal. Address changes are reported separately, by calling
@@ -50,7 +50,7 @@ export class ApiCertificate {
     this.#current = this.#load();
     const certificate = await this.refresh();
     const { clock, log } = this.#options;
-    this.#stopChecking = every(clock, checkIntervalMs, () => {
+    this.#stopChecking = new Timers(clock).every(checkIntervalMs, () => {
       this.refresh().catch((error: unknown) =>
         log.error('api.certificate-failed', { reason: reasonOf(error) }),
       );

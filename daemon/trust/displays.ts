@@ -9,28 +9,33 @@ import { nameSchema } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import type { Log } from '../ports.ts';
 import { writeSecretFile } from './secret-file.ts';
-import { readIfExists } from '../store/durable.ts';
 import { randomToken, hashToken } from './text-forms.ts';
+import { defineState, readState } from '../../plugins/shared/state.ts';
+import type { StatePlace } from '../../plugins/api.ts';
+import { basename, dirname } from 'node:path';
 
 export const displaysFile = 'displays.json';
 const displaysMax = 32;
 /** The prefix is part of the hashed token, so it cannot be changed to gain the other kind of access. */
 const prefixes = { display: 'trellis_display_', metrics: 'trellis_metrics_' };
 
-const fileSchema = z.object({
-  v: z.literal(1),
-  displays: z.array(
-    z.object({
-      name: nameSchema,
-      hash: z.string(),
-      operator: z.string(),
-      sinceWallMs: z.number(),
-      isForMetrics: z.boolean().optional(),
-    }),
-  ),
+const storedDisplay = z.object({
+  name: nameSchema,
+  hash: z.string(),
+  operator: z.string(),
+  sinceWallMs: z.number(),
+  isForMetrics: z.boolean().optional(),
 });
+type StoredDisplay = z.infer<typeof storedDisplay>;
 
-type StoredDisplay = z.infer<typeof fileSchema>['displays'][number];
+const displaysState = defineState({
+  name: displaysFile,
+  shape: z.object({ v: z.literal(1), displays: z.array(storedDisplay) }),
+  empty: { v: 1, displays: [] },
+  ifDamaged: {
+    report: "the tokens of this host's displays no longer work; add the displays again",
+  },
+});
 
 export interface Display {
   readonly name: string;
@@ -46,13 +51,19 @@ interface ActiveDisplay extends StoredDisplay {
 
 export class Displays {
   readonly #path: string;
-  readonly #log: Log;
+  readonly #place: StatePlace;
   /** The registered status displays by name. They are loaded from disk on first use, because most hosts have none. */
   #all: Map<string, ActiveDisplay> | null = null;
 
-  constructor(path: string, log: Log) {
+  constructor(path: string, log: Log, report?: StatePlace['reportDamage']) {
     this.#path = path;
-    this.#log = log;
+    this.#place = {
+      stateDir: dirname(path),
+      reportDamage: (copy, consequence) => {
+        log.error('displays.unreadable', { path: copy });
+        report?.(copy, consequence);
+      },
+    };
   }
 
   list(): readonly StoredDisplay[] {
@@ -112,16 +123,7 @@ export class Displays {
   }
 
   #read(): readonly StoredDisplay[] {
-    const bytes = readIfExists(this.#path);
-    if (bytes === null) return [];
-    try {
-      return fileSchema.parse(JSON.parse(bytes.toString('utf8'))).displays;
-    } catch (error) {
-      // If the file with the status displays' tokens is unreadable, continue without it, because the displays can
-      // simply be added again.
-      this.#log.error('displays.unreadable', { path: this.#path, error });
-      return [];
-    }
+    return readState({ ...displaysState, name: basename(this.#path) }, this.#place).displays;
   }
 
   #save(displays: readonly StoredDisplay[]): void {

@@ -18,6 +18,7 @@ import { majorityOf, type LeaseName } from '../lease/model.ts';
 import type { PeerNetwork } from '../net/peer-network.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /**
  * The context in which one host's join request is decided. If a quorum is available, no other member can use the same
@@ -209,7 +210,7 @@ export class InviteVoters implements InviteUses {
           return null;
         }
       }
-      await new Promise<void>((resolve) => clock.setTimer(askAgainMs, resolve));
+      await new Timers(clock).pause(askAgainMs);
     }
   }
 

@@ -26,7 +26,7 @@ const volumesMax = 1_000;
 
 /** Access to the file in which the locations of volume data are saved across daemon restarts. */
 export interface DataFile {
-  read(): string | null;
+  read(): readonly (readonly [HostId, DataOfHost])[];
   keep(text: string): void;
 }
 
@@ -93,7 +93,7 @@ export class VolumeData {
 
   constructor(file: DataFile | null = null) {
     this.#file = file;
-    this.#byHost = readFile(file?.read() ?? null);
+    this.#byHost = new Map(file?.read());
     this.#byInstance = byInstance(this.#byHost);
   }
 
@@ -164,21 +164,4 @@ function byInstance(byHost: ReadonlyMap<HostId, DataOfHost>): ReadonlyMap<string
     for (const instance of new Set(data.map(([name]) => name)))
       found.set(instance, [...(found.get(instance) ?? []), host].toSorted());
   return found;
-}
-
-/** Treats a corrupt file as empty, since live hosts will report their data again. */
-function readFile(text: string | null): ReadonlyMap<HostId, DataOfHost> {
-  try {
-    const { hosts } = JSON.parse(text ?? '{"hosts":[]}') as {
-      hosts: readonly (readonly [HostId, DataOfHost])[];
-    };
-    return new Map(
-      hosts.map(([host, data]) => [
-        host,
-        [...data].map(([instance, path]) => [instance, path] as const),
-      ]),
-    );
-  } catch {
-    return new Map();
-  }
 }

@@ -9,7 +9,7 @@ import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { guardDesired, evaluateLeases } from '../../../daemon/exclusive/desired.ts';
 import type { LeaseDesiredInput, LeaseEvaluation } from '../../../daemon/exclusive/desired.ts';
 import { failsWith } from '../../../daemon/exclusive/input.ts';
-import { leaseFactOf, newestChosen, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import { leaseFactOf, newestChosen, leaseTopic } from '../../../daemon/exclusive/facts.ts';
 import type { HostLeaseFact, LeaseFact } from '../../../daemon/exclusive/facts.ts';
 import {
   LeaseMoves,
@@ -29,6 +29,7 @@ import { holdersOf } from '../../../daemon/plan/leases/holders.ts';
 import type { ChosenConfig } from '../../../daemon/lease/model.ts';
 import { validateDesired } from '../../../daemon/guard/validation.ts';
 import { runsUnder } from '../../../daemon/plan/leases/leases.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const [h1, h2, h3] = ['1', '2', '3'].map((digit) => digit.repeat(32)) as [HostId, HostId, HostId];
 const clusterId = 'c1a2b3c4d5e6f708192a3b4c5d6e7f80' as ClusterId;
@@ -467,7 +468,7 @@ describe('lease status facts', () => {
     const reported = leaseFactOf(status(leases), 7441, h1, []);
     expect(reported.held).toEqual([{ name: db, epoch: 3, state: 'active' }]);
     expect(reported.unfit).toEqual([{ name: 'a', why: 'the container engine is hung' }]);
-    expect(readLeaseFact(structuredClone(reported))).toEqual(reported);
+    expect(readFact(leaseTopic, structuredClone(reported))).toEqual(reported);
     const kept = lease({ state: 'waiting', onLoss: 'keep', gate: 'open' });
     expect(leaseFactOf(status([kept]), 7441, h1, []).held).toEqual([
       { name: db, epoch: 3, state: 'active' },
@@ -515,10 +516,10 @@ describe('lease status facts', () => {
       { host: h2, fact: fact({ held: [{ name: db, epoch: 4, state: 'active' }] }) },
     ]);
     expect(holders.get(db)).toEqual({ host: h2, epoch: 4 });
-    expect(readLeaseFact({ v: 2, leasePort: 1 })).toBeNull();
-    expect(readLeaseFact({ v: 1, leasePort: 70_000 })).toBeNull();
+    expect(readFact(leaseTopic, { v: 2, leasePort: 1 })).toBeNull();
+    expect(readFact(leaseTopic, { v: 1, leasePort: 70_000 })).toBeNull();
     const odd = { v: 1, leasePort: 1, held: [{ name: 7 }, null], chosen: { config: {} }, unfit: 3 };
-    expect(readLeaseFact(odd)).toMatchObject({ held: [], unfit: [], chosen: null });
+    expect(readFact(leaseTopic, odd)).toMatchObject({ held: [], unfit: [], chosen: null });
   });
 
   test('compare voter configurations by generation and then number, within this environment only', () => {

@@ -5,7 +5,7 @@ import { placementDefault } from '../../../crdt/kinds/placement.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { leaseFactOf, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import { leaseFactOf, leaseTopic } from '../../../daemon/exclusive/facts.ts';
 import type { HostLeaseFact, LeaseFact } from '../../../daemon/exclusive/facts.ts';
 import {
   trustedLeaseFact,
@@ -15,6 +15,7 @@ import {
 } from '../../../daemon/exclusive/grants.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import { holdersOf } from '../../../daemon/plan/leases/holders.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const [h1, h2, h3, h4] = ['1', '2', '3', '4'].map((digit) => digit.repeat(32)) as [
   HostId,
@@ -137,7 +138,7 @@ describe('voters', () => {
   test('publish their grants, unlike non-voters and voters that lost state', () => {
     const fact = leaseFactOf(status({}), 1, h2, []);
     expect(fact.granted).toEqual([{ name: db, epoch: 7, host: h1 }]);
-    expect(readLeaseFact(structuredClone(fact))?.granted).toEqual(fact.granted);
+    expect(readFact(leaseTopic, structuredClone(fact))?.granted).toEqual(fact.granted);
     expect(leaseFactOf(status({}), 1, h4, [])).not.toHaveProperty('granted');
     expect(leaseFactOf(status({ hasForgotten: true }), 1, h2, [])).not.toHaveProperty('granted');
   });

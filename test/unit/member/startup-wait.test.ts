@@ -3,6 +3,7 @@ import type { HostId, NodeId } from '../../../crdt/ids.ts';
 import { StartupWait } from '../../../daemon/member/startup-wait.ts';
 import type { FactEntry, MemberInfo } from '../../../daemon/node-api.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 function world({ isStarted = true } = {}) {
   const clock = new ManualClock();
@@ -31,6 +32,7 @@ function world({ isStarted = true } = {}) {
       fact: (_topic, owner) => (facts.has(owner) ? entry(owner, facts.get(owner)) : null),
     },
     clock,
+    timers: new Timers(clock),
     isGuardKnown: () => state.isGuardKnown,
     onWaitOver: () => state.seen++,
   });

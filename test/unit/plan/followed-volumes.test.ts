@@ -35,7 +35,10 @@ const one = { count: { perRole: { min: 1, max: 1 } } };
 function dataOn(host: string, service: Service, paths: readonly string[]): VolumeData {
   const volumes = paths.map((path) => ({ instance: `${service.name}-0`, path, hasData: true }));
   let saved: string | null = null;
-  const file = { read: () => saved, keep: (text: string) => void (saved = text) };
+  const file = {
+    read: () => JSON.parse(saved ?? '{}').hosts ?? [],
+    keep: (text: string) => void (saved = text),
+  };
   const members = [{ id: host, node: host }] as unknown as HostView[];
   new VolumeData(file).look(members, [{ owner: host, value: { volumes } } as FactEntry]);
   return new VolumeData(file);

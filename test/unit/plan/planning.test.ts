@@ -124,7 +124,10 @@ class World {
       isOut: () => this.isOut,
       facts: () => this.facts,
       filesOf: () => this.files,
-      dataFile: { read: () => this.kept, keep: (text) => void (this.kept = text) },
+      dataFile: {
+        read: () => JSON.parse(this.kept ?? '{}').hosts ?? [],
+        keep: (text) => void (this.kept = text),
+      },
       isDataKnown: () => this.isDataKnown,
       hasLivePeer: () => true,
       hasGateway: () => ++this.gatewayChecks > 0,

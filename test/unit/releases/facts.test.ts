@@ -2,12 +2,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { readFact } from '../../../crdt/facts/topic.ts';
-import { readHostFact } from '../../../crdt/facts/host-fact.ts';
-import { readInstancesFact } from '../../../crdt/facts/instances-fact.ts';
-import { readInventoryFact } from '../../../crdt/facts/inventory-fact.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
-import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
-import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { type HostFact, hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { readInventoryFact, inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 
 const host: HostFact = {
   v: 1,
@@ -45,23 +43,23 @@ const instance = {
 
 const reported = (instances: unknown): unknown => ({ engine: { state: 'ok' }, instances });
 const firstOf = (changes: object) =>
-  readInstancesFact(reported([{ ...instance, ...changes }]))?.instances[0];
+  readFact(instancesTopic, reported([{ ...instance, ...changes }]))?.instances[0];
 
-test("reads this release's status facts unchanged and keeps unknown fields", () => {
-  expect(readHostFact(host)).toEqual(host);
-  expect(readHostFact({ ...host, v: 2, zone: 'b' })).toEqual({ ...host, zone: 'b' });
+test("reads this release's status facts unchanged and strips unknown fields", () => {
+  expect(readFact(hostTopic, host)).toEqual(host);
+  expect(readFact(hostTopic, { ...host, v: 2, zone: 'b' })).toEqual(host);
   const fact = { ...(reported([{ ...instance, gpu: 1 }]) as object), swarm: 3 } as unknown;
-  expect(readInstancesFact(fact)).toEqual(fact);
+  expect(readFact(instancesTopic, fact)).toEqual(reported([instance]));
 });
 
 test('tolerates missing or malformed addresses and ports', () => {
   const { addresses: _, ...silent } = host;
-  expect(readHostFact(silent)?.addresses).toEqual([]);
+  expect(readFact(hostTopic, silent)?.addresses).toEqual([]);
   const objects = [{ ip: '10.0.0.1' }, '10.0.0.2', null];
-  expect(readHostFact({ ...host, addresses: objects })?.addresses).toEqual(['10.0.0.2']);
+  expect(readFact(hostTopic, { ...host, addresses: objects })?.addresses).toEqual(['10.0.0.2']);
   for (const advertise of ['10.0.0.1\n-A INPUT', 'host', 5, {}])
-    expect(readHostFact({ ...host, advertise })?.advertise).toBe('');
-  expect(readHostFact({ ...host, apiPort: '8443', peerPort: 70_000 })).toMatchObject({
+    expect(readFact(hostTopic, { ...host, advertise })?.advertise).toBe('');
+  expect(readFact(hostTopic, { ...host, apiPort: '8443', peerPort: 70_000 })).toMatchObject({
     apiPort: 0,
     peerPort: 0,
   });
@@ -73,7 +71,7 @@ describe('instances', () => {
     ['one without a slot', [{ ...instance, slot: undefined }]],
     ['one without a state', [{ ...instance, state: 7 }]],
   ])('are dropped from a report if malformed: %s', (_, instances) => {
-    expect(readInstancesFact(reported(instances))?.instances).toEqual([]);
+    expect(readFact(instancesTopic, reported(instances))?.instances).toEqual([]);
   });
 
   test('count as running in an unknown state, so that no duplicate is started', () => {
@@ -124,14 +122,14 @@ test('never throws and returns well-formed facts for arbitrary input', () => {
   );
   fc.assert(
     fc.property(fields, (value) => {
-      readInventoryFact(value);
-      readStorageFact(value);
-      const one = readFact('host', value) as HostFact | null;
+      readInventoryFact(readFact(inventoryTopic, value));
+      readFact(storageTopic, value);
+      const one = readFact(hostTopic, value);
       if (one !== null) {
         expect(one.addresses.every((address) => typeof address === 'string')).toBe(true);
         expect(Number.isInteger(one.apiPort)).toBe(true);
       }
-      const all = readFact('docker', value) as InstancesFact | null;
+      const all = readFact(instancesTopic, value);
       for (const each of all?.instances ?? []) {
         expect(each.ports.every(({ name }) => typeof name === 'string')).toBe(true);
         expect([each.service, each.instance, each.image].every((text) => text.length >= 0)).toBe(

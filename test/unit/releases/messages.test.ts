@@ -8,13 +8,15 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { readFact } from '../../../crdt/facts/topic.ts';
-import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
-import { leaseFactOf, readLeaseFact } from '../../../daemon/exclusive/facts.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
+import { leaseFactOf, leaseTopic } from '../../../daemon/exclusive/facts.ts';
 import type { GuardStatus } from '../../../daemon/lease/guard-api.ts';
 import { validateCommand, validateDesired } from '../../../daemon/guard/validation.ts';
 import { Layout } from '../../../plugins/storage/host/layout.ts';
 import { missingPaths } from './shape.ts';
 import { sampleState, sampleGuardDesired } from './sample-messages.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 const golden = JSON.parse(
   readFileSync(new URL('../../fixtures/golden/spoken-v1.json', import.meta.url), 'utf8'),
@@ -46,10 +48,10 @@ describe('status facts', () => {
     decode(encode(golden.facts[topic]));
 
   test('from the first release are read unchanged', () => {
-    expect(readFact('host', reported('host'))).toEqual({ ...golden.facts.host, v: 1, level: 1 });
-    expect(readFact('docker', reported('docker'))).toEqual(golden.facts.docker);
-    expect(readStorageFact(reported('storage'))).toEqual(golden.facts.storage);
-    expect(readLeaseFact(reported('lease'))).toMatchObject(golden.facts.lease);
+    expect(readFact(hostTopic, reported('host'))).toEqual({ ...golden.facts.host, v: 1, level: 1 });
+    expect(readFact(instancesTopic, reported('docker'))).toEqual(golden.facts.docker);
+    expect(readFact(storageTopic, reported('storage'))).toEqual(golden.facts.storage);
+    expect(readFact(leaseTopic, reported('lease'))).toMatchObject(golden.facts.lease);
   });
 
   test('about leases include every field that the first release reads', () => {
