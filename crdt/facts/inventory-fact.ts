@@ -1,10 +1,16 @@
-/**
- * Parses the parts of a host's hardware and software inventory that Trellis bases decisions on; the rest is only
- * displayed. Unreported values are null.
- */
-import { fieldsOf } from './fact-fields.ts';
-import { defineFact } from './topic.ts';
-import { parsedBy } from '../shapes.ts';
+/** The inventory of a host. Trellis bases decisions on a few of its values; the rest is only displayed. */
+import { z } from 'zod';
+import { defineFact, type Topic } from './topic.ts';
+import {
+  flagOrFalse as flag,
+  listOf,
+  numberOrNull,
+  optional,
+  orNull,
+  recordOf,
+  textOrEmpty as text,
+  textOrNull,
+} from '../shapes.ts';
 
 /**
  * The inventory that a host publishes of its hardware and software. It is collected at startup, periodically and on
@@ -107,44 +113,87 @@ export interface ReportedInventory {
   readonly emulated: readonly string[] | null;
 }
 
-export function readInventoryFact(value: unknown): ReportedInventory {
-  const { cpu, memory, load, takenAtWallMs } = fieldsOf(value);
-  const { totalBytes, availableBytes } = fieldsOf(memory);
-  const { count, architecture, emulated } = fieldsOf(cpu);
+/** Returns the values that decisions are based on. Unreported ones are null. */
+export function readInventoryFact(fact: InventoryFact | null | undefined): ReportedInventory {
+  const { cpu, memory, load, takenAtWallMs } = fact ?? {};
   return {
-    processors: amountOf(count),
-    memoryBytes: amountOf(totalBytes),
-    availableBytes: amountOf(availableBytes),
-    load: Array.isArray(load) ? amountOf(load[0]) : null,
-    takenAtWallMs: amountOf(takenAtWallMs),
-    architecture: typeof architecture === 'string' ? architecture : null,
-    emulated: Array.isArray(emulated) ? emulated.filter((name) => typeof name === 'string') : null,
+    processors: cpu?.count || null,
+    memoryBytes: memory?.totalBytes || null,
+    availableBytes: memory?.availableBytes ?? null,
+    load: load?.[0] ?? null,
+    takenAtWallMs: takenAtWallMs || null,
+    architecture: cpu?.architecture || null,
+    emulated: cpu?.emulated ?? null,
   };
 }
 
 /** Returns the free and total space of the file system that contains `path`, or null if the host does not report it. */
 export function freeAt(
-  value: unknown,
+  fact: InventoryFact | null | undefined,
   path: string,
-): { readonly mount: string; readonly freeBytes: number; readonly totalBytes: number } | null {
-  const { filesystems } = fieldsOf(value);
-  const known = (Array.isArray(filesystems) ? filesystems : []).flatMap((one) => {
-    const { mount, freeBytes, totalBytes } = fieldsOf(one);
-    const [free, total] = [amountOf(freeBytes), amountOf(totalBytes)];
-    const isAbove =
-      typeof mount === 'string' && `${path}/`.startsWith(mount === '/' ? mount : `${mount}/`);
-    return isAbove && free !== null && total !== null
-      ? [{ mount, freeBytes: free, totalBytes: total }]
-      : [];
-  });
-  return known.toSorted((a, b) => b.mount.length - a.mount.length)[0] ?? null;
+): InventoryFact['stateDisk'] {
+  const above = (fact?.filesystems ?? []).filter(({ mount }) =>
+    `${path}/`.startsWith(mount === '/' ? mount : `${mount}/`),
+  );
+  return above.toSorted((a, b) => b.mount.length - a.mount.length)[0] ?? null;
 }
 
-function amountOf(value: unknown): number | null {
-  return typeof value === 'number' && Number.isFinite(value) && value >= 0 ? value : null;
+/** An object that falls back to the defaults of its fields. */
+function section<Fields extends z.ZodRawShape>(fields: Fields) {
+  const shape = z.object(fields);
+  return shape.catch(() => shape.parse({}));
 }
 
-export const inventoryTopic = defineFact(
-  'inventory',
-  parsedBy((value) => value as InventoryFact),
-);
+const size = z.number().nonnegative();
+const amount = size.catch(0);
+const space = z.object({ mount: z.string(), totalBytes: size, freeBytes: size });
+const scope = z.enum(['loopback', 'link', 'private', 'public']).catch('public');
+const addresses = listOf(z.object({ address: z.string(), prefixBits: amount, scope }));
+
+/** Unknown sections are kept, because `host show` prints them. */
+const inventoryShape = z.looseObject({
+  v: z.literal(1).catch(1),
+  takenAtWallMs: amount,
+  hostname: text,
+  cpu: section({
+    count: amount,
+    physicalCores: numberOrNull,
+    model: text,
+    architecture: text,
+    emulated: optional(z.array(z.string())),
+  }),
+  memory: section({ totalBytes: amount, availableBytes: amount, swapBytes: amount }),
+  stateDisk: orNull(space),
+  filesystems: listOf(space.extend({ type: text })),
+  disks: listOf(
+    z.object({
+      name: text,
+      sizeBytes: amount,
+      model: text,
+      isRotational: flag,
+      contents: optional(z.string()),
+    }),
+  ),
+  kernel: section({ release: text, cgroup: z.enum(['v1', 'v2', 'none']).catch('none') }),
+  os: section({ id: text, version: text, name: text }),
+  bootId: text,
+  machineId: textOrNull,
+  engine: section({
+    state: z.enum(['ok', 'absent', 'hung']).catch('absent'),
+    endpoint: text,
+    version: textOrNull,
+    apiVersion: textOrNull,
+  }),
+  tools: recordOf(textOrNull),
+  privileges: section({
+    uid: z.number().catch(-1),
+    isRoot: flag,
+    isNetAdmin: flag,
+    mayUseEngine: flag,
+  }),
+  interfaces: listOf(z.object({ name: text, mac: textOrNull, mtu: amount, isUp: flag, addresses })),
+  load: z.tuple([amount, amount, amount]).catch([0, 0, 0]),
+  gaps: listOf(z.string()),
+});
+
+export const inventoryTopic: Topic<InventoryFact> = defineFact('inventory', inventoryShape);
