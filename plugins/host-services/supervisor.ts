@@ -1,12 +1,12 @@
 /** Polls this host's services that have no container, and keeps them in their desired state. Without any, it is idle. */
 import { join } from 'node:path';
-import { isContainer } from '../../../crdt/containers/host-services.ts';
-import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { DesiredInstance, DesiredView, PluginContext } from '../../api.ts';
-import { readJson } from '../../shared/atomic-file.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { JsonStateFile } from '../../shared/state-file.ts';
-import { Prober } from '../status/health.ts';
+import { isContainer } from '../../crdt/containers/host-services.ts';
+import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
+import { readJson } from '../shared/atomic-file.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { JsonStateFile } from '../shared/state-file.ts';
+import { Prober } from '../docker/status/health.ts';
 import { HostInstance } from './instance.ts';
 
 const pollMs = 1_000;

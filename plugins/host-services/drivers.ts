@@ -1,11 +1,11 @@
 /** Inspects and controls the two kinds of services that have no container. */
 import { lookup } from 'node:dns/promises';
-import { hostServiceOf, isExternalAddress } from '../../../crdt/containers/host-services.ts';
-import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { reasonOf } from '../../shared/reason.ts';
-import { mustRunTool } from '../../shared/tools.ts';
-import { hasSystemd } from '../../shared/unit.ts';
-import type { Reason } from '../../../crdt/reason.ts';
+import { hostServiceOf, isExternalAddress } from '../../crdt/containers/host-services.ts';
+import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { mustRunTool } from '../shared/tools.ts';
+import { hasSystemd } from '../shared/unit.ts';
+import type { Reason } from '../../crdt/reason.ts';
 
 export interface Observed extends Pick<InstanceFact, 'state' | 'address'> {
   readonly reason?: Reason;

@@ -1,8 +1,8 @@
 /** Adds systemd units and external servers to the docker plugin, so that the daemon sees one list of instances. */
-import { isContainer } from '../../../crdt/containers/host-services.ts';
-import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
-import type { Plugin } from '../../api.ts';
-import type { RunningDocker } from '../plugin.ts';
+import { isContainer } from '../../crdt/containers/host-services.ts';
+import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import type { Plugin } from '../api.ts';
+import type { RunningDocker } from '../docker/plugin.ts';
 import { withJournal } from './journal.ts';
 import { Supervisor } from './supervisor.ts';
 

@@ -2,12 +2,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
-import { hostServiceOf } from '../../../crdt/containers/host-services.ts';
-import { PluginError } from '../../api.ts';
-import type { ContainerRuntime, OutputLine } from '../../container-runtime.ts';
-import { timestampFromMs, timestampFromSeconds } from '../../shared/timestamps.ts';
-import { hasSystemd } from '../../shared/unit.ts';
-import { mustRunTool } from '../../shared/tools.ts';
+import { hostServiceOf } from '../../crdt/containers/host-services.ts';
+import { PluginError } from '../api.ts';
+import type { ContainerRuntime, OutputLine } from '../container-runtime.ts';
+import { timestampFromMs, timestampFromSeconds } from '../shared/timestamps.ts';
+import { hasSystemd } from '../shared/unit.ts';
+import { mustRunTool } from '../shared/tools.ts';
 
 type LogOptions = Parameters<ContainerRuntime['logs']>[1];
 

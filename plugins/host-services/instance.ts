@@ -1,12 +1,12 @@
 /** One instance of a service without a container, with its part in rollouts. */
-import type { FailedRevision, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { Trial, trialLimits } from '../rollout/trial.ts';
-import { targetOf } from '../status/health-targets.ts';
-import type { Prober, Target } from '../status/health.ts';
+import type { FailedRevision, InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { DesiredInstance, PluginContext } from '../api.ts';
+import { Trial, trialLimits } from '../docker/rollout/trial.ts';
+import { targetOf } from '../docker/status/health-targets.ts';
+import type { Prober, Target } from '../docker/status/health.ts';
 import { driverFor, type Driver, type Observed } from './drivers.ts';
-import { hostServiceOf } from '../../../crdt/containers/host-services.ts';
-import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
+import { hostServiceOf } from '../../crdt/containers/host-services.ts';
+import { reasonFields } from '../../crdt/facts/instance-reason.ts';
 
 const startEveryMs = 10_000;
 
