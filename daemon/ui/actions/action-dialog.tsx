@@ -7,9 +7,8 @@ import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem, MessageText } from '../parts/messages.tsx';
+import { Problem, Paragraph } from '../parts/messages.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { executeAction, currentLabels, callAction } from './execute.ts';
 import {
@@ -22,6 +21,9 @@ import {
   type ActionLabels,
 } from './action.ts';
 import { cluster } from '../data/store.ts';
+import { submitting, bound } from '../parts/forms.tsx';
+import { Button } from '../parts/buttons.tsx';
+import { useLifetime } from '../data/requests.ts';
 
 export function ActionDialog() {
   const action = current.value;
@@ -38,9 +40,8 @@ function Confirmation({ action }: { readonly action: Action }) {
   const labeled = { ...action, ...words.value };
   const progress = useSignal<string | null>(null);
   const typed = useSignal('');
-  const isShown = useIsShown();
-  const make = async (event: Event): Promise<void> => {
-    event.preventDefault();
+  const lifetime = useLifetime();
+  const make = async (): Promise<void> => {
     const seen = preview.value;
     problem.value = null;
     progress.value = 'Applying…';
@@ -54,12 +55,12 @@ function Confirmation({ action }: { readonly action: Action }) {
         return;
       }
       notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
-      if (isShown.current) action.onDone?.(outcome.done as never);
+      if (!lifetime.aborted) action.onDone?.(outcome.done as never);
       if (current.value === action) current.value = null;
     }, problem);
     progress.value = null;
     const failure = problem.peek();
-    if (!isShown.current && failure !== null) notifyFailure(labeled.title, failure.message);
+    if (lifetime.aborted && failure !== null) notifyFailure(labeled.title, failure.message);
   };
   // If the dry run failed, the main button retries it.
   const isUnseen = preview.value === null && problem.value !== null;
@@ -74,17 +75,19 @@ function Confirmation({ action }: { readonly action: Action }) {
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
     <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
-      <form onSubmit={(event) => void make(event)}>
-        <About action={action} />
+      <form onSubmit={submitting(make)}>
+        {action.about?.map((line) => (
+          <Paragraph key={line} text={line} />
+        ))}
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
         {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
         <div class="buttons">
           <span role="status">{progress.value}</span>
-          <button type="button" onClick={() => (current.value = null)}>
+          <Button onClick={() => (current.value = null)}>
             {progress.value === null ? 'Cancel' : 'Continue in background'}
-          </button>
+          </Button>
           {problem.value?.code === 'SOLE_COPY' && <DataLossButton action={action} />}
           <button
             type="submit"
@@ -100,25 +103,9 @@ function Confirmation({ action }: { readonly action: Action }) {
   );
 }
 
-function About({ action: { about = [] } }: { readonly action: Action }) {
-  return (
-    <>
-      {about.map((line) => (
-        <p key={line}>
-          <MessageText text={line} />
-        </p>
-      ))}
-    </>
-  );
-}
-
 function DataLossButton({ action: { withDataLoss } }: { readonly action: Action }) {
   if (withDataLoss === undefined) return null;
-  return (
-    <button type="button" onClick={() => (current.value = withDataLoss)}>
-      Review the data loss…
-    </button>
-  );
+  return <Button onClick={() => (current.value = withDataLoss)}>Review the data loss…</Button>;
 }
 
 /** Performs the action's dry run. The result is null until the host responds. */
@@ -153,12 +140,7 @@ function Typed({ name, typed, field }: TypedProps) {
   return (
     <label>
       Type {name} to confirm
-      <input
-        ref={field}
-        value={typed}
-        autocomplete="off"
-        onInput={(event) => (typed.value = event.currentTarget.value)}
-      />
+      <input ref={field} autocomplete="off" {...bound(typed)} />
     </label>
   );
 }

@@ -5,6 +5,7 @@ import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Warning } from '../parts/messages.tsx';
 import { capitalize } from '../parts/format.ts';
+import { Button } from '../parts/buttons.tsx';
 
 export function ChainWarningDialog() {
   const { value } = chainWarning;
@@ -23,14 +24,13 @@ function Step({ step, env, warning, lines, answer }: ChainWarning) {
       ))}
       {step === 2 && <Field label={`Type ${env} to confirm`} text={typed} />}
       <div class="buttons">
-        <button
-          type="button"
+        <Button
           class="main"
           disabled={step === 2 && typed.value.trim() !== env}
           onClick={() => answer(true)}
         >
           Continue in {env}
-        </button>
+        </Button>
       </div>
     </Dialog>
   );

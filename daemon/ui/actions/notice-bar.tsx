@@ -1,10 +1,9 @@
 /** Shows the result of the most recent action, with an Undo button if it can be undone. */
-import x from 'icon:x';
 import { useEffect, useRef } from 'preact/hooks';
-import { Icon } from '../parts/icon.tsx';
 import { StatusIcon } from '../parts/status.tsx';
 import { notice, scheduleDismissal, type Notice } from './action.ts';
 import { UndoNow } from './undo.tsx';
+import { CloseButton } from '../parts/buttons.tsx';
 
 export function NoticeBar() {
   const shown = notice.value;
@@ -26,14 +25,7 @@ function NoticeContent({ text, hash, isProblem }: Notice) {
       <p>{text}</p>
       <div class="buttons">
         {hash !== null && <UndoNow hash={hash} what={text} />}
-        <button
-          type="button"
-          class="plain"
-          aria-label="Close"
-          onClick={() => (notice.value = null)}
-        >
-          <Icon shapes={x} />
-        </button>
+        <CloseButton onClick={() => (notice.value = null)} />
       </div>
     </>
   );

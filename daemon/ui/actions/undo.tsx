@@ -3,8 +3,8 @@ import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
-import { confirmAction, isUndoable } from './action.ts';
-import { OperatorButton } from '../parts/buttons.tsx';
+import { isUndoable, type Action } from './action.ts';
+import { ActionButton } from '../parts/buttons.tsx';
 
 interface UndoProps {
   readonly edit: HistoryRow;
@@ -14,19 +14,18 @@ interface UndoProps {
 
 export function Undo({ edit, what = edit.message }: UndoProps) {
   if (!isUndoable(edit)) return null;
-  const ask = (): void =>
-    confirmAction({
-      title: `Undo: ${what}`,
-      call: 'history/undo',
-      params: { hash: edit.hash },
-      word: 'Undo',
-      done: `Reverted: ${what}`,
-    });
+  const action: Action = {
+    title: `Undo: ${what}`,
+    call: 'history/undo',
+    params: { hash: edit.hash },
+    word: 'Undo',
+    done: `Reverted: ${what}`,
+  };
   return (
-    <OperatorButton onClick={ask}>
+    <ActionButton of={action}>
       <Icon shapes={undo} />
       Undo
-    </OperatorButton>
+    </ActionButton>
   );
 }
 

@@ -1,14 +1,14 @@
 /** A side panel next to the log that shows the activity on all hosts around a given time. */
-import x from 'icon:x';
 import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError, call } from '../data/api.ts';
+import { call } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
-import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/messages.tsx';
 import { at as addressOf } from '../route.ts';
 import type { ActivityPage, ActivityQuery } from './entry.ts';
 import { MinuteList, UnreachableHosts } from './minute-list.tsx';
+import { CloseButton } from '../parts/buttons.tsx';
+import { useRequest, useAbortable } from '../data/requests.ts';
 
 interface ActivityPanelProps {
   readonly at: string;
@@ -28,9 +28,7 @@ export function ActivityPanel({ at, onClose }: ActivityPanelProps) {
         <h3 ref={heading} tabIndex={-1}>
           Activity around {formatTime(at)}, on all hosts
         </h3>
-        <button type="button" class="plain" aria-label="Close" onClick={onClose}>
-          <Icon shapes={x} />
-        </button>
+        <CloseButton onClick={onClose} />
       </div>
       <ActivityRows found={found} problem={problem} />
       <a href={addressOf(['activity'], { at })}>View in Activity</a>
@@ -38,26 +36,15 @@ export function ActivityPanel({ at, onClose }: ActivityPanelProps) {
   );
 }
 
-export function useActivityAround(at: string): {
-  readonly found: ActivityPage | null;
-  readonly problem: string | null;
-} {
+export function useActivityAround(at: string) {
   const found = useSignal<ActivityPage | null>(null);
-  const problem = useSignal<string | null>(null);
-  useEffect(() => {
-    const ending = new AbortController();
+  const { problem, attempt } = useRequest();
+  const load = (signal: AbortSignal): Promise<void> => {
     found.value = null;
     problem.value = null;
-    fetchActivity({ at }, ending.signal).then(
-      (moment) => (found.value = moment),
-      (error: unknown) => {
-        if (ending.signal.aborted) return;
-        if (!(error instanceof ApiError)) throw error;
-        problem.value = error.message;
-      },
-    );
-    return () => ending.abort();
-  }, [at]);
+    return attempt(async () => (found.value = await fetchActivity({ at }, signal)), signal);
+  };
+  useAbortable(load, [at]);
   return { found: found.value, problem: problem.value };
 }
 

@@ -4,6 +4,7 @@
  */
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { MomentAnswer, MomentRow } from '../../operations/overview/overview-answers.ts';
+import type { Params } from '../client/api.ts';
 
 export interface ActivityEntry extends MomentRow {
   /** The configuration change and its values. Null for other kinds of entries, or if the values are not available. */
@@ -15,12 +16,7 @@ export interface ActivityPage extends Omit<MomentAnswer, 'rows'> {
   readonly rows: readonly ActivityEntry[];
 }
 
-export interface ActivityQuery {
-  readonly at: string;
-  readonly spanMs?: number;
-  readonly isBefore?: boolean;
-  readonly max?: number;
-}
+export type ActivityQuery = Params<'cluster/moment'> & { readonly at: string };
 
 export function keyOf({ what, at, host, hash, text }: MomentRow): string {
   return hash ?? `${what} ${at} ${host} ${text}`;

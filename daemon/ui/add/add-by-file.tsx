@@ -26,8 +26,9 @@ import {
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { size } from '../parts/format.ts';
 import { rolesNow, store } from '../data/store.ts';
-import { Field, Check, submitting } from '../parts/forms.tsx';
+import { Field, Check, submitting, Select } from '../parts/forms.tsx';
 import { fieldAsked } from './cli-flags.ts';
+import { Button } from '../parts/buttons.tsx';
 
 const example = 'services:\n  web:\n    image: nginx:1.29\n    ports: ["8080:80"]';
 
@@ -111,14 +112,13 @@ function ExtraFileList() {
         {files.slice(0, filesShown).map(({ path, bytes }) => (
           <li key={path}>
             <code>{path}</code> <span class="muted">{size(bytes.length)}</span>
-            <button
-              type="button"
+            <Button
               class="plain"
               aria-label={`Remove ${path}`}
               onClick={() => (beside.value = files.filter((file) => file.path !== path))}
             >
               <Icon shapes={x} />
-            </button>
+            </Button>
           </li>
         ))}
       </ul>
@@ -207,20 +207,12 @@ function SourceChoice() {
   const { fileName, source } = fields();
   const known = sourcesOf(fileName.value).filter((one) => one !== fileName.value);
   if (known.length === 0) return null;
+  const none = [fileName.value, 'None (this is a different file)'] as const;
+  const choices = [...known.map((one) => [one, one] as const), none];
   return (
     <label class="field">
       Previously applied as
-      <select
-        value={fileNow().source}
-        onChange={(event) => (source.value = event.currentTarget.value)}
-      >
-        {known.map((one) => (
-          <option key={one} value={one}>
-            {one}
-          </option>
-        ))}
-        <option value={fileName.value}>None (this is a different file)</option>
-      </select>
+      <Select value={fileNow().source} choices={choices} onChange={(one) => (source.value = one)} />
     </label>
   );
 }

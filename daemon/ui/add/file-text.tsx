@@ -5,6 +5,7 @@ import { useRef } from 'preact/hooks';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { MessageText } from '../parts/messages.tsx';
 import { replaceCliFlags } from './cli-flags.ts';
+import { Button } from '../parts/buttons.tsx';
 
 const rowsMin = 14;
 /** Line numbers are hidden for files with more lines than this, because rendering them would be too slow. */
@@ -64,9 +65,7 @@ export function FileText(props: FileTextProps) {
                 </b>
               )}
               {file === fileName && line > 0 && (
-                <button type="button" onClick={() => show(line)}>
-                  Line {line}
-                </button>
+                <Button onClick={() => show(line)}>Line {line}</Button>
               )}
               <span>
                 <MessageText text={replaceCliFlags(message)} />

@@ -4,7 +4,6 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
-import { useIsShown } from '../data/requests.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { Problem, MessageText, Warning } from '../parts/messages.tsx';
 import { formatValue } from '../parts/format.ts';
@@ -22,6 +21,8 @@ import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
 import { count } from '../../../crdt/listed.ts';
 import { submitting } from '../parts/forms.tsx';
+import { Button } from '../parts/buttons.tsx';
+import { useLifetime } from '../data/requests.ts';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -48,14 +49,14 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   const isCurrent = looked?.of === of;
   const progress = plan.progress.value;
   const refusal = plan.refusal.value;
-  const isShown = useIsShown();
+  const lifetime = useLifetime();
   const apply = async (): Promise<void> => {
     const answer = await plan.apply();
     if (answer !== null) {
       notice.value = { text: done, hash: answer.hash };
       forget();
-      if (isShown.current) leave(answer);
-    } else if (!isShown.current)
+      if (!lifetime.aborted) leave(answer);
+    } else if (lifetime.aborted)
       notifyFailure(
         title,
         replaceCliFlags(
@@ -76,9 +77,9 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
         <Problem text={replaceCliFlags(refusal.text)} />
       )}
       {refusal?.isStale === true && (
-        <button type="button" class="own-line" onClick={() => look({ overwrite: true })}>
+        <Button class="own-line" onClick={() => look({ overwrite: true })}>
           Overwrite changes
-        </button>
+        </Button>
       )}
       {looked !== null && isCurrent && <PlanPreview looked={looked} look={look} />}
       <div class="buttons">
@@ -95,14 +96,9 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
           Show plan
         </button>
         {looked !== null && isCurrent && !isEmpty && (
-          <button
-            type="button"
-            class="main"
-            disabled={progress !== null}
-            onClick={() => void apply()}
-          >
+          <Button class="main" disabled={progress !== null} onClick={() => void apply()}>
             {applyLabel(looked.answer)}
-          </button>
+          </Button>
         )}
       </div>
     </section>

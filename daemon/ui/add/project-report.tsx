@@ -6,25 +6,18 @@ import {
   describeSurvival,
   type ProjectReport,
 } from '../../compose/project-report.ts';
-import { Warning, MessageText } from '../parts/messages.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Warning, MessageText, Paragraph } from '../parts/messages.tsx';
+import { ListTable } from '../parts/data-table.tsx';
 
 const columns = ['Mount', 'Data', 'Services'];
 
 export function ProjectReportPart({ report }: { readonly report: ProjectReport }) {
   return (
     <>
-      <DataTable label="Data" columns={columns}>
-        {report.data.map((row) => (
-          <Row
-            key={`${row.handling} ${row.mount}`}
-            cells={[<b>{row.mount}</b>, describeHandling(row), firstOf(row.services)]}
-          />
-        ))}
-      </DataTable>
-      <p>
-        <MessageText text={describeSurvival(report)} />
-      </p>
+      <ListTable label="Data" columns={columns} rows={report.data} by={['handling', 'mount']}>
+        {(row) => [<b>{row.mount}</b>, describeHandling(row), firstOf(row.services)]}
+      </ListTable>
+      <Paragraph text={describeSurvival(report)} />
       {report.survival.obstacles.map(({ message, remedy }) => (
         <Warning key={message}>
           <MessageText text={`${message} ${remedy}`} />

@@ -1,6 +1,6 @@
 /** Hooks for the requests of a component, for data that the live stream does not include. */
 import { signal, useComputed, useSignal, type ReadonlySignal } from '@preact/signals';
-import { useMemo, useEffect, useRef } from 'preact/hooks';
+import { useMemo, useEffect } from 'preact/hooks';
 import { ApiError, call, type Operation, type ExactParams, type Answer } from './api.ts';
 import { hasEnded } from './session.ts';
 import { nowMs } from './clock.ts';
@@ -172,16 +172,11 @@ export function useLoaded<T>(
 }
 
 /**
- * Tracks whether a component is still mounted. A long request can finish after the user has left the page, and its
- * result must then be shown as a notification instead.
+ * Returns a signal that is aborted when the component is removed. It can cancel a long request, or tell that the user
+ * has left the page, so that the result must be shown as a notification instead.
  */
-export function useIsShown(): { readonly current: boolean } {
-  const isShown = useRef(true);
-  useEffect(
-    () => () => {
-      isShown.current = false;
-    },
-    [],
-  );
-  return isShown;
+export function useLifetime(): AbortSignal {
+  const ending = useMemo(() => new AbortController(), []);
+  useEffect(() => () => ending.abort(), []);
+  return ending.signal;
 }

@@ -9,6 +9,7 @@ import { at } from '../route.ts';
 import { otherEnvironments } from './environments.ts';
 import { isOpen } from './palette.tsx';
 import { selectedEnv, selectEnv } from '../data/environment.ts';
+import { Button } from '../parts/buttons.tsx';
 
 export function Header() {
   const known = cluster();
@@ -18,16 +19,11 @@ export function Header() {
         {known === undefined ? 'Trellis' : `${known.name} / ${known.env}`}
       </a>
       <Environments />
-      <button
-        type="button"
-        class="find"
-        aria-label="Search… Ctrl K"
-        onClick={() => (isOpen.value = true)}
-      >
+      <Button class="find" aria-label="Search… Ctrl K" onClick={() => (isOpen.value = true)}>
         <Icon shapes={search} />
         <span>Search…</span>
         <kbd>Ctrl K</kbd>
-      </button>
+      </Button>
       <a
         class="who"
         href={at(['me'])}

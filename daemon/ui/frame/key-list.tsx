@@ -3,6 +3,7 @@ import { signal } from '@preact/signals';
 import { addKeys, areKeysOn, keys } from '../keys.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import type { ComponentChildren } from 'preact';
+import { Switch } from '../parts/forms.tsx';
 
 const isShown = signal(false);
 const searchKey = { keys: 'Ctrl K', word: 'Search, even from a text field' };
@@ -31,14 +32,5 @@ export function KeyList() {
 }
 
 export function KeysSwitch({ children }: { readonly children: ComponentChildren }) {
-  return (
-    <label class="check">
-      <input
-        type="checkbox"
-        checked={areKeysOn.value}
-        onChange={(event) => (areKeysOn.value = event.currentTarget.checked)}
-      />
-      {children}
-    </label>
-  );
+  return <Switch word={children} isOn={areKeysOn} />;
 }

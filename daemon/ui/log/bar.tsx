@@ -2,7 +2,6 @@
 import download from 'icon:download';
 import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/messages.tsx';
@@ -11,10 +10,11 @@ import { FindBar } from './find-bar.tsx';
 import { inOrder, isEnd, formatExit, type LogRow } from './rows.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { readPast, type LogChoice } from './source.ts';
-import { Check } from '../parts/forms.tsx';
+import { Check, Switch, Select } from '../parts/forms.tsx';
 import { save } from '../data/bytes.ts';
 import { stripAnsi } from './ansi.ts';
-import { useRequest } from '../data/requests.ts';
+import { useRequest, useLifetime } from '../data/requests.ts';
+import { Button } from '../parts/buttons.tsx';
 
 /**
  * The number of container runs that the selector offers. Hosts keep twenty runs, and the older ones can be reached by
@@ -45,16 +45,12 @@ export function LogBar(props: LogBarProps) {
         onChange={(isOn) => (isOn ? void feed.toEnd() : feed.stay())}
       />
       <span class="wide-only">
-        <Check word="Wrap" isOn={isWrapped.value} onChange={(isOn) => (isWrapped.value = isOn)} />
-        <Check
-          word="Timestamps"
-          isOn={areTimesShown.value}
-          onChange={(isOn) => (areTimesShown.value = isOn)}
-        />
-        <button type="button" disabled={saving.isBusy} onClick={saving.save}>
+        <Switch word="Wrap" isOn={isWrapped} />
+        <Switch word="Timestamps" isOn={areTimesShown} />
+        <Button disabled={saving.isBusy} onClick={saving.save}>
           <Icon shapes={download} />
           {saving.isBusy ? 'Downloading…' : 'Download'}
-        </button>
+        </Button>
       </span>
       {children}
       <span class="narrow-only">
@@ -80,37 +76,22 @@ export function LogBar(props: LogBarProps) {
 
 function Choices({ choice, instances, onChoose }: LogBarProps) {
   const { instance, attempt } = choice;
+  const all = instances.length > 1 ? `All ${instances.length} instances` : 'All instances';
+  const runs = Array.from({ length: attemptsShown }, (_, i) => [`${i}`, attemptLabel(i)] as const);
   return (
     <>
-      <select
-        aria-label="Instance"
+      <Select
+        label="Instance"
         value={instance ?? ''}
-        onChange={(event) =>
-          onChoose({ ...choice, instance: event.currentTarget.value || null, attempt: null })
-        }
-      >
-        <option value="">
-          {instances.length > 1 ? `All ${instances.length} instances` : 'All instances'}
-        </option>
-        {[...new Set([...instances, ...(instance === null ? [] : [instance])])].map((name) => (
-          <option key={name}>{name}</option>
-        ))}
-      </select>
-      <select
-        aria-label="Start attempt"
+        choices={[['', all], ...new Set([...instances, ...(instance === null ? [] : [instance])])]}
+        onChange={(name) => onChoose({ ...choice, instance: name || null, attempt: null })}
+      />
+      <Select
+        label="Start attempt"
         value={attempt === null ? '' : String(attempt)}
-        onChange={(event) => {
-          const { value } = event.currentTarget;
-          onChoose({ ...choice, attempt: value === '' ? null : Number(value) });
-        }}
-      >
-        <option value="">All attempts</option>
-        {Array.from({ length: attemptsShown }, (_, i) => (
-          <option key={i} value={String(i)}>
-            {attemptLabel(i)}
-          </option>
-        ))}
-      </select>
+        choices={[['', 'All attempts'], ...runs]}
+        onChange={(one) => onChoose({ ...choice, attempt: one === '' ? null : Number(one) })}
+      />
     </>
   );
 }
@@ -120,18 +101,10 @@ function attemptLabel(attempt: number): string {
   return attempt === 1 ? 'Previous attempt' : `${attempt} attempts ago`;
 }
 
-interface Saving {
-  readonly isBusy: boolean;
-  readonly problem: string | null;
-  readonly save: () => void;
-}
-
-function useDownload(choice: LogChoice): Saving {
+function useDownload(choice: LogChoice) {
   const { problem, isBusy, attempt } = useRequest();
-  const ending = useRef(new AbortController());
-  useEffect(() => () => ending.current.abort(), []);
+  const signal = useLifetime();
   const start = (): void => {
-    const { signal } = ending.current;
     problem.value = null;
     void attempt(() => downloadLog(choice, signal), signal);
   };

@@ -11,6 +11,7 @@ import { dayOf, formatDay, formatTime, formatTimeWithMs } from './times.ts';
 import type { Block } from './window.ts';
 import { copyText } from '../parts/copy-text.ts';
 import { at as addressOf, go } from '../route.ts';
+import { Button } from '../parts/buttons.tsx';
 
 /** The display state of a log view: what is selected, searched for and hovered. */
 export interface LogViewState {
@@ -150,12 +151,8 @@ function LineActions({ row, look }: { readonly row: LogRow; readonly look: LogVi
   };
   return (
     <span class="line-actions">
-      <button type="button" onClick={copy}>
-        {isCopied.value ? 'Link copied' : 'Copy link'}
-      </button>
-      <button type="button" onClick={() => look.onThen(row.at)}>
-        Show activity
-      </button>
+      <Button onClick={copy}>{isCopied.value ? 'Link copied' : 'Copy link'}</Button>
+      <Button onClick={() => look.onThen(row.at)}>Show activity</Button>
     </span>
   );
 }

@@ -9,6 +9,7 @@ import { foundIn, findFurther } from './find.ts';
 import type { LogRow } from './rows.ts';
 import { formatTime } from './times.ts';
 import { count } from '../../../crdt/listed.ts';
+import { Button } from '../parts/buttons.tsx';
 
 interface FindBarProps {
   readonly feed: LogFeed;
@@ -43,17 +44,13 @@ export function FindBar({ feed, text, current }: FindBarProps) {
           <span role="status" class="muted">
             {looking ?? formatMatches(found, current.value, nowhere)}
           </span>
-          {looking !== null && (
-            <button type="button" onClick={stop}>
-              Stop
-            </button>
-          )}
-          <button type="button" aria-label="Previous match" onClick={() => void jump(true)}>
+          {looking !== null && <Button onClick={stop}>Stop</Button>}
+          <Button aria-label="Previous match" onClick={() => void jump(true)}>
             <Icon shapes={arrowUp} />
-          </button>
-          <button type="button" aria-label="Next match" onClick={() => void jump(false)}>
+          </Button>
+          <Button aria-label="Next match" onClick={() => void jump(false)}>
             <Icon shapes={arrowDown} />
-          </button>
+          </Button>
         </>
       )}
     </span>

@@ -10,6 +10,7 @@ import { useLogScroll } from './scroll.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { dayOf } from './times.ts';
 import { Warning } from '../parts/messages.tsx';
+import { Button } from '../parts/buttons.tsx';
 
 export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogViewState }) {
   const element = useRef<HTMLDivElement>(null);
@@ -85,10 +86,10 @@ function EndButton({ feed }: { readonly feed: LogFeed }) {
   const isPast = feed.state.value === 'past';
   if (feed.isFollowing.value || (unseen === 0 && !isPast)) return null;
   return (
-    <button type="button" class="log-end" onClick={() => void feed.toEnd()}>
+    <Button class="log-end" onClick={() => void feed.toEnd()}>
       <Icon shapes={arrowDown} />
       {newLinesLabel(unseen, isPast)}
-    </button>
+    </Button>
   );
 }
 

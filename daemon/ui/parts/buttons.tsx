@@ -1,46 +1,57 @@
 /** Buttons, including those that require a permission or open an action. */
-import type { ButtonHTMLAttributes, ComponentChildren } from 'preact';
+import x from 'icon:x';
+import type { ButtonHTMLAttributes } from 'preact';
 import { missingPermission } from '../data/permissions.ts';
+import { Icon } from './icon.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
+import type { Signal } from '@preact/signals';
 
-/** A button that requires the operator permission. For other users it is disabled, with a tooltip that explains why. */
-export function OperatorButton({ disabled = false, ...rest }: ButtonHTMLAttributes) {
-  const not = missingPermission('operator');
-  return (
-    <button
-      type="button"
-      {...rest}
-      disabled={disabled || not !== undefined}
-      {...(not === undefined ? {} : { title: not })}
-    />
-  );
+interface ButtonProps extends Omit<ButtonHTMLAttributes, 'title'> {
+  /** If set, the button is disabled and shows this reason as a tooltip. */
+  readonly not?: string | undefined;
 }
 
-export function AdminButton({
-  label,
-  onClick,
-}: {
-  readonly label: string;
-  readonly onClick: () => void;
-}) {
-  const missing = missingPermission('admin');
+export function Button({ not, disabled = false, ...rest }: ButtonProps) {
+  return <button type="button" {...rest} disabled={disabled || not !== undefined} title={not} />;
+}
+
+/** A button that is disabled for users without the operator permission. */
+export function OperatorButton(props: ButtonProps) {
+  return <Button {...props} not={missingPermission('operator') ?? props.not} />;
+}
+
+export function AdminButton({ label, ...rest }: ButtonProps & { readonly label: string }) {
   return (
-    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
+    <Button {...rest} not={missingPermission('admin')}>
       {label}
-    </button>
+    </Button>
   );
 }
 
 /** A button that opens the confirmation dialog of an action. Its default label is that of the confirm button. */
-export function ActionButton(props: {
-  readonly of: Action;
-  readonly children?: ComponentChildren;
-}) {
-  const { of: action, children = action.word } = props;
-  return <OperatorButton onClick={() => confirmAction(action)}>{children}</OperatorButton>;
+export function ActionButton({ of, children = of.word, ...rest }: ButtonProps & { of: Action }) {
+  return (
+    <OperatorButton {...rest} onClick={() => confirmAction(of)}>
+      {children}
+    </OperatorButton>
+  );
 }
 
 /** A button for admins that opens the confirmation dialog of an action. */
 export function AdminAction(action: Action & { readonly word: string }) {
   return <AdminButton label={action.word} onClick={() => confirmAction(action)} />;
+}
+
+/** A button that expands and collapses something. */
+export function ExpandButton({ isOpen, ...rest }: ButtonProps & { isOpen: Signal<boolean> }) {
+  const toggle = (): void => void (isOpen.value = !isOpen.value);
+  return <Button {...rest} aria-expanded={isOpen.value} onClick={toggle} />;
+}
+
+export function CloseButton({ onClick }: { readonly onClick: () => void }) {
+  return (
+    <Button class="plain" aria-label="Close" onClick={onClick}>
+      <Icon shapes={x} />
+    </Button>
+  );
 }

@@ -1,9 +1,10 @@
 /** Shows how each pair of hosts is connected in the private network. */
 import { usePolled } from '../data/requests.ts';
 import { Badge } from './status.tsx';
-import { DataTable, Row } from './data-table.tsx';
 import { MessageText } from './messages.tsx';
 import { capitalize } from './format.ts';
+import { Card } from './page.tsx';
+import { ListTable } from './data-table.tsx';
 
 const tones = { direct: 'ok', relayed: 'idle', unreachable: 'bad', unknown: 'unknown' } as const;
 
@@ -11,8 +12,7 @@ export function Connections() {
   const { data } = usePolled('network/show', {}, 3_000);
   if (data === null || data.pairs.length + data.omittedPairs === 0) return null;
   return (
-    <section class="card on-screen" aria-label="Connections between hosts">
-      <h2>Connections between hosts</h2>
+    <Card title="Connections between hosts" class="on-screen">
       {data.hosts
         .filter(({ state }) => state === 'failed')
         .map(({ name, details }) => (
@@ -20,19 +20,19 @@ export function Connections() {
             {name} <Badge tone="bad" label="No tunnel" /> <MessageText text={details} />
           </p>
         ))}
-      <DataTable label="Pairs of hosts" columns={['Hosts', 'Path', 'Details']}>
-        {data.pairs.map(({ from, to, path, pathMtu, details }) => (
-          <Row
-            key={`${from} ${to}`}
-            cells={[
-              `${from} and ${to}`,
-              <Badge tone={pathMtu === null ? tones[path] : 'warn'} label={capitalize(path)} />,
-              details,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Pairs of hosts"
+        columns={['Hosts', 'Path', 'Details']}
+        rows={data.pairs}
+        by={['from', 'to']}
+      >
+        {({ from, to, path, pathMtu, details }) => [
+          `${from} and ${to}`,
+          <Badge tone={pathMtu === null ? tones[path] : 'warn'} label={capitalize(path)} />,
+          details,
+        ]}
+      </ListTable>
       {data.omittedPairs > 0 && <p class="muted">{data.omittedPairs} more pairs are not shown.</p>}
-    </section>
+    </Card>
   );
 }

@@ -2,6 +2,7 @@ import copy from 'icon:copy';
 import { useSignal } from '@preact/signals';
 import { copyText } from './copy-text.ts';
 import { Icon } from './icon.tsx';
+import { Button } from './buttons.tsx';
 
 export function CopyButton({ text }: { readonly text: string }) {
   const label = useSignal('Copy');
@@ -9,9 +10,9 @@ export function CopyButton({ text }: { readonly text: string }) {
     label.value = (await copyText(text)) ? 'Copied' : 'Copy failed; select the text manually';
   };
   return (
-    <button type="button" class="main" onClick={() => void take()}>
+    <Button class="main" onClick={() => void take()}>
       <Icon shapes={copy} />
       {label}
-    </button>
+    </Button>
   );
 }

@@ -13,11 +13,13 @@ interface DataTableProps {
   /** The column headings. Pass a constant, because a new array re-renders every row. */
   readonly columns: readonly string[];
   readonly class?: string;
+  /** Whether the table is a card of its own. */
+  readonly isCard?: boolean;
   readonly children: ComponentChildren;
 }
 
-export function DataTable({ label, columns, class: name = '', children }: DataTableProps) {
-  return (
+export function DataTable({ label, columns, class: name = '', isCard, children }: DataTableProps) {
+  const table = (
     <table class={`data ${name}`} aria-label={label}>
       <thead>
         <tr>
@@ -33,6 +35,7 @@ export function DataTable({ label, columns, class: name = '', children }: DataTa
       </tbody>
     </table>
   );
+  return isCard === true ? <section class="card">{table}</section> : table;
 }
 
 interface RowProps {
@@ -61,4 +64,19 @@ export function Row({ cells, class: name, expanded }: RowProps) {
       )}
     </>
   );
+}
+
+interface ListTableProps<Item> extends Omit<DataTableProps, 'children'> {
+  readonly rows: readonly Item[] | undefined;
+  /** The fields that identify a row. */
+  readonly by: NoInfer<keyof Item | (keyof Item)[]>;
+  /** Returns the cells of a row. */
+  readonly children: (row: Item) => RowProps['cells'];
+}
+
+/** A table whose rows have no state of their own. */
+export function ListTable<Item>({ rows, by, children, ...table }: ListTableProps<Item>) {
+  const keyOf = (row: Item) => JSON.stringify((Array.isArray(by) ? by : [by]).map((f) => row[f]));
+  const lines = rows?.map((row) => <Row key={keyOf(row)} cells={children(row)} />);
+  return <DataTable {...table}>{lines}</DataTable>;
 }

@@ -1,9 +1,8 @@
 /** A modal dialog. The browser keeps the focus inside it and closes it on Escape. */
-import x from 'icon:x';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Icon } from './icon.tsx';
 import { rememberFocus } from './view-focus.ts';
+import { CloseButton } from './buttons.tsx';
 
 export interface Closable {
   readonly onClose: () => void;
@@ -42,14 +41,7 @@ export function Dialog({ title, children, isWide = false, onClose }: DialogProps
     >
       <div class="title">
         <h2>{title}</h2>
-        <button
-          type="button"
-          class="plain"
-          aria-label="Close"
-          onClick={() => element.current?.close()}
-        >
-          <Icon shapes={x} />
-        </button>
+        <CloseButton onClick={() => element.current?.close()} />
       </div>
       {children}
     </dialog>

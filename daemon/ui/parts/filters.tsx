@@ -1,5 +1,8 @@
 /** The filters of a list. */
 import { route, setQuery } from '../route.ts';
+import { matches } from './matches.ts';
+import { store } from '../data/store.ts';
+import { Select } from './forms.tsx';
 
 /** A text field that filters a list. Its value is stored in the URL. */
 export function Filter({ label, hint }: { readonly label: string; readonly hint: string }) {
@@ -35,19 +38,19 @@ export function Choice({ name, all, choices }: ChoiceProps) {
   const isKnown = value === '' || choices.some(([one]) => one === value);
   const shown = isKnown ? choices : [...choices, [value, value] as const];
   return (
-    <select
-      aria-label={`Filter by ${name}`}
+    <Select
+      label={`Filter by ${name}`}
       value={value}
-      onChange={(event) => setQuery({ [name]: event.currentTarget.value })}
-    >
-      <option value="">{all}</option>
-      {shown.map(([one, word]) => (
-        <option key={one} value={one}>
-          {word}
-        </option>
-      ))}
-    </select>
+      choices={[['', all], ...shown]}
+      onChange={(one) => setQuery({ [name]: one })}
+    />
   );
+}
+
+/** Filters by one of the cluster's hosts or services. */
+export function NameChoice({ of, all = `All ${of}s` }: { of: 'host' | 'service'; all?: string }) {
+  const names = store[`${of}s`].all().map(({ name }) => name);
+  return <Choice name={of} all={all} choices={choicesOf(names)} />;
 }
 
 /** Builds sorted, unique options. By default, their labels equal their values. */
@@ -56,4 +59,13 @@ export function choicesOf(
   labelOf = (value: string): string => value,
 ): readonly (readonly [string, string])[] {
   return [...new Set(values)].toSorted().map((value) => [value, labelOf(value)]);
+}
+
+/** Returns the rows whose terms match the text in the page's `Filter`. */
+export function filtered<Item>(
+  rows: readonly Item[] | null,
+  termsOf: (row: Item) => readonly string[],
+): readonly Item[] {
+  const wanted = route.value.query.get('find') ?? '';
+  return (rows ?? []).filter((row) => matches(wanted, termsOf(row)));
 }

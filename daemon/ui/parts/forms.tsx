@@ -3,6 +3,7 @@ import type { Signal } from '@preact/signals';
 import { useId } from 'preact/hooks';
 import { confirmAction, type Action } from '../actions/action.ts';
 import { Dialog, type DialogProps } from './dialog.tsx';
+import type { ComponentChildren } from 'preact';
 
 /** Returns the attributes that keep a text field and a signal in sync. */
 export function bound(text: Signal<string>) {
@@ -92,7 +93,7 @@ export function Field(props: FieldProps) {
 }
 
 interface CheckProps {
-  readonly word: string;
+  readonly word: ComponentChildren;
   readonly isOn: boolean;
   readonly onChange: (isOn: boolean) => void;
 }
@@ -107,6 +108,41 @@ export function Check({ word, isOn, onChange }: CheckProps) {
       />
       {word}
     </label>
+  );
+}
+
+/** A checkbox that keeps its state in a signal. */
+export function Switch({ word, isOn }: { word: ComponentChildren; isOn: Signal<boolean> }) {
+  return <Check word={word} isOn={isOn.value} onChange={(next) => (isOn.value = next)} />;
+}
+
+interface SelectProps<Value> {
+  /** The accessible name, if there is no surrounding label. */
+  readonly label?: string;
+  readonly value: Value;
+  /** The options, each a value or a pair of value and label. */
+  readonly choices: readonly (Value | readonly [Value, string])[];
+  readonly onChange: (value: Value) => void;
+}
+
+export function Select<Value extends string>(props: SelectProps<Value>) {
+  const { label, value, choices, onChange } = props;
+  return (
+    <select
+      aria-label={label}
+      value={value}
+      onChange={(event) => onChange(event.currentTarget.value as Value)}
+    >
+      {choices.map((one) =>
+        typeof one === 'string' ? (
+          <option key={one}>{one}</option>
+        ) : (
+          <option key={one[0]} value={one[0]}>
+            {one[1]}
+          </option>
+        ),
+      )}
+    </select>
   );
 }
 

@@ -1,6 +1,6 @@
 /** Links to other views, and to sections of a view. */
 import { at, route } from '../route.ts';
-import type { RefObject } from 'preact';
+import type { RefObject, ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 
 /** A comma-separated list of links to services. */
@@ -27,4 +27,14 @@ export function useLinkTarget(name: string): RefObject<HTMLElement | null> {
     element.current?.focus({ preventScroll: true });
   }, [isMeant]);
   return element;
+}
+
+/** A link that looks like a button. */
+export function ButtonLink(props: { readonly href: string; readonly children: ComponentChildren }) {
+  return <a class="button" {...props} />;
+}
+
+/** The link that names a row of a table. */
+export function NameLink(props: { readonly href: string; readonly children: string }) {
+  return <a class="name" {...props} />;
 }

@@ -2,6 +2,7 @@
 import ellipsis from 'icon:ellipsis';
 import { useRef } from 'preact/hooks';
 import { Icon } from './icon.tsx';
+import { Button } from './buttons.tsx';
 
 export interface MenuEntry {
   readonly word: string;
@@ -40,8 +41,7 @@ export function Menu({ label, word: shown, entries }: MenuProps) {
       <ul>
         {entries.map(({ word, not, act }) => (
           <li key={word}>
-            <button
-              type="button"
+            <Button
               disabled={not !== undefined}
               onClick={() => {
                 close();
@@ -52,7 +52,7 @@ export function Menu({ label, word: shown, entries }: MenuProps) {
             >
               {word}
               {not !== undefined && <small>{not}</small>}
-            </button>
+            </Button>
           </li>
         ))}
       </ul>

@@ -3,11 +3,20 @@ import { capitalizeMessage } from './format.ts';
 import { StatusIcon } from './status.tsx';
 import type { ComponentChildren } from 'preact';
 import type { Tone } from './tone.ts';
+import { Button } from './buttons.tsx';
 
 /** Renders an API message, and formats text between backticks as code. */
 export function MessageText({ text }: { readonly text: string }) {
   return (
     <>{text.split('`').map((part, i) => (i % 2 === 1 ? <code key={i}>{part}</code> : part))}</>
+  );
+}
+
+export function Paragraph({ text }: { readonly text: string }) {
+  return (
+    <p>
+      <MessageText text={text} />
+    </p>
   );
 }
 
@@ -42,11 +51,7 @@ export function Warning({ tone = 'warn', word = 'Warning', role, button, childre
     <p class="warning" role={role}>
       <StatusIcon tone={tone} word={word} />
       <span>{children}</span>
-      {button !== undefined && (
-        <button type="button" onClick={button.act}>
-          {button.word}
-        </button>
-      )}
+      {button !== undefined && <Button onClick={button.act}>{button.word}</Button>}
     </p>
   );
 }

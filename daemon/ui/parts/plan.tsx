@@ -8,8 +8,8 @@ import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/format-steps.ts';
 import { Warning } from './messages.tsx';
 import { Badge } from './status.tsx';
-import { DataTable, Row } from './data-table.tsx';
 import { capitalize, capitalizeMessage, sentence } from './format.ts';
+import { ListTable } from './data-table.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;
@@ -61,21 +61,20 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
   return (
     <>
-      <DataTable label="Changed services" columns={serviceColumns}>
-        {services.slice(0, servicesShown).map(({ name, what, how }) => (
-          <Row
-            key={name}
-            cells={[
-              <b>{name}</b>,
-              <>
-                {capitalize(what)}{' '}
-                {still.has(name) && <Badge tone="warn" label="Causes downtime" />}
-              </>,
-              capitalizeMessage(how),
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Changed services"
+        columns={serviceColumns}
+        rows={services.slice(0, servicesShown)}
+        by="name"
+      >
+        {({ name, what, how }) => [
+          <b>{name}</b>,
+          <>
+            {capitalize(what)} {still.has(name) && <Badge tone="warn" label="Causes downtime" />}
+          </>,
+          capitalizeMessage(how),
+        ]}
+      </ListTable>
       {services.length > servicesShown && (
         <p class="muted">{services.length - servicesShown} more services</p>
       )}
@@ -95,20 +94,20 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
 function Steps({ steps }: Pick<PlanAnswer, 'steps'>) {
   return (
     <>
-      <DataTable label="Steps" columns={stepColumns}>
-        {steps.slice(0, stepsShown).map((step) => (
-          <Row
-            key={`${step.kind} ${step.service} ${step.slot} ${step.host}`}
-            cells={[
-              <>
-                <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
-              </>,
-              formatStepHost(step),
-              capitalizeMessage(step.reason),
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Steps"
+        columns={stepColumns}
+        rows={steps.slice(0, stepsShown)}
+        by={['kind', 'service', 'slot', 'host']}
+      >
+        {(step) => [
+          <>
+            <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
+          </>,
+          formatStepHost(step),
+          capitalizeMessage(step.reason),
+        ]}
+      </ListTable>
       {steps.length > stepsShown && <p class="muted">{steps.length - stepsShown} more steps</p>}
     </>
   );

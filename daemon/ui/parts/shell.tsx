@@ -13,6 +13,8 @@ import { theme } from '../theme.ts';
 import { copyText } from './copy-text.ts';
 import { Problem } from './messages.tsx';
 import { fromBase64 } from '../data/bytes.ts';
+import { Button } from './buttons.tsx';
+import { Select } from './forms.tsx';
 
 const shellCommand = ['/bin/sh', '-c', 'command -v bash >/dev/null && exec bash; exec sh'];
 /** The maximum amount of output that the terminal may buffer before the stream is paused. */
@@ -54,16 +56,12 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
     <section ref={section} class="shell" aria-label={`Shell in ${service}`}>
       <div class="log-bar">
         <h3>Shell</h3>
-        <select
-          aria-label="Instance to connect to"
+        <Select
+          label="Instance to connect to"
           value={chosen.value ?? ''}
-          onChange={(event) => (chosen.value = event.currentTarget.value || null)}
-        >
-          <option value="">Any running instance</option>
-          {instances.map((name) => (
-            <option key={name}>{name}</option>
-          ))}
-        </select>
+          choices={[['', 'Any running instance'], ...instances]}
+          onChange={(name) => (chosen.value = name || null)}
+        />
         <span class="muted" role="status">
           {value.kind === 'opening' && 'Connecting…'}
           {value.kind === 'open' && `Connected to ${value.where}`}
@@ -71,9 +69,9 @@ export function Shell({ service, instances, instance, onClose }: ShellProps) {
         </span>
         <div class="buttons">
           {value.kind === 'ended' && (
-            <button type="button" class="main" onClick={reconnect}>
+            <Button class="main" onClick={reconnect}>
               {needsOverride ? 'Override' : 'Reconnect'}
-            </button>
+            </Button>
           )}
           <button ref={close} type="button" onClick={onClose}>
             Close shell

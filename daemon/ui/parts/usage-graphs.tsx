@@ -5,6 +5,7 @@ import type { LoadSeries, UsageHistory } from '../../operations/hosts/load-answe
 import { useAnswer } from '../data/requests.ts';
 import { size } from './format.ts';
 import { Problem } from './messages.tsx';
+import { Select } from './forms.tsx';
 
 const dayMs = 86_400_000;
 const periods = { '24 hours': dayMs, '7 days': 7 * dayMs, '30 days': 30 * dayMs };
@@ -27,17 +28,12 @@ export default function UsageGraphs(
     <section class="card usage" aria-labelledby="usage">
       <div class="over-list">
         <h2 id="usage">Usage and availability</h2>
-        <select
-          aria-label="Period"
-          value={sinceMs}
-          onChange={(event) => (sinceMs.value = Number(event.currentTarget.value))}
-        >
-          {Object.entries(periods).map(([label, ms]) => (
-            <option key={ms} value={ms}>
-              {label}
-            </option>
-          ))}
-        </select>
+        <Select
+          label="Period"
+          value={String(sinceMs.value)}
+          choices={Object.entries(periods).map(([label, ms]) => [String(ms), label] as const)}
+          onChange={(ms) => (sinceMs.value = Number(ms))}
+        />
       </div>
       <Problem text={problem.value} />
       {history !== undefined && <Graphs history={history} />}

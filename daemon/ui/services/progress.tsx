@@ -6,7 +6,6 @@ import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts'
 import { ActionButton } from '../parts/buttons.tsx';
 import { Age } from '../parts/age.tsx';
 import { Badge, StatusIcon } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
 import { MessageText, Reason } from '../parts/messages.tsx';
 import { sentence } from '../parts/format.ts';
 import { at } from '../route.ts';
@@ -21,6 +20,7 @@ import {
   slotTone,
 } from './rollout-format.ts';
 import { updateNow, keepPrevious, rollback } from './service-actions.ts';
+import { ListTable } from '../parts/data-table.tsx';
 
 const slotsShown = 50;
 const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];
@@ -52,20 +52,21 @@ export function Progress({ change }: ProgressProps) {
           </>
         )}
       </p>
-      <DataTable label="Rollout" columns={columns} class="slots">
-        {slots.slice(0, slotsShown).map((slot) => (
-          <Row
-            key={`${slot.instance} ${slot.host}`}
-            cells={[
-              <b>{slot.instance}</b>,
-              <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
-              <a href={at(['hosts', slot.host])}>{slot.host}</a>,
-              slot.version ?? 'Not running',
-              <Reason text={slotDetails(slot, change)} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Rollout"
+        columns={columns}
+        class="slots"
+        rows={slots.slice(0, slotsShown)}
+        by={['instance', 'host']}
+      >
+        {(slot) => [
+          <b>{slot.instance}</b>,
+          <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
+          <a href={at(['hosts', slot.host])}>{slot.host}</a>,
+          slot.version ?? 'Not running',
+          <Reason text={slotDetails(slot, change)} />,
+        ]}
+      </ListTable>
       {slots.length > slotsShown && (
         <p class="muted">
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated

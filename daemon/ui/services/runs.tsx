@@ -2,17 +2,17 @@
 import { useSignal } from '@preact/signals';
 import type { JobHistory, RunRow } from '../../operations/jobs/job-answers.ts';
 import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
-import { confirmAction } from '../actions/action.ts';
 import { usePolled } from '../data/requests.ts';
 import { duration } from '../parts/format.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge } from '../parts/status.tsx';
 import { DataTable, Row } from '../parts/data-table.tsx';
-import { OperatorButton } from '../parts/buttons.tsx';
 import { Problem } from '../parts/messages.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { runDetails, scheduleOf, toneOfRun } from './run-format.ts';
 import { runNow } from './service-actions.ts';
+import { Card } from '../parts/page.tsx';
+import { ActionButton } from '../parts/buttons.tsx';
 
 /** How often to reload the run history, which the live stream does not include. */
 const refreshMs = 5_000;
@@ -25,8 +25,7 @@ export function Runs({ job }: { readonly job: string }) {
   const running = history?.runs.find(({ state }) => state === 'running');
   const action = { ...runNow(job, running), onDone: () => void asked.value++ };
   return (
-    <section class="card about" aria-labelledby="runs">
-      <h2 id="runs">Job runs</h2>
+    <Card id="runs" title="Job runs" class="about">
       <Problem text={problem} />
       {history === null && problem === null && <p class="muted">Loading…</p>}
       {history !== null && (
@@ -38,11 +37,11 @@ export function Runs({ job }: { readonly job: string }) {
         </>
       )}
       <div class="buttons">
-        <OperatorButton disabled={history?.enabled === false} onClick={() => confirmAction(action)}>
+        <ActionButton of={action} disabled={history?.enabled === false}>
           Run now
-        </OperatorButton>
+        </ActionButton>
       </div>
-    </section>
+    </Card>
   );
 }
 

@@ -6,8 +6,7 @@ import type { LiveService } from '../../live/topics.ts';
 import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { Dialog } from '../parts/dialog.tsx';
-import { bound, submitting } from '../parts/forms.tsx';
+import { bound, ActionForm } from '../parts/forms.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { at, route, setQuery } from '../route.ts';
@@ -16,6 +15,8 @@ import { composeProjectOf, mayScale } from './list-order.ts';
 import { openPorts } from './open-ports.ts';
 import { askToRemove } from './removal.ts';
 import { serviceAction, scaleTo } from './service-actions.ts';
+import { Button, ActionButton } from '../parts/buttons.tsx';
+import { ButtonLink } from '../parts/links.tsx';
 
 const linksMax = 3;
 
@@ -34,28 +35,20 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
   return (
     <div class="buttons">
       {details !== null && <OpenLinks row={row} details={details} />}
-      <button
-        type="button"
-        disabled={notScaled !== undefined || details === null}
-        title={notScaled}
-        onClick={() => setQuery({ do: 'scale' })}
-      >
+      <Button not={notScaled} disabled={details === null} onClick={() => setQuery({ do: 'scale' })}>
         Scale
-      </button>
-      <button
-        type="button"
-        disabled={not !== undefined || !enabled}
-        title={not ?? (enabled ? undefined : 'The service is stopped')}
-        onClick={() => confirmAction(serviceAction('restart', name))}
+      </Button>
+      <ActionButton
+        of={serviceAction('restart', name)}
+        not={enabled ? undefined : 'The service is stopped'}
       >
         Restart
-      </button>
-      <a
-        class="button"
+      </ActionButton>
+      <ButtonLink
         href={at(project === null ? ['services', name, 'edit'] : ['projects', project, 'edit'])}
       >
         Edit
-      </a>
+      </ButtonLink>
       <Menu
         label={`More actions for ${name}`}
         entries={[
@@ -105,24 +98,14 @@ function ScaleDialog({ details }: { readonly details: Details }) {
   const wanted = useSignal(String(now));
   const isSame = wanted.value === String(now) && range?.min === range?.max;
   const onClose = (): void => setQuery({ do: null });
-  const submit = (): void => {
-    onClose();
-    confirmAction(scaleTo(name, wanted.value, isPerHost));
-  };
+  const action = scaleTo(name, wanted.value, isPerHost);
   return (
-    <Dialog title={`Scale ${name}`} onClose={onClose}>
-      <form onSubmit={submitting(submit)}>
-        <label>
-          {isPerHost ? `Instances per host with role ${spec.role}` : 'Instances'}
-          <input type="number" min={0} max={countMax} required autofocus {...bound(wanted)} />
-        </label>
-        <p class="muted">Currently set to {count(desired, 'instance')}.</p>
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isSame}>
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <ActionForm action={action} disabled={isSame} title={`Scale ${name}`} onClose={onClose}>
+      <label>
+        {isPerHost ? `Instances per host with role ${spec.role}` : 'Instances'}
+        <input type="number" min={0} max={countMax} required autofocus {...bound(wanted)} />
+      </label>
+      <p class="muted">Currently set to {count(desired, 'instance')}.</p>
+    </ActionForm>
   );
 }

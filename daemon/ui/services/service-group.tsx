@@ -17,6 +17,8 @@ import { composeProjectOf, projectName, projectSummary, projectOf } from './list
 import { askToRemoveAll } from './removal.ts';
 import { projectAction } from './service-actions.ts';
 import { causeOf, countsOf } from './status-format.ts';
+import { Card } from '../parts/page.tsx';
+import { NameLink } from '../parts/links.tsx';
 
 const place = 'trellis.folded';
 /**
@@ -54,10 +56,9 @@ export function ServiceGroup({ source, services, found, isOnly, isFiltered }: Se
   if (isOnly && (source ?? '') === '') return <section class="card list">{rows}</section>;
   if (source === null)
     return (
-      <section class="card list" aria-labelledby="wrong">
-        <h2 id="wrong">Unhealthy</h2>
+      <Card id="wrong" title="Unhealthy" class="list">
         {rows}
-      </section>
+      </Card>
     );
   if (services.length === 0)
     return (
@@ -190,9 +191,7 @@ function ServiceRow({ name, isApart }: ServiceRowProps) {
       class="service-row"
       cells={[
         <>
-          <a class="name" href={at(['services', name])}>
-            {name}
-          </a>
+          <NameLink href={at(['services', name])}>{name}</NameLink>
           {isApart && projectOf(service) !== '' && <small>{projectName(projectOf(service))}</small>}
         </>,
         <WorkBadge condition={shownCondition(service)} />,

@@ -10,12 +10,14 @@ import { ActivityFilters, filterIn } from '../activity/filters.tsx';
 import { MinuteList, UnreachableHosts } from '../activity/minute-list.tsx';
 import { matchesFilter } from '../activity/minutes.ts';
 import { nowMs } from '../data/clock.ts';
-import { useRequest } from '../data/requests.ts';
+import { useRequest, useLifetime } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
 import { Problem } from '../parts/messages.tsx';
 import { at as addressOf, route, validTime } from '../route.ts';
+import { ButtonLink } from '../parts/links.tsx';
+import { Button } from '../parts/buttons.tsx';
 
 export default function Activity() {
   const { query } = route.value;
@@ -45,15 +47,9 @@ function SingleMinute({ at }: { readonly at: string }) {
         <h1>Activity around {formatTime(at)}</h1>
         <span class="muted">{formatDay(at)}</span>
         <div class="buttons">
-          <a class="button" href={step(-1)}>
-            Previous minute
-          </a>
-          <a class="button" href={step(1)}>
-            Next minute
-          </a>
-          <a class="button" href={addressOf(['activity'])}>
-            All activity
-          </a>
+          <ButtonLink href={step(-1)}>Previous minute</ButtonLink>
+          <ButtonLink href={step(1)}>Next minute</ButtonLink>
+          <ButtonLink href={addressOf(['activity'])}>All activity</ButtonLink>
         </div>
       </div>
       <ActivityFilters filter={filter} />
@@ -74,10 +70,8 @@ function List({ until }: { readonly until: string | null }) {
     [],
   );
   const { problem, attempt } = useRequest();
-  const ending = useMemo(() => new AbortController(), []);
-  const { signal } = ending;
+  const signal = useLifetime();
   const older = (): void => void attempt(() => feed.older(signal), signal);
-  useEffect(() => () => ending.abort(), []);
   useActivityUpdates(() => void attempt(() => feed.newer(signal), signal));
   const filter = filterIn(route.value.query);
   const rows = feed.rows.value.filter((row) => matchesFilter(row, filter));
@@ -159,11 +153,7 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
   return (
     <div ref={element} class="activity-end muted">
       {feed.isLoading.value && 'Loading activity…'}
-      {isFailed && (
-        <button type="button" onClick={onMore}>
-          Retry
-        </button>
-      )}
+      {isFailed && <Button onClick={onMore}>Retry</Button>}
       {!feed.hasOlder.value && all.length < entriesMax && endOfListMessage(all.length, count)}
       {!feed.hasOlder.value && all.length >= entriesMax && (
         <a href={addressOf(['activity'], { until: all.at(-1)?.at ?? '' })}>

@@ -6,8 +6,8 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
-import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
-import { confirmAction, type Action } from '../actions/action.ts';
+import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
+import type { Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';
 import { call, ApiError, type Answer } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
@@ -21,6 +21,8 @@ import { Problem } from '../parts/messages.tsx';
 import { sentence, formatValue } from '../parts/format.ts';
 import { at } from '../route.ts';
 import { PendingApproval } from './pending-approval.tsx';
+import { Card } from '../parts/page.tsx';
+import { ButtonLink } from '../parts/links.tsx';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
@@ -40,10 +42,9 @@ export default function Changes() {
         <p class="muted">No pending changes or conflicts.</p>
       )}
       <Recommendations />
-      <section class="card" aria-labelledby="edits">
-        <h2 id="edits">Recent changes</h2>
+      <Card id="edits" title="Recent changes">
         <Edits />
-      </section>
+      </Card>
     </>
   );
 }
@@ -75,8 +76,11 @@ function PendingPlan({ steps }: { readonly steps: number }) {
       }
     });
   return (
-    <section class="card form-wide" aria-labelledby="waiting">
-      <h2 id="waiting">{approval === undefined ? 'Pending changes' : 'Awaiting approval'}</h2>
+    <Card
+      id="waiting"
+      title={approval === undefined ? 'Pending changes' : 'Awaiting approval'}
+      class="form-wide"
+    >
       {plan.value === null && problem.value === null && <p class="muted">Loading the plan…</p>}
       {plan.value !== null && <Plan plan={plan.value} />}
       <Problem text={problem.value} />
@@ -93,7 +97,7 @@ function PendingPlan({ steps }: { readonly steps: number }) {
           </OperatorButton>
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -162,8 +166,7 @@ function Recommendations() {
     void load();
   };
   return (
-    <section class="card about" aria-labelledby="recommended">
-      <h2 id="recommended">Recommendations</h2>
+    <Card id="recommended" title="Recommendations" class="about">
       {found.value === null && (
         <p class="muted">
           Check for moves that would make room for unplaced instances, and for hosts that are not
@@ -184,29 +187,21 @@ function Recommendations() {
       <Problem text={problem.value} />
       <div class="buttons">
         <span role="status">{progress.value}</span>
-        <button type="button" disabled={progress.value !== null} onClick={() => void load()}>
+        <Button disabled={progress.value !== null} onClick={() => void load()}>
           {found.value === null ? 'Get recommendations' : 'Refresh'}
-        </button>
+        </Button>
       </div>
-    </section>
+    </Card>
   );
 }
 
 function Remedy({ command, onDone }: { readonly command: string; readonly onDone: () => void }) {
   const way = remedyFor(command);
   if (way === null) return <code>{command}</code>;
-  if ('path' in way)
-    return (
-      <a class="button" href={at(way.path)}>
-        Invite host
-      </a>
-    );
+  if ('path' in way) return <ButtonLink href={at(way.path)}>Invite host</ButtonLink>;
   return (
-    <OperatorButton
-      aria-label={`Show plan: ${way.title}`}
-      onClick={() => confirmAction({ ...way, onDone })}
-    >
+    <ActionButton of={{ ...way, onDone }} aria-label={`Show plan: ${way.title}`}>
       Show plan
-    </OperatorButton>
+    </ActionButton>
   );
 }

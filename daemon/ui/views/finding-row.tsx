@@ -10,7 +10,7 @@ import { Age } from '../parts/age.tsx';
 import { Badge } from '../parts/status.tsx';
 import { Row } from '../parts/data-table.tsx';
 import { lastLineBeforeExit } from '../parts/line-before-exit.ts';
-import { OperatorButton } from '../parts/buttons.tsx';
+import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { Problem, Reason } from '../parts/messages.tsx';
 import { toneOfWork } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
@@ -53,13 +53,12 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
         since !== null && <Age of={since} />,
         <div class="buttons">
           {service !== undefined && (
-            <button
-              type="button"
+            <Button
               aria-expanded={isOpen}
               onClick={() => setQuery({ ...logNames, log: isOpen ? null : finding.id })}
             >
               {isOpen ? 'Hide logs' : 'Logs'}
-            </button>
+            </Button>
           )}
           {place !== null && (
             <a class="button" href={place.address} aria-label={`${place.word}: ${subject}`}>

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { ActionButton, OperatorButton } from '../parts/buttons.tsx';
+import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import {
   drain,
@@ -21,17 +21,19 @@ import { size, shortenCause, sentence } from '../parts/format.ts';
 import { store, rolesNow } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge, WorkBadge, StatusIcon } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { DataTable, Row, ListTable } from '../parts/data-table.tsx';
 import { Dialog } from '../parts/dialog.tsx';
 import { bound, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
-import { Reason, MessageText } from '../parts/messages.tsx';
+import { Reason, Paragraph } from '../parts/messages.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../operations/hosts/host-answers.ts';
 import type { Params } from '../client/api.ts';
+import { Card } from '../parts/page.tsx';
+import { NameLink } from '../parts/links.tsx';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];
@@ -121,17 +123,14 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
 function Note({ name, note }: { readonly name: string; readonly note: HostNote }) {
   const { label, text, todo, ack } = note;
   return (
-    <section class="card about" aria-label={statusLabel(label)}>
-      <h2>{statusLabel(label)}</h2>
-      <p>
-        <MessageText text={`${sentence(text)} ${sentence(todo)}`} />
-      </p>
+    <Card title={statusLabel(label)} class="about">
+      <Paragraph text={`${sentence(text)} ${sentence(todo)}`} />
       {ack !== undefined && (
         <div class="buttons">
           <ActionButton of={acknowledgeNote(name, ack)} />
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -140,8 +139,11 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
   const { since, endsWithBoot, left } = drain;
   const isHeld = left.some(({ code }) => code === 'window');
   return (
-    <section class="card about" aria-labelledby="drained">
-      <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}</h2>
+    <Card
+      id="drained"
+      title={left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}
+      class="about"
+    >
       <p>
         No new instances are placed on {name} until {endsWithBoot ? 'it reboots' : 'you undrain it'}
         .
@@ -153,25 +155,20 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
         )}
       </p>
       {left.length > 0 && (
-        <DataTable label="Remaining instances" columns={drainColumns}>
-          {left.map(({ instance, reason, stays, code }) => (
-            <Row
-              key={instance}
-              cells={[
-                <b>{instance}</b>,
-                <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
-                <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="Remaining instances" columns={drainColumns} rows={left} by="instance">
+          {({ instance, reason, stays, code }) => [
+            <b>{instance}</b>,
+            <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
+            <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
+          ]}
+        </ListTable>
       )}
       {isHeld && (
         <div class="buttons">
           <ActionButton of={drainNow(name, { endsWithBoot })} />
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -235,8 +232,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
 function Instances({ host: { silentSince, instances } }: { readonly host: LiveHost }) {
   const rows = store.instances.all();
   return (
-    <section class="card" aria-labelledby="instances">
-      <h2 id="instances">{silentSince === null ? 'Instances' : 'Last known instances'}</h2>
+    <Card id="instances" title={silentSince === null ? 'Instances' : 'Last known instances'}>
       {rows.length === 0 && (
         <p class="muted">{instances > 0 ? 'Loading instances…' : 'No instances.'}</p>
       )}
@@ -247,7 +243,7 @@ function Instances({ host: { silentSince, instances } }: { readonly host: LiveHo
           ))}
         </DataTable>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -271,9 +267,7 @@ function InstanceLine({ row }: { readonly row: InstanceRow }) {
   return (
     <Row
       cells={[
-        <a class="name" href={at(['services', service])}>
-          {instance}
-        </a>,
+        <NameLink href={at(['services', service])}>{instance}</NameLink>,
         <WorkBadge condition={condition} />,
         <>
           {reason !== null && <Reason text={reason} />}
@@ -318,9 +312,7 @@ function HostRoles({ host }: { readonly host: LiveHost }) {
           return (
             <li key={role}>
               <span>{role}</span>
-              <button type="button" onClick={() => closeAndConfirm(action)}>
-                {has ? 'Remove' : 'Add'}
-              </button>
+              <Button onClick={() => closeAndConfirm(action)}>{has ? 'Remove' : 'Add'}</Button>
             </li>
           );
         })}

@@ -15,6 +15,7 @@ import { lastOf } from '../parts/load.tsx';
 import { StatusIcon } from '../parts/status.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
+import { NameLink } from '../parts/links.tsx';
 
 const columns = ['Host', 'Status', 'Roles', 'Instances', 'CPU', 'Memory', 'Disk'];
 /**
@@ -56,9 +57,7 @@ function HostRow({ id, isMeasured }: { readonly id: string; readonly isMeasured:
     <Row
       cells={[
         <>
-          <a class="name" href={at(['hosts', name])}>
-            {name}
-          </a>
+          <NameLink href={at(['hosts', name])}>{name}</NameLink>
           {isSelf && <span class="muted"> (this host)</span>}
           <small>{addresses[0]}</small>
         </>,

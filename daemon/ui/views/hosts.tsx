@@ -1,12 +1,12 @@
 import type { LiveHost } from '../../live/topics.ts';
 import { store } from '../data/store.ts';
-import { Filter } from '../parts/filters.tsx';
-import { matches } from '../parts/matches.ts';
+import { Filter, filtered } from '../parts/filters.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { route, at } from '../route.ts';
 import { HostPage } from './host-page.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
 import { lazy } from '../parts/lazy.tsx';
+import { ButtonLink } from '../parts/links.tsx';
 
 const InviteHost = lazy(() => import('./invite-host.tsx'));
 
@@ -20,15 +20,13 @@ export function Hosts() {
 function HostList() {
   const all = store.hosts.all();
   const wanted = route.value.query.get('find') ?? '';
-  const shown = all.filter((host) => matches(wanted, searchTerms(host))).toSorted(byHealth);
+  const shown = filtered(all, searchTerms).toSorted(byHealth);
   return (
     <>
       <div class="over-list">
         <h1>Hosts</h1>
         <Filter label="Filter hosts" hint="name, status, role, address" />
-        <a class="button" href={at(['machines'])}>
-          Add machines
-        </a>
+        <ButtonLink href={at(['machines'])}>Add machines</ButtonLink>
         <a class="button main" href={at(['hosts', 'invite'])}>
           Invite host
         </a>
@@ -58,10 +56,8 @@ function SingleHostHint() {
         such as databases can fail over too.
       </p>
       <p>
-        <a class="button" href={at(['hosts', 'invite'])}>
-          Invite host
-        </a>{' '}
-        or run <code>trellis invite</code>
+        <ButtonLink href={at(['hosts', 'invite'])}>Invite host</ButtonLink> or run{' '}
+        <code>trellis invite</code>
       </p>
     </section>
   );

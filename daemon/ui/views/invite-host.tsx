@@ -4,7 +4,7 @@ import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import type { InviteAnswer, InvitedHost } from '../../operations/cluster/invite-answers.ts';
 import { Warning, Problem } from '../parts/messages.tsx';
-import { Field, Check, bound, submitting } from '../parts/forms.tsx';
+import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';
 import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
 import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
@@ -13,11 +13,12 @@ import { duration, capitalizeMessage } from '../parts/format.ts';
 import { firstRole } from '../data/first-role.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { OperatorButton } from '../parts/buttons.tsx';
+import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { StatusIcon } from '../parts/status.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
+import { Card } from '../parts/page.tsx';
+import { ListTable } from '../parts/data-table.tsx';
 
 const pollIntervalMs = 1_500;
 
@@ -47,7 +48,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   const { answer } = useAnswer('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
-    const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
+    const given = { roles: wordsOf(roles), uses: Number(uses.value) };
     const hold = isHeld.value && { hold: true };
     const witness = isWitness.value && { witness: true, roles: [] };
     onMade(await call('invite/create', { ...given, ...hold, ...witness }));
@@ -55,11 +56,7 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
       <p>The new host needs Debian 12 or 13. Missing packages are installed automatically.</p>
-      <Check
-        word="Witness: the host only votes, and needs no Docker"
-        isOn={isWitness.value}
-        onChange={(isOn) => (isWitness.value = isOn)}
-      />
+      <Switch word="Witness: the host only votes, and needs no Docker" isOn={isWitness} />
       {!isWitness.value && (
         <Field
           label="Roles"
@@ -76,10 +73,9 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
         Number of hosts
         <input type="number" min="1" max="1000" required {...bound(uses)} />
       </label>
-      <Check
+      <Switch
         word="Hold the host without roles or secrets until an operator accepts it"
-        isOn={isHeld.value}
-        onChange={(isOn) => (isHeld.value = isOn)}
+        isOn={isHeld}
       />
       <Problem text={problem.value} />
       <div class="buttons">
@@ -140,9 +136,7 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
         </p>
       ))}
       <div class="buttons">
-        <button type="button" onClick={onAgain}>
-          Create another
-        </button>
+        <Button onClick={onAgain}>Create another</Button>
         <CopyButton text={command} />
       </div>
       <ul aria-live="polite" class="progress">
@@ -179,29 +173,23 @@ function Invitations({ newest }: { readonly newest: string | null }) {
   );
   if (open.length === 0 && problem === null) return null;
   return (
-    <section class="card form" aria-labelledby="invitations">
-      <h2 id="invitations">Active invitations</h2>
+    <Card id="invitations" title="Active invitations" class="form">
       <Problem text={problem} />
-      <DataTable label="Invitations" columns={columns}>
-        {open.map((row) => (
-          <Row
-            key={row.id}
-            cells={[
-              <code>{row.id.slice(0, 8)}</code>,
-              row.roles.join(', ') || 'None',
-              `${row.used} of ${row.uses}`,
-              duration(Date.parse(row.expiresAt) - nowMs.value),
-              row.madeBy,
-              <OperatorButton
-                aria-label={`Revoke ${row.id.slice(0, 8)}`}
-                onClick={() => change(() => call('invite/revoke', { id: row.id }))}
-              >
-                Revoke
-              </OperatorButton>,
-            ]}
-          />
-        ))}
-      </DataTable>
-    </section>
+      <ListTable label="Invitations" columns={columns} rows={open} by="id">
+        {(row) => [
+          <code>{row.id.slice(0, 8)}</code>,
+          row.roles.join(', ') || 'None',
+          `${row.used} of ${row.uses}`,
+          duration(Date.parse(row.expiresAt) - nowMs.value),
+          row.madeBy,
+          <OperatorButton
+            aria-label={`Revoke ${row.id.slice(0, 8)}`}
+            onClick={() => change(() => call('invite/revoke', { id: row.id }))}
+          >
+            Revoke
+          </OperatorButton>,
+        ]}
+      </ListTable>
+    </Card>
   );
 }

@@ -20,6 +20,8 @@ import { ServiceLinks } from '../parts/links.tsx';
 import { statusLabel, type Tone } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { noHolder } from '../../../crdt/older-reasons.ts';
+import { Empty } from '../parts/page.tsx';
+import { Button } from '../parts/buttons.tsx';
 
 type Lease = LiveRows['leases'];
 
@@ -38,15 +40,19 @@ export default function Leases() {
     <>
       <h1>Leases</h1>
       <Voters />
-      {rows.length === 0 && <None />}
+      {rows.length === 0 && (
+        <Empty title="No exclusive services">
+          A service with <code>exclusive: true</code>, such as a database, runs only on the host
+          that holds its lease. If that host fails, another host takes over within seconds, but
+          never before the first one has stopped the service.
+        </Empty>
+      )}
       {rows.length > 0 && (
-        <section class="card">
-          <DataTable label="Leases" columns={columns} class="leases">
-            {rows.toSorted(byUrgency).map(({ name }) => (
-              <LeaseRow key={name} name={name} />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Leases" columns={columns} class="leases" isCard>
+          {rows.toSorted(byUrgency).map(({ name }) => (
+            <LeaseRow key={name} name={name} />
+          ))}
+        </DataTable>
       )}
     </>
   );
@@ -62,19 +68,6 @@ function byUrgency(a: Lease, b: Lease): number {
     Number(toneOf(a) !== 'bad') - Number(toneOf(b) !== 'bad') ||
     Number(isPlanner(a)) - Number(isPlanner(b)) ||
     a.title.localeCompare(b.title, 'en')
-  );
-}
-
-function None() {
-  return (
-    <section class="card empty">
-      <h2>No exclusive services</h2>
-      <p>
-        A service with <code>exclusive: true</code>, such as a database, runs only on the host that
-        holds its lease. If that host fails, another host takes over within seconds, but never
-        before the first one has stopped the service.
-      </p>
-    </section>
   );
 }
 
@@ -125,14 +118,13 @@ function LeaseRow({ name }: { readonly name: string }) {
         others.join(', ') || 'None',
         problems.length > 0 && <Reason text={problems.join('; ')} />,
         <div class="buttons">
-          <button
-            type="button"
+          <Button
             aria-expanded={isOpen}
             aria-label={`History of ${title}`}
             onClick={() => setQuery({ lease: isOpen ? null : name })}
           >
             History
-          </button>
+          </Button>
           <HandOver title={title} others={others} not={not} />
           <Menu
             label={`More actions for ${title}`}
@@ -173,11 +165,7 @@ interface HandOverProps {
 
 function HandOver({ title, others, not }: HandOverProps) {
   if (not !== undefined || others.length === 0)
-    return (
-      <button type="button" disabled title={not ?? 'No other host can take over'}>
-        Hand over
-      </button>
-    );
+    return <Button not={not ?? 'No other host can take over'}>Hand over</Button>;
   return (
     <Menu
       label={`Hand over ${title}`}

@@ -11,6 +11,7 @@ import { store } from '../data/store.ts';
 import { Problem } from '../parts/messages.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 import { Connections } from '../parts/connections.tsx';
+import { Button } from '../parts/buttons.tsx';
 
 /** A fingerprint of the data that the map depends on. The map is reloaded when it changes. */
 const seen = computed(() =>
@@ -47,16 +48,10 @@ export default function ClusterMap() {
         </span>
         <div class="buttons">
           {lane !== null && (
-            <button type="button" onClick={() => setQuery({ lane: null, box: null })}>
-              Show full map
-            </button>
+            <Button onClick={() => setQuery({ lane: null, box: null })}>Show full map</Button>
           )}
-          <button type="button" onClick={() => print()}>
-            Print
-          </button>
-          <button type="button" onClick={savePdf}>
-            Download PDF
-          </button>
+          <Button onClick={() => print()}>Print</Button>
+          <Button onClick={savePdf}>Download PDF</Button>
         </div>
       </div>
       <Problem text={problem.value} />

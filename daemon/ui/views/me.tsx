@@ -11,19 +11,20 @@ import { forget, session } from '../data/session.ts';
 import { KeysSwitch } from '../frame/key-list.tsx';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.tsx';
+import { DataTable, Row, ListTable } from '../parts/data-table.tsx';
+import { bound, submitting, Select } from '../parts/forms.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
-import { OperatorButton } from '../parts/buttons.tsx';
+import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { Problem } from '../parts/messages.tsx';
-import { theme, type Theme } from '../theme.ts';
+import { theme } from '../theme.ts';
 import { SecondFactor } from './second-factor.tsx';
+import { Card } from '../parts/page.tsx';
 
-const themes: Readonly<Record<Theme, string>> = {
-  system: 'System default',
-  light: 'Light',
-  dark: 'Dark',
-};
+const themes = [
+  ['system', 'System default'],
+  ['light', 'Light'],
+  ['dark', 'Dark'],
+] as const;
 const loginColumns = ['Operator', 'Host', 'Expires in', 'Details', 'Actions'];
 
 export default function Me() {
@@ -36,9 +37,7 @@ export default function Me() {
         <span class="muted">
           Session expires in {duration(Date.parse(own.expiresAt) - nowMs.value)}
         </span>
-        <button type="button" onClick={() => void logOut()}>
-          Log out
-        </button>
+        <Button onClick={() => void logOut()}>Log out</Button>
       </div>
       <Logins />
       <SecondFactor operator={own.operator} />
@@ -54,16 +53,7 @@ function Preferences() {
       <h2 id="look">Preferences</h2>
       <label>
         Theme
-        <select
-          value={theme}
-          onChange={(event) => (theme.value = event.currentTarget.value as Theme)}
-        >
-          {Object.entries(themes).map(([value, word]) => (
-            <option key={value} value={value}>
-              {word}
-            </option>
-          ))}
-        </select>
+        <Select value={theme.value} choices={themes} onChange={(one) => (theme.value = one)} />
       </label>
       <KeysSwitch>
         Enable single-key shortcuts (press <kbd>?</kbd> to list them)
@@ -86,8 +76,7 @@ function Logins() {
   const { list, problem, change } = useEditableList(() => call('operator/logins', {}));
   const { logins = [], unheard = [] } = list ?? {};
   return (
-    <section class="card" aria-labelledby="logins">
-      <h2 id="logins">Active sessions</h2>
+    <Card id="logins" title="Active sessions">
       <p class="muted">Revoking a session also closes its shells and log streams.</p>
       <Problem text={problem} />
       {list === null && problem === null && <p class="muted">Loading…</p>}
@@ -107,7 +96,7 @@ function Logins() {
           {host} {reason}, so its sessions may not be listed.
         </p>
       ))}
-    </section>
+    </Card>
   );
 }
 
@@ -133,9 +122,9 @@ function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginPr
         host,
         left,
         isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
-        <button type="button" disabled={not !== undefined} title={not} onClick={() => onEnd(id)}>
+        <Button not={not} onClick={() => onEnd(id)}>
           Revoke
-        </button>,
+        </Button>,
       ]}
     />
   );
@@ -169,21 +158,16 @@ function Displays() {
       </p>
       <Problem text={problem} />
       {list !== null && list.length > 0 && (
-        <DataTable label="Wall displays" columns={displayColumns}>
-          {list.map((row) => (
-            <Row
-              key={row.name}
-              cells={[
-                <b>{row.name}</b>,
-                <Clock of={row.since} />,
-                row.operator,
-                <OperatorButton aria-label={`Remove ${row.name}`} onClick={() => remove(row)}>
-                  Remove
-                </OperatorButton>,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="Wall displays" columns={displayColumns} rows={list} by="name">
+          {(row) => [
+            <b>{row.name}</b>,
+            <Clock of={row.since} />,
+            row.operator,
+            <OperatorButton aria-label={`Remove ${row.name}`} onClick={() => remove(row)}>
+              Remove
+            </OperatorButton>,
+          ]}
+        </ListTable>
       )}
       {made.value !== null && <DisplayLink {...made.value} />}
       <form class="buttons" onSubmit={submitting(() => change(add))}>

@@ -22,6 +22,8 @@ import { findingColumns, FindingRow } from './finding-row.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
 import { serviceTotals } from '../../operations/services/health-classes.ts';
 import { count } from '../../../crdt/listed.ts';
+import { Card } from '../parts/page.tsx';
+import { ExpandButton } from '../parts/buttons.tsx';
 
 const findingsShown = 7;
 const hostsShown = 8;
@@ -54,8 +56,10 @@ function NeedsAttention() {
     ...seen.slice(0, findingsShown),
   ];
   return (
-    <section class="card" aria-labelledby="needs-attention">
-      <h2 id="needs-attention">{open.length === 0 ? calm : `Needs attention (${open.length})`}</h2>
+    <Card
+      id="needs-attention"
+      title={open.length === 0 ? calm : `Needs attention (${open.length})`}
+    >
       {all.length > 0 && (
         <DataTable label="Findings" columns={findingColumns} class="findings">
           {shown.map((finding) => (
@@ -64,11 +68,11 @@ function NeedsAttention() {
         </DataTable>
       )}
       {open.length > findingsShown && (
-        <button type="button" aria-expanded={isAll} onClick={() => (isAll.value = !isAll.value)}>
+        <ExpandButton isOpen={isAll}>
           {isAll.value ? 'Show fewer' : `Show ${open.length - findingsShown} more`}
-        </button>
+        </ExpandButton>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -124,13 +128,15 @@ function Totals() {
 function HostResources() {
   const hosts = store.hosts.all().toSorted(byHealth);
   return (
-    <section class="card" aria-labelledby="host-resources">
-      <div class="over-list">
-        <h2 id="host-resources">Host resources</h2>
-        {hosts.length > hostsShown && <a href={at(['hosts'])}>View all {hosts.length} hosts</a>}
-      </div>
+    <Card
+      id="host-resources"
+      title="Host resources"
+      beside={
+        hosts.length > hostsShown && <a href={at(['hosts'])}>View all {hosts.length} hosts</a>
+      }
+    >
       <HostTable hosts={hosts.slice(0, hostsShown)} />
-    </section>
+    </Card>
   );
 }
 
@@ -165,8 +171,7 @@ function FirstSteps() {
   ];
   if (steps.every(({ isDone }) => isDone)) return null;
   return (
-    <section class="card" aria-labelledby="first-steps">
-      <h2 id="first-steps">Getting started</h2>
+    <Card id="first-steps" title="Getting started">
       <ol class="new-cluster">
         {steps.map(({ isDone, word, path, command, why }) => (
           <li key={word}>
@@ -180,7 +185,7 @@ function FirstSteps() {
           </li>
         ))}
       </ol>
-    </section>
+    </Card>
   );
 }
 
@@ -191,11 +196,11 @@ function RecentActivity() {
   const { answer, problem } = useEdits(activityShown);
   const reported = recentActivity(store.events.all(), answer.value ?? [], activityShown);
   return (
-    <section class="card" aria-labelledby="recent-activity">
-      <div class="over-list">
-        <h2 id="recent-activity">Recent activity</h2>
-        <a href={at(['activity'])}>View all</a>
-      </div>
+    <Card
+      id="recent-activity"
+      title="Recent activity"
+      beside={<a href={at(['activity'])}>View all</a>}
+    >
       <Problem text={problem.value} />
       {reported.length === 0 ? (
         <p class="muted">No activity yet.</p>
@@ -213,6 +218,6 @@ function RecentActivity() {
           )}
         </DataTable>
       )}
-    </section>
+    </Card>
   );
 }

@@ -5,9 +5,11 @@ import { call } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.tsx';
+import { bound, submitting, Select } from '../parts/forms.tsx';
 import { Problem } from '../parts/messages.tsx';
+import { Card } from '../parts/page.tsx';
+import { Button } from '../parts/buttons.tsx';
+import { ListTable } from '../parts/data-table.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
   const { list, problem, change } = useEditableList(() => call('totp/status', {}));
@@ -30,8 +32,7 @@ export function SecondFactor({ operator }: { readonly operator: string }) {
     [made.value, passphrase.value, code.value] = [null, '', ''];
   };
   return (
-    <section class="card form" aria-labelledby="totp">
-      <h2 id="totp">Second factor</h2>
+    <Card id="totp" title="Second factor" class="form">
       <p class="muted">
         {isOn
           ? `Your logins over HTTPS need a code. Recovery codes left: ${own.recoveryCodes}.`
@@ -68,7 +69,7 @@ export function SecondFactor({ operator }: { readonly operator: string }) {
       {list !== null && missingPermission('admin') === undefined && (
         <Policy {...list} change={change} />
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -107,31 +108,30 @@ function Policy({ required, operators, change }: PolicyProps) {
     <>
       <label>
         Required for
-        <select
+        <Select
           value={required}
-          onChange={({ currentTarget: { value: who } }) =>
-            change(() => call('totp/require', { who: who as typeof required }))
-          }
-        >
-          <option value="off">Nobody</option>
-          <option value="admins">Admins</option>
-          <option value="all">All operators</option>
-        </select>
+          choices={[
+            ['off', 'Nobody'],
+            ['admins', 'Admins'],
+            ['all', 'All operators'],
+          ]}
+          onChange={(who) => change(() => call('totp/require', { who }))}
+        />
       </label>
-      <DataTable label="Second factors" columns={['Operator', 'Second factor', 'Actions']}>
-        {operators.map(({ name, isEnabled, isRequired }) => (
-          <Row
-            key={name}
-            cells={[
-              <b>{name}</b>,
-              isEnabled ? 'On' : isRequired ? 'Off; cannot log in over HTTPS' : 'Off',
-              <button type="button" disabled={!isEnabled} onClick={() => reset(name)}>
-                Reset
-              </button>,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Second factors"
+        columns={['Operator', 'Second factor', 'Actions']}
+        rows={operators}
+        by="name"
+      >
+        {({ name, isEnabled, isRequired }) => [
+          <b>{name}</b>,
+          isEnabled ? 'On' : isRequired ? 'Off; cannot log in over HTTPS' : 'Off',
+          <Button disabled={!isEnabled} onClick={() => reset(name)}>
+            Reset
+          </Button>,
+        ]}
+      </ListTable>
     </>
   );
 }

@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { count } from '../../../crdt/listed.ts';
 import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
-import { Choice, choicesOf, Filter as Words } from '../parts/filters.tsx';
+import { Choice, choicesOf, Filter as Words, NameChoice } from '../parts/filters.tsx';
 import { Icon } from '../parts/icon.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { statusLabel } from '../parts/tone.ts';
@@ -23,6 +23,8 @@ import { arrange, keepOrder, projectName, projectOf } from '../services/list-ord
 import { ServiceGroup } from '../services/service-group.tsx';
 import { Service } from './service.tsx';
 import { serviceTotals } from '../../operations/services/health-classes.ts';
+import { Button } from '../parts/buttons.tsx';
+import { ButtonLink } from '../parts/links.tsx';
 
 const ServiceNew = lazy(() => import('./service-new.tsx'));
 const ServiceEdit = lazy(() => import('./service-edit.tsx'));
@@ -84,9 +86,7 @@ function Groups({ filter }: { readonly filter: Filter }) {
         {moved > 0 && (
           <>
             {count(moved, 'row is', 'rows are')} out of order.{' '}
-            <button type="button" onClick={sort}>
-              Sort again
-            </button>
+            <Button onClick={sort}>Sort again</Button>
           </>
         )}
       </p>
@@ -153,18 +153,13 @@ function FilterBar({ filter }: { readonly filter: Filter }) {
         all="All projects"
         choices={sources.map((source) => [projectInAddress(source), projectName(source)])}
       />
-      <Choice
-        name="host"
-        all="All hosts"
-        choices={choicesOf(store.hosts.all().map(({ name }) => name))}
-      />
+      <NameChoice of="host" />
       {isFiltering(filter) && (
-        <button
-          type="button"
+        <Button
           onClick={() => setQuery(Object.fromEntries(filterNames.map((name) => [name, null])))}
         >
           Clear filters
-        </button>
+        </Button>
       )}
     </search>
   );
@@ -194,9 +189,7 @@ function FirstSteps() {
           <p>
             Upload or paste the file. A <code>docker run</code> command also works.
           </p>
-          <a class="button" href={at(['services', 'new'], { by: 'file' })}>
-            Add from a file
-          </a>
+          <ButtonLink href={at(['services', 'new'], { by: 'file' })}>Add from a file</ButtonLink>
         </li>
         <li>
           <h2>From the command line</h2>

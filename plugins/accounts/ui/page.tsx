@@ -1,17 +1,17 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice, type ActionCall } from '../../../daemon/ui/actions/action.ts';
+import { notice, type ActionCall, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, optional, ActionForm, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
 import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const pollIntervalMs = 5_000;
 const keyColumns = ['Comment', 'Fingerprint', 'Actions'];
@@ -34,10 +34,9 @@ export default function Accounts() {
         <AdminButton label="Add account" onClick={() => (adding.value = '')} />
       </PageHead>
       {accounts.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No accounts yet</h2>
-          <p>An account lets a person log in to the hosts with their SSH key.</p>
-        </section>
+        <Empty title="No accounts yet">
+          An account lets a person log in to the hosts with their SSH key.
+        </Empty>
       )}
       {accounts.data?.map((row) => (
         <Account key={row.name} row={row} onAddKey={() => (adding.value = row.name)} />
@@ -66,22 +65,17 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
           {!isEditable && ` · Declared in ${source}`}
         </span>
       </div>
-      <DataTable label={`Keys of ${name}`} columns={keyColumns}>
-        {keys.map(({ fingerprint, comment, options }) => (
-          <Row
-            key={fingerprint}
-            cells={[
-              comment,
-              <>
-                <code>{fingerprint}</code>
-                {options !== '' && <small>{options}</small>}
-              </>,
-              isEditable &&
-                button('Remove key', { call: 'account/rm', params: { name, key: fingerprint } }),
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable label={`Keys of ${name}`} columns={keyColumns} rows={keys} by="fingerprint">
+        {({ fingerprint, comment, options }) => [
+          comment,
+          <>
+            <code>{fingerprint}</code>
+            {options !== '' && <small>{options}</small>}
+          </>,
+          isEditable &&
+            button('Remove key', { call: 'account/rm', params: { name, key: fingerprint } }),
+        ]}
+      </ListTable>
       <DataTable label={`Hosts of ${name}`} columns={hostColumns}>
         {groups.map(([key, own]) => (
           <Row
@@ -108,56 +102,39 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
   );
 }
 
-function AddDialog({
-  account,
-  onClose,
-}: {
-  readonly account: string;
-  readonly onClose: () => void;
-}) {
+function AddDialog({ account, onClose }: Closable & { readonly account: string }) {
   // The form is not saved as a draft, because people paste private keys by mistake.
   const [name, role, text] = [useSignal(account), useSignal(''), useSignal('')];
   const sudo = useSignal(false);
   const parsed = parseKeys(text.value);
   const isComplete = 'keys' in parsed && parsed.keys.length > 0 && name.value.trim() !== '';
   const title = account === '' ? 'Add account' : `Add key to ${account}`;
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    const where = role.value.trim() === '' ? {} : { role: role.value.trim() };
-    const params = { name: name.value.trim(), keys: [text.value], sudo: sudo.value, ...where };
-    const done = `Updated the access of ${params.name}`;
-    confirmAction({ title, call: 'account/add', params, word: 'Grant access', done });
+  const params = {
+    name: name.value.trim(),
+    keys: [text.value],
+    sudo: sudo.value,
+    role: optional(role),
   };
+  const done = `Updated the access of ${params.name}`;
+  const action: Action = { title, call: 'account/add', params, word: 'Grant access', done };
   const roles = [...new Set(store.hosts.all().flatMap((host) => host.roles))];
   return (
-    <Dialog title={title} isWide onClose={onClose}>
-      <form onSubmit={submit}>
-        {account === '' && <Field label="User name" text={name} />}
-        <Field
-          label="Public keys"
-          text={text}
-          rows={4}
-          isCode
-          hint="The contents of a file such as ~/.ssh/id_ed25519.pub"
-          fault={'fault' in parsed ? `This text ${parsed.fault.replaceAll('`', '')}` : undefined}
-        />
-        {account === '' && (
-          <>
-            <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
-            <Check
-              word="Allow sudo without a password"
-              isOn={sudo.value}
-              onChange={(isOn) => (sudo.value = isOn)}
-            />
-          </>
-        )}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={!isComplete}>
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <ActionForm action={action} disabled={!isComplete} isWide onClose={onClose}>
+      {account === '' && <Field label="User name" text={name} />}
+      <Field
+        label="Public keys"
+        text={text}
+        rows={4}
+        isCode
+        hint="The contents of a file such as ~/.ssh/id_ed25519.pub"
+        fault={'fault' in parsed ? `This text ${parsed.fault.replaceAll('`', '')}` : undefined}
+      />
+      {account === '' && (
+        <>
+          <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
+          <Switch word="Allow sudo without a password" isOn={sudo} />
+        </>
+      )}
+    </ActionForm>
   );
 }

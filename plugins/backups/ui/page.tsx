@@ -1,15 +1,15 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty, Card } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 
@@ -37,25 +37,20 @@ export default function Backups() {
   const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
   return (
     <>
-      <PageHead title="Backups" of={all}>
-        {null}
-      </PageHead>
+      <PageHead title="Backups" of={all} />
       {all.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No repositories yet</h2>
-          <p>
-            To back up storage, add a repository with <code>trellis repository add</code>.
-          </p>
-        </section>
+        <Empty title="No repositories yet">
+          To back up storage, add a repository with <code>trellis repository add</code>.
+        </Empty>
       )}
       {all.data?.map((row) => (
         <Repository key={row.name} row={row} />
       ))}
-      <section class="card" aria-labelledby="cluster-backup">
-        <div class="over-list">
-          <h2 id="cluster-backup">Configuration and secrets</h2>
-          <ActionButton of={backUp}>Back up now…</ActionButton>
-        </div>
+      <Card
+        id="cluster-backup"
+        title="Configuration and secrets"
+        beside={<ActionButton of={backUp}>Back up now…</ActionButton>}
+      >
         <Problem text={cluster.problem.value} />
         {!isDaily && (
           <p class="muted">
@@ -63,13 +58,16 @@ export default function Backups() {
           </p>
         )}
         {targets.length > 0 && (
-          <DataTable label="Copies of the cluster backup" columns={columns.slice(0, -1)}>
-            {targets.map((one) => (
-              <Row key={one.target} cells={[one.target, ...statusCells(one, '')]} />
-            ))}
-          </DataTable>
+          <ListTable
+            label="Copies of the cluster backup"
+            columns={columns.slice(0, -1)}
+            rows={targets}
+            by="target"
+          >
+            {(one) => [one.target, ...statusCells(one, '')]}
+          </ListTable>
         )}
-      </section>
+      </Card>
     </>
   );
 }
@@ -112,11 +110,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
   const backUp = (one: string) =>
     run(`Back up ${one}`, 'backup/run', { storage: one }, `Backed up ${one}`);
   return (
-    <section class="card" aria-labelledby={`repository-${name}`}>
-      <div class="over-list">
-        <h2 id={`repository-${name}`}>{name}</h2>
-        <span class="muted">{url}</span>
-      </div>
+    <Card id={`repository-${name}`} title={name} beside={<span class="muted">{url}</span>}>
       <DataTable label={`Status of ${name}`} columns={columns}>
         {storage.map((one) => (
           <Row
@@ -144,12 +138,12 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
         />
       </DataTable>
       <div class="buttons">
-        <button type="button" onClick={() => (isListed.value = !isListed.value)}>
+        <Button onClick={() => (isListed.value = !isListed.value)}>
           {isListed.value ? 'Hide backups' : 'Show backups'}
-        </button>
+        </Button>
       </div>
       {isListed.value && <List name={name} refresh={storage.map((s) => s.lastGoodAt).join()} />}
-    </section>
+    </Card>
   );
 }
 

@@ -3,8 +3,9 @@ import { useSignal } from '@preact/signals';
 import { Field, ActionForm, optional } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
-export function AddPoolDialog({ onClose }: { readonly onClose: () => void }) {
+export function AddPoolDialog({ onClose }: Closable) {
   const [host, size, path, disk] = [useSignal(''), useSignal(''), useSignal(''), useSignal('')];
   const action: Action = {
     title: 'Add a pool',
@@ -28,13 +29,7 @@ export function AddPoolDialog({ onClose }: { readonly onClose: () => void }) {
   );
 }
 
-export function GrowDialog({
-  name,
-  onClose,
-}: {
-  readonly name: string;
-  readonly onClose: () => void;
-}) {
+export function GrowDialog({ name, onClose }: Closable & { readonly name: string }) {
   const size = useSignal('');
   const action: Action = {
     title: `Grow ${name}`,

@@ -10,7 +10,7 @@ import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   'in sync': 'ok',
@@ -31,25 +31,21 @@ export default function Pools() {
         <AdminButton label="Add pool" onClick={() => (isAdding.value = true)} />
       </PageHead>
       {polled.data && pools.length === 0 && (
-        <section class="card empty">
-          <h2>No pools yet</h2>
-          <p>
-            A pool is disk space that a host offers for iSCSI volumes. With pools on two hosts, a
-            database can fail over without losing a write.
-          </p>
-        </section>
+        <Empty title="No pools yet">
+          A pool is disk space that a host offers for iSCSI volumes. With pools on two hosts, a
+          database can fail over without losing a write.
+        </Empty>
       )}
       {pools.length > 0 && (
-        <section class="card">
-          <DataTable
-            label="Pools"
-            columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
-          >
-            {pools.map((one) => (
-              <Pool key={one.name} row={one} />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable
+          label="Pools"
+          columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
+          isCard
+        >
+          {pools.map((one) => (
+            <Pool key={one.name} row={one} />
+          ))}
+        </DataTable>
       )}
       {volumes.length > 0 && (
         <section class="card">

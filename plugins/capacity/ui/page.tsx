@@ -2,16 +2,17 @@
 import { useSignal } from '@preact/signals';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { MessageText, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
 import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const tones = {
   starting: 'warn',
@@ -24,52 +25,39 @@ const tones = {
 export default function Capacity() {
   const polled = usePolled('capacity/show', {}, 3_000, notice.value?.hash ?? '');
   const dialog = useSignal<'move' | 'split' | null>(null);
-  const not = missingPermission('operator');
   const onClose = (): void => void (dialog.value = null);
   const { services, roles } = polled.data ?? {};
   return (
     <>
       <PageHead title="Capacity" of={polled}>
         <div class="buttons">
-          <button
-            type="button"
-            disabled={not !== undefined}
-            title={not}
-            onClick={() => (dialog.value = 'move')}
-          >
-            Move instance
-          </button>
-          <button
-            type="button"
-            disabled={not !== undefined}
-            title={not}
-            onClick={() => (dialog.value = 'split')}
-          >
-            Split service
-          </button>
+          <OperatorButton onClick={() => (dialog.value = 'move')}>Move instance</OperatorButton>
+          <OperatorButton onClick={() => (dialog.value = 'split')}>Split service</OperatorButton>
         </div>
       </PageHead>
       {services && (
-        <section class="card" aria-label="Autoscaling">
-          <h2>Autoscaling</h2>
+        <Card title="Autoscaling">
           {services.length === 0 ? (
             <p>
               To make a service follow its load, give it a range in <code>count</code> and a target
               in <code>scale</code>.
             </p>
           ) : (
-            <DataTable label="Autoscaled services" columns={serviceColumns}>
-              {services.map((one) => (
-                <Row key={one.service} cells={serviceCells(one)} />
-              ))}
-            </DataTable>
+            <ListTable
+              label="Autoscaled services"
+              columns={serviceColumns}
+              rows={services}
+              by="service"
+            >
+              {(one) => serviceCells(one)}
+            </ListTable>
           )}
           {roles?.length === 0 && (
             <p>
               To rent hosts when instances do not fit, give their role a <code>provider</code>.
             </p>
           )}
-        </section>
+        </Card>
       )}
       {roles?.map((one) => (
         <Machines key={one.role} role={one} />
@@ -83,32 +71,29 @@ export default function Capacity() {
 function Machines({ role }: { readonly role: RentingRole }) {
   const title = `Rented machines of ${role.role}`;
   return (
-    <section class="card" aria-label={title}>
-      <h2>{title}</h2>
+    <Card title={title}>
       {[describeProvider(role), ...roleNotes(role)].map((text) => (
-        <p key={text}>
-          <MessageText text={capitalize(text)} />
-        </p>
+        <Paragraph key={text} text={capitalize(text)} />
       ))}
       {role.machines.length > 0 && (
-        <DataTable label={`Machines of ${role.role}`} columns={['Machine', 'State', 'Reason']}>
-          {role.machines.map(({ name, state, reason, todo }) => (
-            <Row
-              key={name}
-              cells={[
-                name,
-                <Badge tone={tones[state]} label={capitalize(state)} />,
-                <MessageText text={capitalize(reason) + (todo && `; ${todo}`)} />,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable
+          label={`Machines of ${role.role}`}
+          columns={['Machine', 'State', 'Reason']}
+          rows={role.machines}
+          by="name"
+        >
+          {({ name, state, reason, todo }) => [
+            name,
+            <Badge tone={tones[state]} label={capitalize(state)} />,
+            <MessageText text={capitalize(reason) + (todo && `; ${todo}`)} />,
+          ]}
+        </ListTable>
       )}
-    </section>
+    </Card>
   );
 }
 
-function MoveDialog({ onClose }: { readonly onClose: () => void }) {
+function MoveDialog({ onClose }: Closable) {
   const [instance, to] = [useSignal(''), useSignal('')];
   const params = { instance: instance.value.trim(), to: to.value.trim() };
   const action: Action = {
@@ -127,7 +112,7 @@ function MoveDialog({ onClose }: { readonly onClose: () => void }) {
   );
 }
 
-function SplitDialog({ onClose }: { readonly onClose: () => void }) {
+function SplitDialog({ onClose }: Closable) {
   const [service, role] = [useSignal(''), useSignal('')];
   const params = { service: service.value.trim(), role: role.value.trim() };
   const action: Action = {

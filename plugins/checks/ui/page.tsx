@@ -3,17 +3,16 @@ import { useSignal } from '@preact/signals';
 import { firstOf } from '../../../crdt/listed.ts';
 import { usePolled, useAnswer, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
+import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import type { HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
-import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { AdminButton, OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
 const systemColumns = ['Host', 'Hardware hash', 'Installed', 'Updates'];
@@ -40,32 +39,24 @@ export default function Checks() {
           Add your own in the <code>checks</code> section of a file.
         </span>
       </PageHead>
-      <section class="card">
-        <DataTable label="Checks" columns={checkColumns}>
-          {list.data?.checks.map((row) => (
-            <CheckLine
-              key={row.name}
-              row={row}
-              onRan={() => revision.value++}
-              onReview={() => (reviewed.value = row.name)}
-            />
-          ))}
-        </DataTable>
-      </section>
-      <section class="card" aria-labelledby="systems">
-        <h2 id="systems">Systems</h2>
-        <DataTable label="Systems" columns={systemColumns}>
-          {list.data?.systems.map(({ host, details }) => (
-            <Row
-              key={host}
-              cells={[
-                <b>{host}</b>,
-                ...['hardware', 'installed', 'updates'].map((key) => details[key] ?? 'Unknown'),
-              ]}
-            />
-          ))}
-        </DataTable>
-      </section>
+      <DataTable label="Checks" columns={checkColumns} isCard>
+        {list.data?.checks.map((row) => (
+          <CheckLine
+            key={row.name}
+            row={row}
+            onRan={() => revision.value++}
+            onReview={() => (reviewed.value = row.name)}
+          />
+        ))}
+      </DataTable>
+      <Card id="systems" title="Systems">
+        <ListTable label="Systems" columns={systemColumns} rows={list.data?.systems} by="host">
+          {({ host, details }) => [
+            <b>{host}</b>,
+            ...['hardware', 'installed', 'updates'].map((key) => details[key] ?? 'Unknown'),
+          ]}
+        </ListTable>
+      </Card>
       {reviewed.value !== null && (
         <Changes name={reviewed.value} onClose={() => (reviewed.value = null)} />
       )}
@@ -97,7 +88,6 @@ function CheckLine({
     onReview();
   };
   const groups = groupHosts(hosts);
-  const noOperator = missingPermission('operator');
   return (
     <Row
       expanded={
@@ -124,14 +114,9 @@ function CheckLine({
             {hosts.some(({ hasChanges }) => hasChanges) && (
               <AdminButton label="Review changes" onClick={review} />
             )}
-            <button
-              type="button"
-              disabled={isBusy.value || noOperator !== undefined}
-              title={noOperator}
-              onClick={() => void attempt(run)}
-            >
+            <OperatorButton disabled={isBusy.value} onClick={() => void attempt(run)}>
               {isBusy.value ? 'Running…' : 'Run now'}
-            </button>
+            </OperatorButton>
           </div>
         ),
       ]}
@@ -139,7 +124,7 @@ function CheckLine({
   );
 }
 
-function Changes({ name, onClose }: { readonly name: string; readonly onClose: () => void }) {
+function Changes({ name, onClose }: Closable & { readonly name: string }) {
   const { answer, problem } = useAnswer('check/diff', { name });
   const request = useRequest();
   const accept = (id: string): void =>
@@ -149,32 +134,26 @@ function Changes({ name, onClose }: { readonly name: string; readonly onClose: (
       {answer.value?.hosts.map(({ host, changes, note }) => (
         <section key={host}>
           <h3>{host}</h3>
-          <DataTable label={`Changes on ${host}`} columns={changeColumns}>
-            {changes.map((one) => (
-              <Row
-                key={one.item}
-                cells={[
-                  <code>{shorten(one.item)}</code>,
-                  statusLabel(kindOf(one)),
-                  shorten(one.accepted),
-                  shorten(one.current),
-                ]}
-              />
-            ))}
-          </DataTable>
+          <ListTable label={`Changes on ${host}`} columns={changeColumns} rows={changes} by="item">
+            {(one) => [
+              <code>{shorten(one.item)}</code>,
+              statusLabel(kindOf(one)),
+              shorten(one.accepted),
+              shorten(one.current),
+            ]}
+          </ListTable>
           {note !== '' && <p class="warning">{note}</p>}
         </section>
       ))}
       <Problem text={problem.value ?? request.problem.value} />
       <div class="buttons">
-        <button
-          type="button"
+        <Button
           class="main"
           disabled={answer.value === null || request.isBusy.value}
           onClick={() => accept(answer.value!.id)}
         >
           Accept changes
-        </button>
+        </Button>
       </div>
     </Dialog>
   );

@@ -6,16 +6,16 @@ import { useSignal } from '@preact/signals';
 import type { FileRow, ValueRow } from '../operations/files-answers.ts';
 import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Filter } from '../../../daemon/ui/parts/filters.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
-import { at, route } from '../../../daemon/ui/route.ts';
+import { at } from '../../../daemon/ui/route.ts';
 import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card, Empty } from '../../../daemon/ui/parts/page.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import { ActionForm, Select } from '../../../daemon/ui/parts/forms.tsx';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;
@@ -29,28 +29,31 @@ export default function Files() {
   const problem = values.problem ?? files.problem.value;
   const data = values.data === null ? null : files.answer.value;
   const count = (values.data?.length ?? 0) + (files.answer.value?.length ?? 0);
-  const wanted = route.value.query.get('find') ?? '';
-  const shownValues = (values.data ?? []).filter((row) =>
-    matches(wanted, [row.name, row.description, ...row.usedBy]),
-  );
-  const shownFiles = (files.answer.value ?? []).filter((row) =>
-    matches(wanted, [row.name, ...row.mounts.flatMap(({ service, mount }) => [service, mount])]),
-  );
+  const shownValues = filtered(values.data, (row) => [row.name, row.description, ...row.usedBy]);
+  const shownFiles = filtered(files.answer.value, (row) => [
+    row.name,
+    ...row.mounts.flatMap(({ service, mount }) => [service, mount]),
+  ]);
   return (
     <>
       <PageHead title="Values and files" of={{ data, problem }}>
         {count > 0 && <Filter label="Filter values and files" hint="name, service, path" />}
       </PageHead>
-      {data !== null && count === 0 && <None />}
+      {data !== null && count === 0 && (
+        <Empty title="No values or files yet">
+          Declare values under <code>config</code> and files under <code>files</code> in a
+          desired-state file. Each environment can set its own values, which are substituted into
+          the files that services receive.
+        </Empty>
+      )}
       {shownValues.length > 0 && (
-        <section class="card" aria-labelledby="values">
-          <h2 id="values">Values</h2>
+        <Card id="values" title="Values">
           <DataTable label="Values" columns={valueColumns}>
             {shownValues.map((row) => (
               <Value key={row.name} row={row} />
             ))}
           </DataTable>
-        </section>
+        </Card>
       )}
       {shownFiles.map((row) => (
         <File key={row.name} row={row} turn={values.refresh} />
@@ -59,19 +62,6 @@ export default function Files() {
         <p class="muted">No values or files match the filter.</p>
       )}
     </>
-  );
-}
-
-function None() {
-  return (
-    <section class="card empty">
-      <h2>No values or files yet</h2>
-      <p>
-        Declare values under <code>config</code> and files under <code>files</code> in a
-        desired-state file. Each environment can set its own values, which are substituted into the
-        files that services receive.
-      </p>
-    </section>
   );
 }
 
@@ -119,41 +109,30 @@ function Value({ row }: { readonly row: ValueRow }) {
   );
 }
 
-function SetDialog({ row, onClose }: { readonly row: ValueRow; readonly onClose: () => void }) {
+function SetDialog({ row, onClose }: Closable & { readonly row: ValueRow }) {
   const { name, value } = row;
   const text = useSignal(value ?? '');
-  const go = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    confirmAction({
-      title: `Set ${name}`,
-      call: 'config/set',
-      params: { name, text: text.value },
-      word: 'Set value',
-      done: `Updated ${name}`,
-    });
+  const action: Action = {
+    title: `Set ${name}`,
+    call: 'config/set',
+    params: { name, text: text.value },
+    word: 'Set value',
+    done: `Updated ${name}`,
   };
   // Use a text area for multi-line values, because a single-line input would drop the line breaks.
   const Field = value?.includes('\n') === true ? 'textarea' : 'input';
   return (
-    <Dialog title={`Set ${name}`} onClose={onClose}>
-      <form onSubmit={go}>
-        <label>
-          Value
-          <Field
-            autofocus
-            value={text.value}
-            onInput={(event: Event) => (text.value = (event.target as HTMLInputElement).value)}
-          />
-        </label>
-        <p class="muted">Values are not secret: every host and every viewer can read them.</p>
-        <div class="buttons">
-          <button type="submit" class="main">
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <ActionForm action={action} disabled={false} onClose={onClose}>
+      <label>
+        Value
+        <Field
+          autofocus
+          value={text.value}
+          onInput={(event: Event) => (text.value = (event.target as HTMLInputElement).value)}
+        />
+      </label>
+      <p class="muted">Values are not secret: every host and every viewer can read them.</p>
+    </ActionForm>
   );
 }
 
@@ -204,18 +183,12 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
   const { answer, problem } = useAnswer('file/show', params, turn);
   const { texts = [], filled } = answer.value ?? {};
   const shown = filled === undefined ? texts : [{ ...filled, when: null }];
+  const hosts = store.hosts.all().map((one) => [one.name, `As rendered for ${one.name}`] as const);
+  const choices = [['', 'Template source'] as const, ...hosts];
   return (
     <>
       <label>
-        Show{' '}
-        <select value={host} onChange={(event) => (host.value = event.currentTarget.value)}>
-          <option value="">Template source</option>
-          {store.hosts.all().map((one) => (
-            <option key={one.name} value={one.name}>
-              As rendered for {one.name}
-            </option>
-          ))}
-        </select>
+        Show <Select value={host.value} choices={choices} onChange={(one) => (host.value = one)} />
       </label>
       <Problem text={problem.value} />
       {shown.map(({ when, text }, index) => (

@@ -13,15 +13,13 @@ import {
   formatPurpose,
   formatOutgoing,
 } from '../operations/format-firewall.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
-import { Choice, choicesOf, Filter } from '../../../daemon/ui/parts/filters.tsx';
+import { Filter, filtered, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
 import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { MessageText, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 import { route } from '../../../daemon/ui/route.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
@@ -49,11 +47,7 @@ export default function Firewall() {
   return (
     <>
       <PageHead title="Firewall" of={{ data, problem }}>
-        <Choice
-          name="host"
-          all="This host"
-          choices={choicesOf(store.hosts.all().map(({ name }) => name))}
-        />
+        <NameChoice of="host" all="This host" />
         <Filter label="Filter ports" hint="port, service, network" />
       </PageHead>
       {data !== null && <State data={data} isStale={problem !== null} />}
@@ -77,11 +71,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
         <b>Policy: {policy}.</b> {policies[policy]}
       </p>
       {data.outgoing !== undefined && <p>{formatOutgoing(data)}.</p>}
-      {reason !== undefined && (
-        <p>
-          <MessageText text={sentence(reason)} />
-        </p>
-      )}
+      {reason !== undefined && <Paragraph text={sentence(reason)} />}
       {[...data.refused.map(formatBlocked), ...data.others.map(formatOtherFirewall)].map((line) => (
         <p key={line} class="warning">
           <StatusIcon tone="warn" />{' '}
@@ -104,8 +94,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
 }
 
 function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
-  const wanted = route.value.query.get('find') ?? '';
-  const found = rows.filter((row) => matches(wanted, [row.port, formatPurpose(row), ...row.from]));
+  const found = filtered(rows, (row) => [row.port, formatPurpose(row), ...row.from]);
   return (
     <section class="card" aria-label={`Ports of ${host}`}>
       <DataTable label="Ports" columns={columns}>

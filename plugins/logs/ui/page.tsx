@@ -1,16 +1,16 @@
 /** The Logs view: searches the stored logs of all hosts. The filters are stored in the URL. */
 import { useSignal } from '@preact/signals';
 import { useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
 import { stripAnsi } from '../../../daemon/ui/log/ansi.ts';
 import { dayOf, formatTime } from '../../../daemon/ui/log/times.ts';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { Choice, choicesOf } from '../../../daemon/ui/parts/filters.tsx';
+import { Choice, choicesOf, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { at, route, setQuery } from '../../../daemon/ui/route.ts';
 import type { StoredLogLine } from '../answers.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
 /** Keeps a long message from squeezing the other columns. */
@@ -32,8 +32,6 @@ const hours = [
   ['24', 'Last 24 hours'],
   ['168', 'Last 7 days'],
 ] as const;
-const names = (rows: readonly { readonly name: string }[]) =>
-  choicesOf(rows.map(({ name }) => name));
 
 export default function Logs() {
   const { query } = route.value;
@@ -64,8 +62,8 @@ export default function Logs() {
           placeholder="Text to find"
           defaultValue={query.get('grep') ?? ''}
         />
-        <Choice name="host" all="All hosts" choices={names(store.hosts.all())} />
-        <Choice name="service" all="All services" choices={names(store.services.all())} />
+        <NameChoice of="host" />
+        <NameChoice of="service" />
         <Choice
           name="source"
           all="All sources"
@@ -109,14 +107,10 @@ function Results({ params }: { readonly params: Params<'log/search'> }) {
       )}
       <div class="buttons">
         {cursors.value.length > 0 && (
-          <button type="button" onClick={() => (cursors.value = cursors.value.slice(0, -1))}>
-            Newer lines
-          </button>
+          <Button onClick={() => (cursors.value = cursors.value.slice(0, -1))}>Newer lines</Button>
         )}
         {cursor !== null && (
-          <button type="button" onClick={() => (cursors.value = [...cursors.value, cursor])}>
-            Older lines
-          </button>
+          <Button onClick={() => (cursors.value = [...cursors.value, cursor])}>Older lines</Button>
         )}
       </div>
     </section>

@@ -1,11 +1,12 @@
 /** The dialogs that open network boot and install machines. */
 import { useSignal, type Signal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { ActionForm, Check, Field, wordsOf, optional } from '../../../daemon/ui/parts/forms.tsx';
+import { ActionForm, Field, wordsOf, optional, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
-export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
+export function OpenDialog({ onClose }: Closable) {
   const [macs, range] = [useSignal(''), useSignal('')];
   const isPrivate = useSignal(false);
   const action: Action = {
@@ -28,10 +29,9 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
         text={range}
         hint="Only if the subnet has no DHCP server, such as 192.168.1.200-249"
       />
-      <Check
+      <Switch
         word="All machines in the subnet are trusted, which diskless hosts need"
-        isOn={isPrivate.value}
-        onChange={(isOn) => (isPrivate.value = isOn)}
+        isOn={isPrivate}
       />
     </ActionForm>
   );
@@ -40,10 +40,7 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
 export function InstallDialog({
   machines,
   onClose,
-}: {
-  readonly machines: readonly MachineRow[];
-  readonly onClose: () => void;
-}) {
+}: Closable & { readonly machines: readonly MachineRow[] }) {
   const [roles, system, name] = [useSignal(''), useSignal(''), useSignal('')];
   const [address, chosen] = [useSignal(''), useSignal('')];
   const [diskless, clone] = [useSignal(''), useSignal('')];

@@ -7,12 +7,12 @@ import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import { AdminButton, AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   booting: 'warn',
@@ -38,7 +38,7 @@ export default function Machines() {
       <PageHead title="Machines" of={polled}>
         <div class="buttons">
           <AdminButton label="Open network boot" onClick={() => (dialog.value = 'open')} />
-          {openUntil && <CloseButton />}
+          {openUntil && <CloseBoot />}
           {empty.length > 1 && (
             <AdminButton
               label={`Install ${empty.length} empty machines`}
@@ -48,8 +48,7 @@ export default function Machines() {
         </div>
       </PageHead>
       {polled.data && (
-        <section class="card" aria-label="Network boot">
-          <h2>Network boot</h2>
+        <Card title="Network boot">
           {openUntil ? (
             <p>
               Open on {provisioners.join(', ') || 'no host'} until <Clock of={openUntil} />. Start
@@ -76,7 +75,7 @@ export default function Machines() {
               ))}
             </DataTable>
           )}
-        </section>
+        </Card>
       )}
       <Systems />
       {dialog.value === 'open' ? (
@@ -94,13 +93,7 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
   const actions = (
     <div class="buttons">
       {state === 'waiting' && <AdminButton label="Install" onClick={onInstall} />}
-      <button
-        type="button"
-        aria-expanded={isOpen.value}
-        onClick={() => (isOpen.value = !isOpen.value)}
-      >
-        Timeline
-      </button>
+      <ExpandButton isOpen={isOpen}>Timeline</ExpandButton>
       {['waiting', 'failed'].includes(state) && (
         <AdminAction
           word="Reboot"
@@ -154,7 +147,7 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
   );
 }
 
-function CloseButton() {
+function CloseBoot() {
   return (
     <AdminAction
       word="Close network boot"

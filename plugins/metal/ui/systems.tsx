@@ -2,32 +2,30 @@
 import { useSignal } from '@preact/signals';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { MessageText, Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { MessageText, Problem, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { formatBytes } from '../../shared/sizes.ts';
-import { AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import { AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { SystemList } from '../answers.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Card } from '../../../daemon/ui/parts/page.tsx';
 
 export function Systems() {
   const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');
   if (data === null) return <Problem text={problem} />;
   const { names, versions, hosts, state, summary } = data;
   return (
-    <section class="card" aria-label="Systems">
-      <h2>Systems</h2>
-      <p>
-        <MessageText
-          text={
-            versions.length === 0
-              ? 'A system is the Debian image that machines get. None has been built.'
-              : capitalize(summary)
-          }
-        />
-      </p>
+    <Card title="Systems">
+      <Paragraph
+        text={
+          versions.length === 0
+            ? 'A system is the Debian image that machines get. None has been built.'
+            : capitalize(summary)
+        }
+      />
       <div class="buttons">
         {(names.length === 0 ? ['default'] : names).map((name) => (
           <AdminAction
@@ -64,7 +62,7 @@ export function Systems() {
         </DataTable>
       )}
       {hosts.length > 0 && <HostSystems hosts={hosts} />}
-    </section>
+    </Card>
   );
 }
 
@@ -76,13 +74,7 @@ function Version({ version }: { readonly version: SystemList['versions'][number]
   ];
   const actions = (
     <div class="buttons">
-      <button
-        type="button"
-        aria-expanded={isOpen.value}
-        onClick={() => (isOpen.value = !isOpen.value)}
-      >
-        Package changes
-      </button>
+      <ExpandButton isOpen={isOpen}>Package changes</ExpandButton>
       <AdminAction
         word="Roll out"
         title={`Update hosts to ${title}`}
@@ -114,11 +106,14 @@ function Differences({ params }: { readonly params: Params<'system/diff'> }) {
   if (answer.value.length === 0)
     return <p>The packages are the same as in the previous version.</p>;
   return (
-    <DataTable label="Package changes" columns={['Package', 'Before', 'After']}>
-      {answer.value.map(({ name, from, to }) => (
-        <Row key={name} cells={[name, from, to]} />
-      ))}
-    </DataTable>
+    <ListTable
+      label="Package changes"
+      columns={['Package', 'Before', 'After']}
+      rows={answer.value}
+      by="name"
+    >
+      {({ name, from, to }) => [name, from, to]}
+    </ListTable>
   );
 }
 

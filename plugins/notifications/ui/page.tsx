@@ -3,18 +3,18 @@ import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { notice, confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Check, Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, FormDialog, Switch, Select } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {
@@ -33,10 +33,9 @@ export default function Notifications() {
         <AdminButton onClick={() => (isAdding.value = true)} label="Add channel…" />
       </PageHead>
       {all.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No channels yet</h2>
-          <p>Add a channel to get a message when a problem appears, and when it is resolved.</p>
-        </section>
+        <Empty title="No channels yet">
+          Add a channel to get a message when a problem appears, and when it is resolved.
+        </Empty>
       )}
       {rows.length > 0 && (
         <DataTable label="Channels" columns={columns}>
@@ -94,7 +93,7 @@ function ChannelLine({ row }: { readonly row: ChannelRow }) {
   );
 }
 
-function AddDialog({ onClose }: { readonly onClose: () => void }) {
+function AddDialog({ onClose }: Closable) {
   const [name, url, to] = [useSignal(''), useSignal(''), useSignal('')];
   const type = useSignal<ChannelType>('ntfy');
   const isBadOnly = useSignal(false);
@@ -114,36 +113,24 @@ function AddDialog({ onClose }: { readonly onClose: () => void }) {
     onClose();
   };
   return (
-    <Dialog title="Add channel" onClose={onClose}>
-      <form onSubmit={submitting(() => attempt(add))}>
-        <Field label="Name" text={name} placeholder="phone" />
-        <label>
-          Type
-          <select
-            value={type}
-            onChange={(event) => (type.value = event.currentTarget.value as ChannelType)}
-          >
-            {channelTypes.map((one) => (
-              <option key={one}>{one}</option>
-            ))}
-          </select>
-        </label>
-        <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
-        {type.value === 'mail' && (
-          <Field label="Recipients" text={to} placeholder="ops@example.com" />
-        )}
-        <Check
-          word="Send only failures, and no warnings"
-          isOn={isBadOnly.value}
-          onChange={(isOn) => (isBadOnly.value = isOn)}
-        />
-        <Problem text={problem.value} />
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy.value}>
-            {isBusy.value ? 'Sending…' : 'Add and send a test'}
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title="Add channel"
+      onClose={onClose}
+      word={isBusy.value ? 'Sending…' : 'Add and send a test'}
+      disabled={isBusy.value}
+      onSubmit={() => attempt(add)}
+    >
+      <Field label="Name" text={name} placeholder="phone" />
+      <label>
+        Type
+        <Select value={type.value} choices={channelTypes} onChange={(one) => (type.value = one)} />
+      </label>
+      <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
+      {type.value === 'mail' && (
+        <Field label="Recipients" text={to} placeholder="ops@example.com" />
+      )}
+      <Switch word="Send only failures, and no warnings" isOn={isBadOnly} />
+      <Problem text={problem.value} />
+    </FormDialog>
   );
 }

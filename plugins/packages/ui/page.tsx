@@ -1,7 +1,7 @@
 /** The Packages view, which imports a shipped package or an uploaded one. */
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { Check, Field } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import {
   FilePlan,
   type ApplyOptions,
@@ -57,11 +57,7 @@ export default function Packages() {
             <input type="file" onChange={(e) => void read(key, e.currentTarget.files?.[0])} />
           </label>
         ))}
-        <Check
-          word="Allow unsigned"
-          isOn={unsigned.value}
-          onChange={(on) => (unsigned.value = on)}
-        />
+        <Switch word="Allow unsigned" isOn={unsigned} />
       </section>
       <Problem text={plan.refusal.value?.errors.length ? plan.refusal.value.text : null} />
       <PlanPart

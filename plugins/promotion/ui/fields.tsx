@@ -1,7 +1,7 @@
 /** A table of fields with their old and new values. */
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import type { ChangeDetails, FieldRow } from '../answers.ts';
 import { formatValue, isObjectRow } from '../format.ts';
+import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const columns = ['Field', 'Old value', 'New value'];
 
@@ -14,11 +14,9 @@ export function FieldTable({ fields, fieldCount }: Pick<ChangeDetails, 'fields' 
   if (fieldCount === 0) return null;
   return (
     <>
-      <DataTable label="Fields" columns={columns} class="fields">
-        {fields.map((row) => (
-          <Row key={row.path} cells={cellsOf(row)} />
-        ))}
-      </DataTable>
+      <ListTable label="Fields" columns={columns} class="fields" rows={fields} by="path">
+        {(row) => cellsOf(row)}
+      </ListTable>
       {fieldCount > fields.length && <p class="muted">And {fieldCount - fields.length} more</p>}
     </>
   );

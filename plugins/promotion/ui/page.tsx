@@ -2,17 +2,17 @@
 import { useSignal } from '@preact/signals';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem, Warning } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const pollIntervalMs = 3_000;
 
@@ -34,10 +34,9 @@ export default function Promotion() {
     <>
       <PageHead title="Promotion" of={polled}>
         {list?.previous != null && (
-          <Button
-            label={`Promote from ${list.previous}`}
+          <OperatorButton
             onClick={() => open({ verb: 'Promote', params: {} })}
-          />
+          >{`Promote from ${list.previous}`}</OperatorButton>
         )}
       </PageHead>
       {list !== null && <Waiting list={list} />}
@@ -50,15 +49,6 @@ export default function Promotion() {
         />
       )}
     </>
-  );
-}
-
-function Button({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
-  const missing = missingPermission('operator');
-  return (
-    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
-      {label}
-    </button>
   );
 }
 
@@ -130,11 +120,11 @@ function Changes({
       ),
       <>
         {(type !== 'waiting' || origin === list.env) && (
-          <button type="button" onClick={() => (shown.value = change)}>
-            Fields
-          </button>
+          <Button onClick={() => (shown.value = change)}>Fields</Button>
         )}{' '}
-        {request !== null && <Button label={request.verb} onClick={() => open(request)} />}
+        {request !== null && (
+          <OperatorButton onClick={() => open(request)}>{request.verb}</OperatorButton>
+        )}
       </>,
     ];
   };
@@ -156,10 +146,7 @@ function Changes({
 function Details({
   change: { id, name, type },
   onClose,
-}: {
-  readonly change: ListedChange;
-  readonly onClose: () => void;
-}) {
+}: Closable & { readonly change: ListedChange }) {
   const { answer, problem } = useAnswer(
     'change/show',
     type === 'waiting' ? {} : { name: id ?? name },

@@ -5,7 +5,7 @@ import { notice } from '../../../daemon/ui/actions/action.ts';
 import { Warning, Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
+import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
 import { Plan } from '../../../daemon/ui/parts/plan.tsx';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
@@ -31,11 +31,7 @@ export function PromoteDialog({
   env,
   request,
   onClose,
-}: {
-  readonly env: string;
-  readonly request: Request;
-  readonly onClose: () => void;
-}) {
+}: Closable & { readonly env: string; readonly request: Request }) {
   const { operation, done, where } = verbs[request.verb];
   const title = `${request.verb} ${where} ${env}`;
   const state = useSignal<{ params: Request['params']; answer: PromoteAnswer } | null>(null);

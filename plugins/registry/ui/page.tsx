@@ -1,12 +1,12 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ImageRow } from '../../../daemon/operations/images/image-answers.ts';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 export default function Images() {
   const images = usePolled('image/ls', {}, 5_000, notice.value?.hash ?? '');
@@ -37,19 +37,14 @@ export default function Images() {
 }
 
 function Image({ reference, imageId, platform, sizeBytes }: ImageRow) {
-  const [title, done] = [`Remove ${reference}`, `Removed ${reference}`];
   const action: Action = {
-    title,
-    done,
+    title: `Remove ${reference}`,
     call: 'image/rm',
     params: { images: [reference] },
     word: 'Remove',
+    done: `Removed ${reference}`,
   };
-  const remove = (
-    <OperatorButton aria-label={title} onClick={() => confirmAction(action)}>
-      Remove
-    </OperatorButton>
-  );
+  const remove = <ActionButton of={action} aria-label={action.title} />;
   const id = <code>{imageId.slice(7, 19)}</code>;
   return <Row cells={[reference, id, platform, size(sizeBytes), remove]} />;
 }

@@ -7,19 +7,19 @@ import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filters.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
 import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
-import { at, route } from '../../../daemon/ui/route.ts';
+import { at } from '../../../daemon/ui/route.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty, Card } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;
@@ -33,8 +33,7 @@ export default function Secrets() {
   const editing = useSignal<{ readonly secret: string | null } | null>(null);
   const mayChange = missingPermission('operator') === undefined;
   const all = secrets.data ?? [];
-  const wanted = route.value.query.get('find') ?? '';
-  const shown = all.filter((row) => matches(wanted, [row.name, row.description, ...row.usedBy]));
+  const shown = filtered(all, (row) => [row.name, row.description, ...row.usedBy]);
   const edited = all.find(({ name }) => name === editing.value?.secret);
   const isOfRepository = edited?.usedBy.some((user) => user.startsWith('repository ')) === true;
   const problem = secrets.problem ?? vault.problem.value;
@@ -43,32 +42,23 @@ export default function Secrets() {
       <PageHead title="Secrets" of={{ data: secrets.data, problem }}>
         {all.length > 0 && <Filter label="Filter secrets" hint="name, service" />}
         {mayChange && (
-          <button type="button" class="main" onClick={() => (editing.value = { secret: null })}>
+          <Button class="main" onClick={() => (editing.value = { secret: null })}>
             Add secret
-          </button>
+          </Button>
         )}
       </PageHead>
       {secrets.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No secrets yet</h2>
-          <p>
-            Secrets are passwords and keys. They are stored encrypted, and services receive them as
-            files or variables.
-          </p>
-        </section>
+        <Empty title="No secrets yet">
+          Secrets are passwords and keys. They are stored encrypted, and services receive them as
+          files or variables.
+        </Empty>
       )}
       {shown.length > 0 && (
-        <section class="card">
-          <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns}>
-            {shown.map((row) => (
-              <Secret
-                key={row.name}
-                row={row}
-                onSet={() => (editing.value = { secret: row.name })}
-              />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns} isCard>
+          {shown.map((row) => (
+            <Secret key={row.name} row={row} onSet={() => (editing.value = { secret: row.name })} />
+          ))}
+        </DataTable>
       )}
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
@@ -113,9 +103,9 @@ function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () =>
         </>,
         <div class="buttons">
           {!row.isPerHost && (
-            <button type="button" aria-label={`Set ${name}`} onClick={onSet}>
+            <Button aria-label={`Set ${name}`} onClick={onSet}>
               Set
-            </button>
+            </Button>
           )}
           {actionsFor(row).map(([label, action]) => (
             <button
@@ -173,29 +163,16 @@ const tones = {
 
 function Vault({ vault: { state, hosts } }: { readonly vault: VaultAnswer }) {
   return (
-    <section class="card" aria-labelledby="vault">
-      <div class="over-list">
-        <h2 id="vault">Vault</h2>
-        <Badge tone={tones[state]} label={capitalize(state)} />
-      </div>
-      {state !== 'open' && (
-        <p>
-          <MessageText text={vaultStates[state]} />
-        </p>
-      )}
-      <DataTable label="Vault hosts" columns={vaultColumns}>
-        {hosts.map((host) => (
-          <Row
-            key={host.name}
-            cells={[
-              <a href={at(['hosts', host.name])}>{host.name}</a>,
-              <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
-              host.stored,
-              capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
-            ]}
-          />
-        ))}
-      </DataTable>
-    </section>
+    <Card id="vault" title="Vault" beside={<Badge tone={tones[state]} label={capitalize(state)} />}>
+      {state !== 'open' && <Paragraph text={vaultStates[state]} />}
+      <ListTable label="Vault hosts" columns={vaultColumns} rows={hosts} by="name">
+        {(host) => [
+          <a href={at(['hosts', host.name])}>{host.name}</a>,
+          <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
+          host.stored,
+          capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
+        ]}
+      </ListTable>
+    </Card>
   );
 }

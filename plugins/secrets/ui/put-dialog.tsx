@@ -2,9 +2,8 @@
 import { useSignal, type Signal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { Check, Field, submitting } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, FormDialog, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import { base64 } from '../../../daemon/ui/data/bytes.ts';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { cleanValue } from '../clean-value.ts';
 
@@ -24,49 +23,34 @@ export function PutDialog({ secret, isOfRepository = false, onClose }: PutProps)
   const isExact = useSignal(false);
   const addsKey = useSignal(false);
   const problem = useSignal<string | null>(null);
+  const title = secret === null ? 'Add secret' : `Set ${secret}`;
   const preview = async (): Promise<void> => {
-    const options = {
+    const entry = {
+      name: name.value.trim(),
       isVolatile: isVolatile.value,
       isExact: isExact.value,
       addsKey: addsKey.value,
     };
-    const entry = { name: name.value.trim(), ...options };
     problem.value = await confirmPut(entry, file.value ?? new Blob([text.value]));
     if (problem.value === null) onClose();
   };
   return (
-    <Dialog title={secret === null ? 'Add secret' : `Set ${secret}`} onClose={onClose}>
-      <form onSubmit={submitting(preview)}>
-        {secret === null && <Field label="Name" text={name} placeholder="db-password" />}
-        <ValueFields text={text} file={file} />
-        <Check
-          word="Store the input unchanged, including a final line feed"
-          isOn={isExact.value}
-          onChange={(isOn) => (isExact.value = isOn)}
+    <FormDialog title={title} onSubmit={preview} onClose={onClose}>
+      {secret === null && <Field label="Name" text={name} placeholder="db-password" />}
+      <ValueFields text={text} file={file} />
+      <Switch word="Store the input unchanged, including a final line feed" isOn={isExact} />
+      {secret === null && (
+        <Switch word="Volatile: hosts keep it only in memory" isOn={isVolatile} />
+      )}
+      {isOfRepository && (
+        <Switch
+          word="If this is a repository's password, add the new one to the repository"
+          isOn={addsKey}
         />
-        {secret === null && (
-          <Check
-            word="Volatile: hosts keep it only in memory"
-            isOn={isVolatile.value}
-            onChange={(isOn) => (isVolatile.value = isOn)}
-          />
-        )}
-        {isOfRepository && (
-          <Check
-            word="If this is a repository's password, add the new one to the repository"
-            isOn={addsKey.value}
-            onChange={(isOn) => (addsKey.value = isOn)}
-          />
-        )}
-        <p class="muted">The value cannot be displayed after it is stored.</p>
-        <Problem text={problem.value} />
-        <div class="buttons">
-          <button type="submit" class="main">
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+      )}
+      <p class="muted">The value cannot be displayed after it is stored.</p>
+      <Problem text={problem.value} />
+    </FormDialog>
   );
 }
 

@@ -4,14 +4,14 @@ import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
 import { AddressDialog, SettingDialog, type Setting } from './dialogs.tsx';
 import { Connections } from '../../../daemon/ui/parts/connections.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 3_000;
 
@@ -76,8 +76,7 @@ export default function Network() {
       {addresses.data !== null && <Addresses rows={addresses.data} />}
       {env !== null &&
         groups.map(([group, title, keys]) => (
-          <section key={group} class="card" aria-label={title}>
-            <h2>{title}</h2>
+          <Card key={group} title={title}>
             <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
             <DataTable
               label={`${title} settings`}
@@ -95,7 +94,7 @@ export default function Network() {
                 return <Row key={key} cells={[name, value || 'Not set', hint, edit]} />;
               })}
             </DataTable>
-          </section>
+          </Card>
         ))}
       {editing.value !== null && (
         <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />
@@ -115,32 +114,31 @@ function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
       done: `Removed ${address}`,
     });
   return (
-    <section class="card" aria-label="Floating addresses">
-      <h2>Floating addresses</h2>
+    <Card title="Floating addresses">
       {rows.length === 0 ? (
         <p>
           A floating address moves to another host of its role when the host that holds it fails.
         </p>
       ) : (
-        <DataTable label="Addresses" columns={['Address', 'Role', 'Hosts', 'Actions']}>
-          {rows.map((row) => (
-            <Row
-              key={row.role}
-              cells={[
-                row.address,
-                row.role,
-                <Hosts hosts={row.hosts} />,
-                <AdminButton label="Remove" onClick={() => remove(row)} />,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable
+          label="Addresses"
+          columns={['Address', 'Role', 'Hosts', 'Actions']}
+          rows={rows}
+          by="role"
+        >
+          {(row) => [
+            row.address,
+            row.role,
+            <Hosts hosts={row.hosts} />,
+            <AdminButton label="Remove" onClick={() => remove(row)} />,
+          ]}
+        </ListTable>
       )}
       <div class="buttons">
         <AdminButton label="Set address" onClick={() => (isAdding.value = true)} />
       </div>
       {isAdding.value && <AddressDialog onClose={() => (isAdding.value = false)} />}
-    </section>
+    </Card>
   );
 }
 

@@ -5,15 +5,15 @@ import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filters.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, pollIntervalMs, toneOf } from './site-page.tsx';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import { NameLink } from '../../../daemon/ui/parts/links.tsx';
 
 const shownMax = 200;
 const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
@@ -28,10 +28,7 @@ export default function Sites() {
 function List() {
   const sites = usePolled('site/ls', {}, pollIntervalMs, notice.value?.text);
   const rows = sites.data;
-  const wanted = route.value.query.get('find') ?? '';
-  const found = (rows ?? []).filter((row) =>
-    matches(wanted, [row.name, row.service, ...row.balancers]),
-  );
+  const found = filtered(rows, (row) => [row.name, row.service, ...row.balancers]);
   return (
     <>
       <PageHead title="Sites" of={sites}>
@@ -43,22 +40,17 @@ function List() {
         </a>
       </PageHead>
       {rows?.length === 0 && (
-        <section class="card empty">
-          <h2>No sites yet</h2>
-          <p>
-            Enter a domain and a service or image. Trellis sets up load balancing and a TLS
-            certificate automatically.
-          </p>
-        </section>
+        <Empty title="No sites yet">
+          Enter a domain and a service or image. Trellis sets up load balancing and a TLS
+          certificate automatically.
+        </Empty>
       )}
       {found.length > 0 && (
-        <section class="card">
-          <DataTable label="Sites" columns={columns}>
-            {found.slice(0, shownMax).map((row) => (
-              <Site key={row.name} row={row} isKnown={sites.problem === null} />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Sites" columns={columns} isCard>
+          {found.slice(0, shownMax).map((row) => (
+            <Site key={row.name} row={row} isKnown={sites.problem === null} />
+          ))}
+        </DataTable>
       )}
       {found.length > shownMax && (
         <p class="muted">{found.length - shownMax} more not shown. Use the filter to find them.</p>
@@ -78,9 +70,7 @@ function Site({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boole
   return (
     <Row
       cells={[
-        <a class="name" href={at(['sites'], { site: name })}>
-          {name}
-        </a>,
+        <NameLink href={at(['sites'], { site: name })}>{name}</NameLink>,
         badge(state),
         reason !== null && <Reason text={reason} todo={todo} />,
         row.port === null ? service : <a href={at(['services', service])}>{service}</a>,

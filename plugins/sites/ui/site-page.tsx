@@ -5,14 +5,15 @@ import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts'
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Reason, MessageText } from '../../../daemon/ui/parts/messages.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
 import { at, go } from '../../../daemon/ui/route.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { NameLink } from '../../../daemon/ui/parts/links.tsx';
+import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;
@@ -97,70 +98,56 @@ function About({ site, tone }: PartProps) {
 function Balancers({ site: { name, hosts }, tone }: PartProps) {
   const isTcp = name.startsWith(':');
   return (
-    <section class="card about" aria-labelledby="balancers">
-      <h2 id="balancers">Load balancers</h2>
-      <DataTable label="Load balancers" columns={isTcp ? tcpColumns : httpColumns}>
-        {hosts.map(({ host, state, reason, count }) => (
-          <Row
-            key={host}
-            cells={[
-              <a class="name" href={at(['hosts', host])}>
-                {host}
-              </a>,
-              <Badge tone={tone(state)} label={statusLabel(state)} />,
-              reason !== null && <Reason text={reason} />,
-              count?.requests.toLocaleString(),
-              ...(isTcp ? [] : [count?.errors.toLocaleString()]),
-              count?.open,
-            ]}
-          />
-        ))}
-      </DataTable>
+    <Card id="balancers" title="Load balancers" class="about">
+      <ListTable
+        label="Load balancers"
+        columns={isTcp ? tcpColumns : httpColumns}
+        rows={hosts}
+        by="host"
+      >
+        {({ host, state, reason, count }) => [
+          <NameLink href={at(['hosts', host])}>{host}</NameLink>,
+          <Badge tone={tone(state)} label={statusLabel(state)} />,
+          reason !== null && <Reason text={reason} />,
+          count?.requests.toLocaleString(),
+          ...(isTcp ? [] : [count?.errors.toLocaleString()]),
+          count?.open,
+        ]}
+      </ListTable>
       <p class="muted">The counters are reset when a load balancer restarts.</p>
-    </section>
+    </Card>
   );
 }
 
 function Names({ site: { certificates, names }, tone }: PartProps) {
   if (certificates.length + names.length === 0) return null;
   return (
-    <section class="card about" aria-labelledby="names">
-      <h2 id="names">DNS and certificates</h2>
+    <Card id="names" title="DNS and certificates" class="about">
       {names.length > 0 && (
-        <DataTable label="DNS" columns={dnsColumns}>
-          {names.map((one) => (
-            <Row
-              key={one.name}
-              cells={[
-                <b>{one.name}</b>,
-                <Badge
-                  tone={one.isRight ? tone('valid') : 'warn'}
-                  label={one.isRight ? 'OK' : 'Check DNS'}
-                />,
-                formatDnsStatus(one),
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="DNS" columns={dnsColumns} rows={names} by="name">
+          {(one) => [
+            <b>{one.name}</b>,
+            <Badge
+              tone={one.isRight ? tone('valid') : 'warn'}
+              label={one.isRight ? 'OK' : 'Check DNS'}
+            />,
+            formatDnsStatus(one),
+          ]}
+        </ListTable>
       )}
       {certificates.length > 0 && (
-        <DataTable label="Certificates" columns={certificateColumns}>
-          {certificates.map((row) => (
-            <Row
-              key={row.name}
-              cells={[
-                <b>{row.name}</b>,
-                <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
-                <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
-                row.kind === 'acme' && row.state !== 'valid' && (
-                  <ActionButton of={renew(row)}>Request now</ActionButton>
-                ),
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="Certificates" columns={certificateColumns} rows={certificates} by="name">
+          {(row) => [
+            <b>{row.name}</b>,
+            <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
+            <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
+            row.kind === 'acme' && row.state !== 'valid' && (
+              <ActionButton of={renew(row)}>Request now</ActionButton>
+            ),
+          ]}
+        </ListTable>
       )}
-    </section>
+    </Card>
   );
 }
 

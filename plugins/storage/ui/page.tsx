@@ -11,14 +11,13 @@ import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/a
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filters.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { Menu } from '../../../daemon/ui/parts/menu.tsx';
 import { Reason, MessageText, Warning } from '../../../daemon/ui/parts/messages.tsx';
-import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
-import { at, route } from '../../../daemon/ui/route.ts';
+import { ServiceLinks, ButtonLink, NameLink } from '../../../daemon/ui/parts/links.tsx';
+import { at } from '../../../daemon/ui/route.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
-import { OperatorButton, ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { OperatorButton, ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { QuarantinedFiles } from './quarantined-files.tsx';
 import { VerifyButton } from './verify.tsx';
 import { Snapshots } from './snapshots.tsx';
@@ -33,8 +32,7 @@ export default function Storage() {
   // Refresh periodically, and also whenever a new notification appears, which means that a user action has completed.
   const list = usePolled('storage/ls', {}, pollIntervalMs, notice.value?.text);
   const rows = list.data;
-  const wanted = route.value.query.get('find') ?? '';
-  const shown = (rows ?? []).filter((row) => matches(wanted, searchTerms(row)));
+  const shown = filtered(rows, searchTerms);
   return (
     <>
       <PageHead title="Storage" of={list}>
@@ -44,7 +42,7 @@ export default function Storage() {
       </PageHead>
       {rows?.length === 0 && <None />}
       {shown.map((row) => (
-        <Card key={row.id === '' ? row.path : row.id} row={row} refresh={list.refresh} />
+        <StorageCard key={row.id === '' ? row.path : row.id} row={row} refresh={list.refresh} />
       ))}
       {rows !== null && rows.length > 0 && shown.length === 0 && (
         <p class="muted">No storage matches the filter.</p>
@@ -65,14 +63,12 @@ function None() {
         Storage is a persistent directory that can move with its service to another host. It is
         created when you add a service or a Compose project that has volumes.
       </p>
-      <a class="button" href={at(['services', 'new'])}>
-        Add service
-      </a>
+      <ButtonLink href={at(['services', 'new'])}>Add service</ButtonLink>
     </section>
   );
 }
 
-function Card({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
+function StorageCard({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
   const { name, id, path, role, services, hosts, method, dataDisk, lostWrites } = row;
   const [verified, setVerified] = useState<readonly string[]>([]);
   const isWanted = id !== '';
@@ -133,15 +129,9 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
   return (
     <div class="buttons">
       {held !== undefined && (
-        <a class="button" href={at(['leases'], { lease: held.name })}>
-          View lease
-        </a>
+        <ButtonLink href={at(['leases'], { lease: held.name })}>View lease</ButtonLink>
       )}
-      {row.driver === 'iscsi' && (
-        <a class="button" href={at(['pools'])}>
-          View pools
-        </a>
-      )}
+      {row.driver === 'iscsi' && <ButtonLink href={at(['pools'])}>View pools</ButtonLink>}
       {row.method !== undefined && <VerifyButton name={name} onResult={onVerified} />}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
@@ -161,9 +151,7 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
           }))}
         />
       ) : (
-        <button type="button" disabled title={not ?? `No host has the role ${role}`}>
-          Initialize on…
-        </button>
+        <Button not={not ?? `No host has the role ${role}`}>Initialize on…</Button>
       )}
     </div>
   );
@@ -184,11 +172,7 @@ function Convert({ name, method }: { readonly name: string; readonly method: str
 function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
   const { host, asides, bytes, verifiedAt } = copy;
   const { tone, label, details } = replicaStatus(row, copy);
-  const link = (
-    <a class="name" href={at(['hosts', host])}>
-      {host}
-    </a>
-  );
+  const link = <NameLink href={at(['hosts', host])}>{host}</NameLink>;
   return (
     <>
       {row.id !== '' && (
@@ -262,9 +246,7 @@ function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
   return (
     <Row
       cells={[
-        <a class="name" href={at(['hosts', host])}>
-          {host}
-        </a>,
+        <NameLink href={at(['hosts', host])}>{host}</NameLink>,
         <Badge tone="warn" label="Quarantined" />,
         <>
           <code>{name}</code>

@@ -5,11 +5,12 @@ import { call } from '../../../daemon/ui/data/api.ts';
 import { save, fromBase64 } from '../../../daemon/ui/data/bytes.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import type { FileEntry } from '../operations/storage-answers.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */
@@ -37,28 +38,22 @@ export function QuarantinedFiles({ of, onClose }: Props) {
     <Dialog title={`Files in ${of.aside} on ${of.host}`} isWide onClose={onClose}>
       <div class="over-list">
         <code>{path}</code>
-        <button
-          type="button"
+        <Button
           disabled={directories.length === 0}
           onClick={() => setDirectories(directories.slice(0, -1))}
         >
           Parent directory
-        </button>
+        </Button>
       </div>
       <Problem text={failure ?? problem.value} />
-      <DataTable label="Quarantined files" columns={columns}>
-        {answer.value?.entries.map((entry) => (
-          <Row
-            key={entry.name}
-            cells={[
-              entry.target === undefined ? entry.name : `${entry.name} → ${entry.target}`,
-              entry.type === 'file' && size(entry.bytes),
-              <Clock of={entry.modifiedAt} />,
-              <EntryButton entry={entry} onOpen={open} onDownload={download} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable label="Quarantined files" columns={columns} rows={answer.value?.entries} by="name">
+        {(entry) => [
+          entry.target === undefined ? entry.name : `${entry.name} → ${entry.target}`,
+          entry.type === 'file' && size(entry.bytes),
+          <Clock of={entry.modifiedAt} />,
+          <EntryButton entry={entry} onOpen={open} onDownload={download} />,
+        ]}
+      </ListTable>
       <p class="muted">
         {answer.value?.isCut === true && 'The directory has more entries than are listed. '}
         To copy a directory or a large file, run <code>trellis storage cp</code>.
@@ -76,15 +71,15 @@ interface EntryButtonProps {
 function EntryButton({ entry: { name, type, bytes }, onOpen, onDownload }: EntryButtonProps) {
   if (type === 'directory')
     return (
-      <button type="button" aria-label={`Open ${name}`} onClick={() => onOpen(name)}>
+      <Button aria-label={`Open ${name}`} onClick={() => onOpen(name)}>
         Open
-      </button>
+      </Button>
     );
   if (type !== 'file' || bytes > downloadBytesMax) return null;
   return (
-    <button type="button" aria-label={`Download ${name}`} onClick={() => onDownload(name)}>
+    <Button aria-label={`Download ${name}`} onClick={() => onDownload(name)}>
       Download
-    </button>
+    </Button>
   );
 }
 

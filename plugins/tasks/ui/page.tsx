@@ -2,20 +2,21 @@
 import { useSignal } from '@preact/signals';
 import { confirmAction, current } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Field, submitting, wordsOf, optional } from '../../../daemon/ui/parts/forms.tsx';
+import { Field, wordsOf, optional, FormDialog } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
 import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
 import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import type { HostTask, TaskOutput } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const columns = ['Task', 'Host', 'Status', 'Details', 'Started', 'Actions'];
 
@@ -49,9 +50,7 @@ function TaskTable() {
   return (
     <>
       <PageHead title="Tasks" of={list}>
-        <button type="button" onClick={() => (isAdding.value = true)}>
-          Run task
-        </button>
+        <Button onClick={() => (isAdding.value = true)}>Run task</Button>
       </PageHead>
       {list.data?.warnings.map((text) => (
         <p key={text} class="warning">
@@ -59,23 +58,20 @@ function TaskTable() {
         </p>
       ))}
       {list.data !== null && tasks.length === 0 && (
-        <section class="card empty">
-          <h2>No tasks yet</h2>
-          <p>A task runs a command as root on the hosts that you select.</p>
-        </section>
+        <Empty title="No tasks yet">
+          A task runs a command as root on the hosts that you select.
+        </Empty>
       )}
       {tasks.length > 0 && (
-        <section class="card">
-          <DataTable label="Tasks" columns={columns}>
-            {tasks.map((task) => (
-              <TaskRow
-                key={`${task.id} ${task.host} ${task.startedAt}`}
-                task={task}
-                onRepeat={() => run({ again: task.id, hosts: [task.host] })}
-              />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Tasks" columns={columns} isCard>
+          {tasks.map((task) => (
+            <TaskRow
+              key={`${task.id} ${task.host} ${task.startedAt}`}
+              task={task}
+              onRepeat={() => run({ again: task.id, hosts: [task.host] })}
+            />
+          ))}
+        </DataTable>
       )}
       {isAdding.value && <RunDialog onRun={run} onClose={() => (isAdding.value = false)} />}
     </>
@@ -113,16 +109,10 @@ function TaskRow({ task, onRepeat }: { readonly task: HostTask; readonly onRepea
         startedAt !== null && <Age of={startedAt} />,
         startedAt !== null && (
           <div class="buttons">
-            <button
-              type="button"
-              aria-expanded={isOpen.value}
-              onClick={() => (isOpen.value = !isOpen.value)}
-            >
-              Output
-            </button>
-            <button type="button" onClick={isRunning ? stop : onRepeat}>
+            <ExpandButton isOpen={isOpen}>Output</ExpandButton>
+            <Button onClick={isRunning ? stop : onRepeat}>
               {isRunning ? 'Stop' : 'Run again'}
-            </button>
+            </Button>
           </div>
         ),
       ]}
@@ -153,38 +143,28 @@ function Output({ id, host }: Pick<HostTask, 'id' | 'host'>) {
 function RunDialog({
   onRun,
   onClose,
-}: {
-  readonly onRun: (params: Params<'task/run'>) => void;
-  readonly onClose: () => void;
-}) {
+}: Closable & { readonly onRun: (params: Params<'task/run'>) => void }) {
   const [script, names, role] = [useSignal(''), useSignal(''), useSignal('')];
   const hosts = wordsOf(names);
   const params = { cmd: ['sh', '-c', script.value], hosts, role: optional(role) };
   const isComplete = script.value.trim() !== '' && (hosts.length > 0 || params.role !== undefined);
   const all = store.hosts.all();
   return (
-    <Dialog title="Run task" isWide onClose={onClose}>
-      <form onSubmit={submitting(() => onRun(params))}>
-        <Field
-          label="Command"
-          text={script}
-          rows={4}
-          isCode
-          hint="Runs in sh for up to 10 minutes"
-        />
-        <Field
-          label="Hosts"
-          text={names}
-          choices={all.map(({ name }) => name)}
-          hint="Names, or * for all"
-        />
-        <Field label="Role" text={role} choices={[...new Set(all.flatMap(({ roles }) => roles))]} />
-        <div class="buttons">
-          <button type="submit" class="main" disabled={!isComplete}>
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title="Run task"
+      isWide
+      onClose={onClose}
+      disabled={!isComplete}
+      onSubmit={() => onRun(params)}
+    >
+      <Field label="Command" text={script} rows={4} isCode hint="Runs in sh for up to 10 minutes" />
+      <Field
+        label="Hosts"
+        text={names}
+        choices={all.map(({ name }) => name)}
+        hint="Names, or * for all"
+      />
+      <Field label="Role" text={role} choices={[...new Set(all.flatMap(({ roles }) => roles))]} />
+    </FormDialog>
   );
 }

@@ -4,13 +4,14 @@ import { notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { Field, wordsOf, optional, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
 import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
 import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 import { AdminButton, ActionButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const pollIntervalMs = 2_000;
 const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];
@@ -53,24 +54,19 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
   return (
     <section class="card">
       <Reason text={summary} todo={todo} />
-      <DataTable label="Builds of the hosts" columns={columns}>
-        {hosts.map((host) => (
-          <Row
-            key={host.name}
-            cells={[
-              host.name,
-              <>
-                {host.build}
-                {host.previous !== null && <small>Previous: {host.previous}</small>}
-              </>,
-              host.installedBy ?? 'unknown',
-              host.target,
-              host.target !== null && <Badge {...badges[host.state]} />,
-              host.details !== '' && <Reason text={host.details} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable label="Builds of the hosts" columns={columns} rows={hosts} by="name">
+        {(host) => [
+          host.name,
+          <>
+            {host.build}
+            {host.previous !== null && <small>Previous: {host.previous}</small>}
+          </>,
+          host.installedBy ?? 'unknown',
+          host.target,
+          host.target !== null && <Badge {...badges[host.state]} />,
+          host.details !== '' && <Reason text={host.details} />,
+        ]}
+      </ListTable>
       <div class="buttons">
         {state === 'awaiting-approval' && id !== null && (
           <ActionButton
@@ -94,7 +90,7 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
   );
 }
 
-function StartDialog({ onClose }: { readonly onClose: () => void }) {
+function StartDialog({ onClose }: Closable) {
   const [release, bundle, hosts] = [useSignal(''), useSignal(''), useSignal('')];
   const names = wordsOf(hosts);
   const start = actionOf('Start upgrade', 'upgrade/start', 'Requested the upgrade', {
