@@ -18,7 +18,7 @@ import { Kiosk } from './views/kiosk.tsx';
 import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
-import { Problem } from './parts/messages.tsx';
+import { Problem } from './parts/status.tsx';
 import { ChainWarningDialog } from './actions/chain-warning.tsx';
 
 /** The views, keyed by the first segment of the URL path. */

@@ -8,7 +8,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem, Paragraph } from '../parts/messages.tsx';
+import { Problem, Paragraph } from '../parts/status.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { executeAction, currentLabels, callAction } from './execute.ts';
 import {

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { Field } from '../parts/forms.tsx';
 import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Warning } from '../parts/messages.tsx';
+import { Warning } from '../parts/status.tsx';
 import { capitalize } from '../parts/format.ts';
 import { Button } from '../parts/buttons.tsx';
 

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { call } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at as addressOf } from '../route.ts';
 import type { ActivityPage, ActivityQuery } from './entry.ts';
 import { MinuteList, UnreachableHosts } from './minute-list.tsx';

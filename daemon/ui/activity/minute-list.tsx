@@ -7,10 +7,9 @@ import { Undo } from '../actions/undo.tsx';
 import { formatChanges } from '../parts/format-changes.ts';
 import { Icon } from '../parts/icon.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
-import { StatusIcon } from '../parts/status.tsx';
+import { StatusIcon, Warning } from '../parts/status.tsx';
 import { count } from '../../../crdt/listed.ts';
 import type { UnheardHost } from '../../operations/unreachable-host.ts';
-import { Warning } from '../parts/messages.tsx';
 
 export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {
   const minutes = groupByMinute(rows);

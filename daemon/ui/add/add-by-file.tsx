@@ -7,7 +7,7 @@ import upload from 'icon:upload';
 import { useMemo, useEffect, useRef } from 'preact/hooks';
 import { isComposeText } from '../../compose/compose-text.ts';
 import { Icon } from '../parts/icon.tsx';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { filesIn } from './dropped.ts';
 import { FilePlan, nameOf, sourceOf, type ApplyError } from './file-plan.ts';
 import { FileText } from './file-text.tsx';

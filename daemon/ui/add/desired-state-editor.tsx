@@ -10,7 +10,7 @@ import { FilePlan, type PreparedFile, type ApplyOptions } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import { PlanPart, missingSecrets } from './plan-part.tsx';
 import { restoreSecrets, withoutSecrets } from './secrets.ts';
-import { Warning } from '../parts/messages.tsx';
+import { Warning } from '../parts/status.tsx';
 import { submitting } from '../parts/forms.tsx';
 
 interface DesiredStateEditorProps {

@@ -3,7 +3,7 @@ import type { Signal } from '@preact/signals';
 import type { TargetedClipboardEvent } from 'preact';
 import { useRef } from 'preact/hooks';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
-import { MessageText } from '../parts/messages.tsx';
+import { MessageText } from '../parts/status.tsx';
 import { replaceCliFlags } from './cli-flags.ts';
 import { Button } from '../parts/buttons.tsx';
 

@@ -5,7 +5,7 @@ import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem, MessageText, Warning } from '../parts/messages.tsx';
+import { Problem, MessageText, Warning, Paragraph } from '../parts/status.tsx';
 import { formatValue } from '../parts/format.ts';
 import { sourceOf, type FilePlan, type Preview, type ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
@@ -15,14 +15,21 @@ import {
   splitNetworkGroups,
   formatUnseenImage,
 } from '../../operations/desired/format-notes.ts';
-import { briefNotes, briefPlan } from '../../compose/project-report.ts';
-import { ProjectReportPart } from './project-report.tsx';
+import {
+  briefNotes,
+  briefPlan,
+  describeDifference,
+  describeHandling,
+  describeSurvival,
+  type ProjectReport,
+} from '../../compose/project-report.ts';
 import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
-import { count } from '../../../crdt/listed.ts';
+import { count, firstOf } from '../../../crdt/listed.ts';
 import { submitting } from '../parts/forms.tsx';
 import { Button } from '../parts/buttons.tsx';
 import { useLifetime } from '../data/requests.ts';
+import { ListTable } from '../parts/page.tsx';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -265,4 +272,29 @@ export function missingSecrets(text: string): string | undefined {
   const missing = missingIn(text);
   if (missing.length === 0) return undefined;
   return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
+}
+
+const dataColumns = ['Mount', 'Data', 'Services'];
+
+/** Shows a Compose project's data, whether it survives the loss of a host, and its differences from Docker Compose. */
+function ProjectReportPart({ report }: { readonly report: ProjectReport }) {
+  return (
+    <>
+      <ListTable label="Data" columns={dataColumns} rows={report.data} by={['handling', 'mount']}>
+        {(row) => [<b>{row.mount}</b>, describeHandling(row), firstOf(row.services)]}
+      </ListTable>
+      <Paragraph text={describeSurvival(report)} />
+      {report.survival.obstacles.map(({ message, remedy }) => (
+        <Warning key={message}>
+          <MessageText text={`${message} ${remedy}`} />
+        </Warning>
+      ))}
+      {report.differences.length > 0 && <p>Differences from Docker Compose:</p>}
+      {report.differences.map((difference) => (
+        <Warning key={difference.message} word="Note">
+          <MessageText text={describeDifference(difference)} />
+        </Warning>
+      ))}
+    </>
+  );
 }

@@ -8,7 +8,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
 import { begin, hasEnded, lastOperator } from '../data/session.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { bound, submitting } from '../parts/forms.tsx';
 
 function useLogin() {

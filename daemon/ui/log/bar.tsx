@@ -4,7 +4,7 @@ import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import type { LogFeed } from './feed.ts';
 import { FindBar } from './find-bar.tsx';
 import { inOrder, isEnd, formatExit, type LogRow } from './rows.ts';

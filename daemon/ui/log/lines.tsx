@@ -9,7 +9,7 @@ import type { LogRow } from './rows.ts';
 import { useLogScroll } from './scroll.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { dayOf } from './times.ts';
-import { Warning } from '../parts/messages.tsx';
+import { Warning } from '../parts/status.tsx';
 import { Button } from '../parts/buttons.tsx';
 
 export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogViewState }) {

@@ -1,10 +1,8 @@
 /** Shows how each pair of hosts is connected in the private network. */
 import { usePolled } from '../data/requests.ts';
-import { Badge } from './status.tsx';
-import { MessageText } from './messages.tsx';
+import { Badge, MessageText } from './status.tsx';
 import { capitalize } from './format.ts';
-import { Card } from './page.tsx';
-import { ListTable } from './data-table.tsx';
+import { Card, ListTable } from './page.tsx';
 
 const tones = { direct: 'ok', relayed: 'idle', unreachable: 'bad', unknown: 'unknown' } as const;
 

@@ -8,9 +8,9 @@ import { Undo } from '../actions/undo.tsx';
 import { useAnswer, type Answered } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { Clock } from './age.tsx';
-import { DataTable, Row } from './data-table.tsx';
+import { DataTable, Row } from './page.tsx';
 import { formatChanges } from './format-changes.ts';
-import { Problem } from './messages.tsx';
+import { Problem } from './status.tsx';
 import { capitalizeMessage } from './format.ts';
 
 const editsShown = 20;

@@ -6,10 +6,9 @@ import { count } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/format-steps.ts';
-import { Warning } from './messages.tsx';
-import { Badge } from './status.tsx';
+import { Warning, Badge } from './status.tsx';
 import { capitalize, capitalizeMessage, sentence } from './format.ts';
-import { ListTable } from './data-table.tsx';
+import { ListTable } from './page.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;

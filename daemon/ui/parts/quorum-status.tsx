@@ -1,8 +1,7 @@
 /** Shows whether a majority of the hosts that vote on leases is reachable, and what would happen if another one failed. */
 import { count } from '../../../crdt/listed.ts';
 import type { LiveCluster } from '../../live/topics.ts';
-import { Badge } from './status.tsx';
-import { Reason } from './messages.tsx';
+import { Badge, Reason } from './status.tsx';
 import { sentence } from './format.ts';
 
 export function QuorumStatus({ quorum }: Pick<LiveCluster, 'quorum'>) {

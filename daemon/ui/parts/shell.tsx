@@ -11,7 +11,7 @@ import { ShellInput } from '../shell/input.ts';
 import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
 import { copyText } from './copy-text.ts';
-import { Problem } from './messages.tsx';
+import { Problem } from './status.tsx';
 import { fromBase64 } from '../data/bytes.ts';
 import { Button } from './buttons.tsx';
 import { Select } from './forms.tsx';

@@ -4,7 +4,7 @@ import { availabilityPeriods, availabilityText, formatSpan, usageRows } from '..
 import type { LoadSeries, UsageHistory } from '../../operations/hosts/load-answers.ts';
 import { useAnswer } from '../data/requests.ts';
 import { size } from './format.ts';
-import { Problem } from './messages.tsx';
+import { Problem } from './status.tsx';
 import { Select } from './forms.tsx';
 
 const dayMs = 86_400_000;

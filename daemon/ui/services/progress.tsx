@@ -5,8 +5,7 @@
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import { ActionButton } from '../parts/buttons.tsx';
 import { Age } from '../parts/age.tsx';
-import { Badge, StatusIcon } from '../parts/status.tsx';
-import { MessageText, Reason } from '../parts/messages.tsx';
+import { Badge, StatusIcon, MessageText, Reason } from '../parts/status.tsx';
 import { sentence } from '../parts/format.ts';
 import { at } from '../route.ts';
 import {
@@ -20,7 +19,7 @@ import {
   slotTone,
 } from './rollout-format.ts';
 import { updateNow, keepPrevious, rollback } from './service-actions.ts';
-import { ListTable } from '../parts/data-table.tsx';
+import { ListTable } from '../parts/page.tsx';
 
 const slotsShown = 50;
 const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];

@@ -5,13 +5,11 @@ import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
 import { usePolled } from '../data/requests.ts';
 import { duration } from '../parts/format.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { Problem } from '../parts/messages.tsx';
+import { Badge, Problem } from '../parts/status.tsx';
+import { DataTable, Row, Card } from '../parts/page.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { runDetails, scheduleOf, toneOfRun } from './run-format.ts';
 import { runNow } from './service-actions.ts';
-import { Card } from '../parts/page.tsx';
 import { ActionButton } from '../parts/buttons.tsx';
 
 /** How often to reload the run history, which the live stream does not include. */

@@ -14,7 +14,7 @@ import { useRequest, useLifetime } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at as addressOf, route, validTime } from '../route.ts';
 import { ButtonLink } from '../parts/links.tsx';
 import { Button } from '../parts/buttons.tsx';

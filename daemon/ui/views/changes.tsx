@@ -4,7 +4,7 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { PlanAnswer, PendingApproval as Pending } from '../../operations/edit-answers.ts';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Action } from '../actions/action.ts';
@@ -13,16 +13,16 @@ import { call, ApiError, type Answer } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, Problem } from '../parts/status.tsx';
+import { DataTable, Row, Card } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/messages.tsx';
 import { sentence, formatValue } from '../parts/format.ts';
 import { at } from '../route.ts';
-import { PendingApproval } from './pending-approval.tsx';
-import { Card } from '../parts/page.tsx';
 import { ButtonLink } from '../parts/links.tsx';
+import { listed } from '../../../crdt/listed.ts';
+import { formatUndoChange } from '../../operations/history/format-change.ts';
+import { session } from '../data/session.ts';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
@@ -203,5 +203,51 @@ function Remedy({ command, onDone }: { readonly command: string; readonly onDone
     <ActionButton of={{ ...way, onDone }} aria-label={`Show plan: ${way.title}`}>
       Show plan
     </ActionButton>
+  );
+}
+
+const pendingColumns = ['Change', 'Operator', 'Time'];
+
+interface PendingApprovalProps {
+  readonly pending: Pending;
+  readonly isBusy: boolean;
+  readonly onApprove: () => void;
+}
+
+/** The changes that await a second operator's approval, with the buttons that approve or withdraw them. */
+function PendingApproval({ pending, isBusy, onApprove }: PendingApprovalProps) {
+  const { id, signedBy, approvers, changes, more } = pending;
+  const operator = session.value?.operator ?? '';
+  const hasSigned = signedBy.includes(operator) && !approvers.includes(operator);
+  const withdraw: Action = {
+    title: 'Withdraw all pending changes',
+    call: 'plan/withdraw',
+    params: { id },
+    word: 'Withdraw',
+    done: 'Withdrew the pending changes',
+  };
+  return (
+    <>
+      <DataTable label="Changes that await approval" columns={pendingColumns}>
+        {changes.map((change) => (
+          <Row
+            key={`${change.object} ${change.field}`}
+            cells={[formatUndoChange(change), change.operator, <Clock of={change.at} />]}
+          />
+        ))}
+      </DataTable>
+      {more > 0 && <p class="muted">{more} more changes</p>}
+      <p>
+        {signedBy.length === 0
+          ? 'Two operators must each approve this plan.'
+          : `Signed by ${listed(signedBy)}. A second operator must approve this plan.`}
+      </p>
+      <div class="buttons">
+        <ActionButton of={withdraw} />
+        <OperatorButton class="main" disabled={isBusy || hasSigned} onClick={onApprove}>
+          Approve
+        </OperatorButton>
+      </div>
+    </>
   );
 }

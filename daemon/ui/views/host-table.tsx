@@ -9,7 +9,7 @@ import { size } from '../parts/format.ts';
 import { store } from '../data/store.ts';
 import { Table } from '../data/table.ts';
 import { isPageActive } from '../data/visibility.ts';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { DataTable, Row } from '../parts/page.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { lastOf } from '../parts/load.tsx';
 import { StatusIcon } from '../parts/status.tsx';

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import type { InviteAnswer, InvitedHost } from '../../operations/cluster/invite-answers.ts';
-import { Warning, Problem } from '../parts/messages.tsx';
+import { Warning, Problem, StatusIcon } from '../parts/status.tsx';
 import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';
 import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
 import { call } from '../data/api.ts';
@@ -14,11 +14,9 @@ import { firstRole } from '../data/first-role.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
-import { StatusIcon } from '../parts/status.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
-import { Card } from '../parts/page.tsx';
-import { ListTable } from '../parts/data-table.tsx';
+import { Card, ListTable } from '../parts/page.tsx';
 
 const pollIntervalMs = 1_500;
 

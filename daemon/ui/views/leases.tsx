@@ -11,16 +11,14 @@ import { duration } from '../parts/format.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, Problem, Reason } from '../parts/status.tsx';
+import { DataTable, Row, Empty } from '../parts/page.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { Problem, Reason } from '../parts/messages.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { ServiceLinks } from '../parts/links.tsx';
 import { statusLabel, type Tone } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { noHolder } from '../../../crdt/older-reasons.ts';
-import { Empty } from '../parts/page.tsx';
 import { Button } from '../parts/buttons.tsx';
 
 type Lease = LiveRows['leases'];

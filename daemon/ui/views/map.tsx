@@ -8,7 +8,7 @@ import { call } from '../data/api.ts';
 import { useAbortable, useRequest } from '../data/requests.ts';
 import { save, fromBase64 } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 import { Connections } from '../parts/connections.tsx';
 import { Button } from '../parts/buttons.tsx';

@@ -11,14 +11,13 @@ import { forget, session } from '../data/session.ts';
 import { KeysSwitch } from '../frame/key-list.tsx';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row, ListTable } from '../parts/data-table.tsx';
+import { DataTable, Row, ListTable, Card } from '../parts/page.tsx';
 import { bound, submitting, Select } from '../parts/forms.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { theme } from '../theme.ts';
 import { SecondFactor } from './second-factor.tsx';
-import { Card } from '../parts/page.tsx';
 
 const themes = [
   ['system', 'System default'],

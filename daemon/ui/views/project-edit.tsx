@@ -7,7 +7,7 @@ import { prepareEditedFile } from '../add/prepare-file.ts';
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { call } from '../data/api.ts';
 import { useLoaded } from '../data/requests.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at, route } from '../route.ts';
 
 export default function ProjectEdit() {

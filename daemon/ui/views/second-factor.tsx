@@ -6,10 +6,9 @@ import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { bound, submitting, Select } from '../parts/forms.tsx';
-import { Problem } from '../parts/messages.tsx';
-import { Card } from '../parts/page.tsx';
+import { Problem } from '../parts/status.tsx';
+import { Card, ListTable } from '../parts/page.tsx';
 import { Button } from '../parts/buttons.tsx';
-import { ListTable } from '../parts/data-table.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
   const { list, problem, change } = useEditableList(() => call('totp/status', {}));

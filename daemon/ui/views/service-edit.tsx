@@ -3,7 +3,7 @@ import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { pastedIntoFile } from '../add/pasted.ts';
 import { store } from '../data/store.ts';
 import { useLoaded } from '../data/requests.ts';
-import { Problem } from '../parts/messages.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at, route } from '../route.ts';
 import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';

@@ -4,13 +4,11 @@ import { notice, type ActionCall, type Action } from '../../../daemon/ui/actions
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { Field, optional, ActionForm, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
-import { Reason } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, ListTable, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
 import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const pollIntervalMs = 5_000;

@@ -4,12 +4,17 @@ import { ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import {
+  DataTable,
+  Row,
+  ListTable,
+  PageHead,
+  Empty,
+  Card,
+} from '../../../daemon/ui/parts/page.tsx';
 import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
-import { PageHead, Empty, Card } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 

@@ -3,14 +3,14 @@ import { useSignal } from '@preact/signals';
 import { ActionButton, AdminButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Reason } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
-import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
-import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import { Field, ActionForm, optional } from '../../../daemon/ui/parts/forms.tsx';
+import { store } from '../../../daemon/ui/data/store.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const tones = {
   'in sync': 'ok',
@@ -131,5 +131,45 @@ function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow
         </div>,
       ]}
     />
+  );
+}
+
+function AddPoolDialog({ onClose }: Closable) {
+  const [host, size, path, disk] = [useSignal(''), useSignal(''), useSignal(''), useSignal('')];
+  const action: Action = {
+    title: 'Add a pool',
+    call: 'pool/add',
+    params: {
+      host: host.value.trim(),
+      size: optional(size),
+      path: optional(path),
+      disk: optional(disk),
+    },
+    word: 'Add pool',
+    done: 'Added the pool',
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="Host" text={host} choices={store.hosts.all().map(({ name }) => name)} />
+      <Field label="Size" text={size} hint="Such as 100Gi. Optional for a whole disk" />
+      <Field label="Directory" text={path} placeholder="/var/lib/trellis-pool" />
+      <Field label="Disk" text={disk} hint="An empty disk to format instead, such as sdb" />
+    </ActionForm>
+  );
+}
+
+function GrowDialog({ name, onClose }: Closable & { readonly name: string }) {
+  const size = useSignal('');
+  const action: Action = {
+    title: `Grow ${name}`,
+    call: 'storage/grow',
+    params: { name, size: size.value.trim() },
+    word: 'Grow',
+    done: `Grew ${name}`,
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="Size" text={size} hint="The new size, or an increase such as +10Gi" />
+    </ActionForm>
   );
 }

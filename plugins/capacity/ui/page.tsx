@@ -2,17 +2,15 @@
 import { useSignal } from '@preact/signals';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { MessageText, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, MessageText, Paragraph } from '../../../daemon/ui/parts/status.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
 import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card, ListTable } from '../../../daemon/ui/parts/page.tsx';
 import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const tones = {
   starting: 'warn',

@@ -4,15 +4,13 @@ import { firstOf } from '../../../crdt/listed.ts';
 import { usePolled, useAnswer, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, ListTable, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import type { HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
 import { AdminButton, OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
 const systemColumns = ['Host', 'Hardware hash', 'Installed', 'Updates'];

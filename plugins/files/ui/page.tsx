@@ -7,13 +7,11 @@ import type { FileRow, ValueRow } from '../operations/files-answers.ts';
 import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Card, Empty } from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
 import { at } from '../../../daemon/ui/route.ts';
 import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead, Card, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 import { ActionForm, Select } from '../../../daemon/ui/parts/forms.tsx';
 

@@ -14,16 +14,14 @@ import {
   formatOutgoing,
 } from '../operations/format-firewall.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
+import { Badge, StatusIcon, MessageText, Paragraph } from '../../../daemon/ui/parts/status.tsx';
 import { Filter, filtered, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
 import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 import { route } from '../../../daemon/ui/route.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;

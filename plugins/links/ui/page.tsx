@@ -1,7 +1,6 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
 
 const pollIntervalMs = 10_000;
 

@@ -2,9 +2,8 @@
 import { useSignal } from '@preact/signals';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { DataTable, Row, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { AdminButton, AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
@@ -12,7 +11,6 @@ import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
-import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 
 const tones = {
   booting: 'warn',

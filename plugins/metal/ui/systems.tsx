@@ -2,16 +2,14 @@
 import { useSignal } from '@preact/signals';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { MessageText, Problem, Paragraph } from '../../../daemon/ui/parts/messages.tsx';
+import { DataTable, Row, ListTable, Card } from '../../../daemon/ui/parts/page.tsx';
+import { Badge, MessageText, Problem, Paragraph } from '../../../daemon/ui/parts/status.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
 import { formatBytes } from '../../shared/sizes.ts';
 import { AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { SystemList } from '../answers.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
-import { Card } from '../../../daemon/ui/parts/page.tsx';
 
 export function Systems() {
   const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');

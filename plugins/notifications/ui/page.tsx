@@ -6,13 +6,11 @@ import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Field, FormDialog, Switch, Select } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { Problem, Reason } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
-import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 

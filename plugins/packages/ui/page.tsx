@@ -9,7 +9,7 @@ import {
 } from '../../../daemon/ui/add/file-plan.ts';
 import { openAppliedServices, PlanPart } from '../../../daemon/ui/add/plan-part.tsx';
 import { base64 } from '../../../daemon/ui/data/bytes.ts';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { shippedNames } from '../names.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 

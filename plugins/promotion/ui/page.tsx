@@ -3,15 +3,13 @@ import { useSignal } from '@preact/signals';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
 import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem, Warning } from '../../../daemon/ui/parts/messages.tsx';
 import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
 import { OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const pollIntervalMs = 3_000;

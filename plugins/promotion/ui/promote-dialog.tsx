@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { Warning, Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { Warning, Problem } from '../../../daemon/ui/parts/status.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
 import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';

@@ -4,8 +4,7 @@ import type { ImageRow } from '../../../daemon/operations/images/image-answers.t
 import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 export default function Images() {

@@ -6,8 +6,15 @@ import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/a
 import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Paragraph } from '../../../daemon/ui/parts/status.tsx';
+import {
+  DataTable,
+  Row,
+  ListTable,
+  PageHead,
+  Empty,
+  Card,
+} from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
 import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
@@ -15,11 +22,9 @@ import { at } from '../../../daemon/ui/route.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
-import { PageHead, Empty, Card } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 import { Button } from '../../../daemon/ui/parts/buttons.tsx';
-import { Paragraph } from '../../../daemon/ui/parts/messages.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;

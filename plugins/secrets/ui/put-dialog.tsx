@@ -4,7 +4,7 @@ import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts'
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
 import { Field, FormDialog, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import { base64 } from '../../../daemon/ui/data/bytes.ts';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { cleanValue } from '../clean-value.ts';
 
 interface PutProps {

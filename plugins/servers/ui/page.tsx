@@ -1,17 +1,18 @@
 /** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable } from '../../../daemon/ui/parts/data-table.tsx';
-import { MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, ListTable, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
-import { AddressDialog, SettingDialog, type Setting } from './dialogs.tsx';
 import { Connections } from '../../../daemon/ui/parts/connections.tsx';
-import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
+import { store } from '../../../daemon/ui/data/store.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 3_000;
 
@@ -152,5 +153,57 @@ function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) 
         </p>
       ))}
     </>
+  );
+}
+
+function AddressDialog({ onClose }: Closable) {
+  const [role, address] = [useSignal(''), useSignal('')];
+  const params = { role: role.value.trim(), address: address.value.trim() };
+  const action: Action = {
+    title: 'Set a floating address',
+    call: 'address/set',
+    params,
+    word: 'Save',
+    done: `Saved the address of role ${params.role}`,
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field
+        label="Role"
+        text={role}
+        choices={[...new Set(store.hosts.all().flatMap(({ roles }) => roles))]}
+      />
+      <Field
+        label="Address"
+        text={address}
+        hint="An unused IP address in the network of the hosts"
+      />
+    </ActionForm>
+  );
+}
+
+interface Setting {
+  readonly name: Params<'env/set'>['key'];
+  readonly hint: string;
+  readonly value: string;
+}
+
+function SettingDialog({ name, hint, value, onClose }: Closable & Setting) {
+  const text = useSignal(value);
+  const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
+  return (
+    <ActionForm
+      action={{
+        title: `Change ${name}`,
+        call: 'env/set',
+        isToldInLines: true,
+        params,
+        word: 'Save',
+        done: `Saved ${name}`,
+      }}
+      onClose={onClose}
+    >
+      <Field label="Value" text={text} hint={`${hint}. Leave empty to clear the setting.`} />
+    </ActionForm>
   );
 }

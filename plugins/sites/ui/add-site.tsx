@@ -8,7 +8,7 @@ import { call } from '../../../daemon/ui/data/api.ts';
 import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';

@@ -3,16 +3,14 @@ import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { Reason } from '../../../daemon/ui/parts/messages.tsx';
 import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
 import { at, route } from '../../../daemon/ui/route.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, pollIntervalMs, toneOf } from './site-page.tsx';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import { NameLink } from '../../../daemon/ui/parts/links.tsx';
 
 const shownMax = 200;

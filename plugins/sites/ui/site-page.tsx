@@ -4,16 +4,14 @@ import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, StatusIcon } from '../../../daemon/ui/parts/status.tsx';
-import { Reason, MessageText } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, StatusIcon, Reason, MessageText } from '../../../daemon/ui/parts/status.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
 import { at, go } from '../../../daemon/ui/route.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, Card, ListTable } from '../../../daemon/ui/parts/page.tsx';
 import { NameLink } from '../../../daemon/ui/parts/links.tsx';
-import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;

@@ -9,20 +9,18 @@ import { size } from '../../../daemon/ui/parts/format.ts';
 import { store } from '../../../daemon/ui/data/store.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
+import { Badge, Reason, MessageText, Warning } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
 import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
 import { Menu } from '../../../daemon/ui/parts/menu.tsx';
-import { Reason, MessageText, Warning } from '../../../daemon/ui/parts/messages.tsx';
 import { ServiceLinks, ButtonLink, NameLink } from '../../../daemon/ui/parts/links.tsx';
 import { at } from '../../../daemon/ui/route.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
 import { OperatorButton, ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { QuarantinedFiles } from './quarantined-files.tsx';
-import { VerifyButton } from './verify.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { describeVerified } from '../verify-text.ts';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;
@@ -132,7 +130,7 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
         <ButtonLink href={at(['leases'], { lease: held.name })}>View lease</ButtonLink>
       )}
       {row.driver === 'iscsi' && <ButtonLink href={at(['pools'])}>View pools</ButtonLink>}
-      {row.method !== undefined && <VerifyButton name={name} onResult={onVerified} />}
+      {row.method !== undefined && <VerifyButton row={row} onVerified={onVerified} />}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
       {not === undefined && hosts.length > 0 ? (
         <Menu
@@ -266,4 +264,17 @@ function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
       ]}
     />
   );
+}
+
+function VerifyButton({ row: { name }, onVerified }: StorageActionsProps) {
+  const verify: Action = {
+    title: `Verify the replicas of ${name}`,
+    call: 'storage/verify',
+    params: { name },
+    about: ['This reads all files on each host. Keep this dialog open to see the result.'],
+    word: 'Verify',
+    done: `The verification of ${name} has ended`,
+    onDone: (answer) => onVerified(answer.replicas.map(describeVerified)),
+  };
+  return <ActionButton of={verify}>Verify…</ActionButton>;
 }

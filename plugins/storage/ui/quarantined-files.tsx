@@ -6,11 +6,11 @@ import { save, fromBase64 } from '../../../daemon/ui/data/bytes.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import type { FileEntry } from '../operations/storage-answers.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 import { Button } from '../../../daemon/ui/parts/buttons.tsx';
-import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
+import { ListTable } from '../../../daemon/ui/parts/page.tsx';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */

@@ -3,8 +3,8 @@ import type { SnapshotRow } from '../operations/storage-answers.ts';
 import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/messages.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/page.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];

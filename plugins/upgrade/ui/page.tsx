@@ -3,15 +3,13 @@ import { useSignal } from '@preact/signals';
 import { notice } from '../../../daemon/ui/actions/action.ts';
 import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { Field, wordsOf, optional, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
-import { Badge } from '../../../daemon/ui/parts/status.tsx';
-import { Reason } from '../../../daemon/ui/parts/messages.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
-import { PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { PageHead, ListTable } from '../../../daemon/ui/parts/page.tsx';
 import type { Operation } from '../../../daemon/ui/data/api.ts';
 import type { Params } from '../../../daemon/ui/client/api.ts';
 import { AdminButton, ActionButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
 import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { ListTable } from '../../../daemon/ui/parts/data-table.tsx';
 
 const pollIntervalMs = 2_000;
 const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];
