@@ -9,19 +9,34 @@
  */
 import { join } from 'node:path';
 import { storageMax } from '../../crdt/kinds/storage.ts';
-import { readStorageFact, readStorageNumbers } from '../../crdt/facts/storage-fact.ts';
 import type { StorageEpochsFact } from '../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { Log } from '../ports.ts';
-import { highestEpochs, storageEpochsTopic, storageTopic } from './storage-facts.ts';
+import { highestEpochs } from './storage-facts.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { jsonOrNull } from '../../crdt/json.ts';
+import { z } from 'zod';
+import { defineState, readState } from '../../plugins/shared/state.ts';
+import type { StatePlace } from '../../plugins/api.ts';
+import { storageTopic } from '../../crdt/facts/storage-fact.ts';
+import { storageEpochsTopic } from '../../crdt/facts/storage-fact.ts';
 
 export interface StorageEpochsOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'facts' | 'publishFact' | 'leaseGrants'>;
   readonly dir: string;
   readonly log: Log;
+  readonly reportDamage?: StatePlace['reportDamage'];
 }
+
+const counters = z.record(z.string(), z.int());
+const epochsState = defineState({
+  name: 'storage-epochs.json',
+  shape: z.object({ epochs: counters, uses: counters.optional() }),
+  empty: { epochs: {} },
+  ifDamaged: {
+    report:
+      'until it has heard from the other hosts, this host cannot tell which of them has the newest data of each storage',
+  },
+});
 
 export class StorageEpochs {
   readonly #options: StorageEpochsOptions;
@@ -32,9 +47,13 @@ export class StorageEpochs {
 
   constructor(options: StorageEpochsOptions) {
     this.#options = options;
-    this.#file = new LatestFile(join(options.dir, 'storage-epochs.json'));
-    // If the file is corrupt, the epochs are relearned from other hosts.
-    this.#merge(jsonOrNull(this.#file.read()));
+    const {
+      dir: stateDir,
+      log,
+      reportDamage = (file) => log.error('state.damaged', { file }),
+    } = options;
+    this.#file = new LatestFile(join(stateDir, epochsState.name));
+    this.#merge(readState(epochsState, { stateDir, reportDamage }));
     // Publish at once, or a command could take storage for unused while the daemon is starting.
     if (this.#epochs.byId.size + this.#uses.byId.size > 0) this.#publish();
   }
@@ -51,7 +70,7 @@ export class StorageEpochs {
       // Always trust this host's own epochs, because it learns of them before the voters have published that they
       // granted the lease.
       const isOwn = owner === node.self.node;
-      for (const { id, epoch, newest, use = 0 } of readStorageFact(value)?.storage ?? []) {
+      for (const { id, epoch, newest, use = 0 } of value.storage) {
         live.add(id);
         for (const one of [epoch, newest?.epoch ?? 0])
           if (isOwn || one <= highest(id)) this.#raise(this.#epochs, id, one);
@@ -89,11 +108,11 @@ export class StorageEpochs {
    * Merges storage epochs and use counters from another host's published status or from disk. New storages are added
    * only while fewer than `storageMax` are tracked.
    */
-  #merge(value: unknown, highest: (id: string) => number = () => Infinity): void {
-    const epochs = readStorageNumbers(value, 'epochs', storageMax);
+  #merge(value: Omit<StorageEpochsFact, 'v'>, highest = (_id: string) => Infinity): void {
+    const epochs = Object.entries(value.epochs);
     for (const [numbers, reported] of [
       [this.#epochs, epochs.filter(([id, epoch]) => epoch <= highest(id))],
-      [this.#uses, readStorageNumbers(value, 'uses', storageMax)],
+      [this.#uses, Object.entries(value.uses ?? {})],
     ] as const)
       for (const [id, number] of reported)
         if (numbers.byId.has(id) || numbers.byId.size < storageMax)

@@ -2,25 +2,19 @@
  * Reads the state of each storage from the status that this environment's hosts publish and from the lease epochs that
  * all members keep on disk.
  */
-import { storageMax } from '../../crdt/kinds/storage.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
-import {
-  readStorageFact,
-  readStorageNumbers,
-  type StorageFact,
-} from '../../crdt/facts/storage-fact.ts';
+import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import { trustedStorageFact } from './grants.ts';
 import { withCopySets, type CopySetSource } from './copy-sets.ts';
 import type { FactEntry, NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { filesOf } from '../plan/data/storage-files.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
-
-export const storageTopic = 'storage';
-export const storageEpochsTopic = 'storage-epochs';
+import { storageTopic } from '../../crdt/facts/storage-fact.ts';
+import { storageEpochsTopic } from '../../crdt/facts/storage-fact.ts';
 
 type Facts = CopySetSource & Pick<NodeApi, 'fact' | 'leaseGrants'>;
 
@@ -61,9 +55,8 @@ export function storageFactOf(
   host: Pick<HostView, 'id' | 'node'>,
 ): StorageFact | null {
   const entry = node.fact(storageTopic, host.node);
-  const published = readStorageFact(entry?.value);
-  if (entry === null || published === null) return null;
-  const fact = withCopySets(node, host.id, published);
+  if (entry === null) return null;
+  const fact = withCopySets(node, host.id, entry.value);
   if (!isOfEarlierRun(node, entry)) return fact;
   const storage = fact.storage.map((row) =>
     row.state === 'replica' ? { ...row, isInSync: false, lagMs: null } : row,
@@ -84,7 +77,7 @@ export function rememberedNumbers(
   const found = new Map<string, number>();
   const highest = field === 'epochs' ? highestEpochs(node) : () => Infinity;
   for (const { value } of node.facts(storageEpochsTopic))
-    for (const [id, number] of readStorageNumbers(value, field, storageMax))
+    for (const [id, number] of Object.entries(value[field] ?? {}))
       if (number <= highest(id)) found.set(id, Math.max(number, found.get(id) ?? 0));
   return found;
 }

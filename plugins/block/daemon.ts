@@ -4,8 +4,8 @@ import { volumeDriver, type VolumeDriver } from '../storage-api.ts';
 import type { BlockAgent } from './agent.ts';
 import { poolOperations } from './operations/pools.ts';
 import { volumeOperations } from './operations/volumes.ts';
-import { blockTopic } from './records.ts';
 import { volumeStorage } from './status.ts';
+import { blockKey } from './operations/common.ts';
 
 export default definePlugin({
   operations: (tools) => [...poolOperations(tools), ...volumeOperations()],
@@ -28,7 +28,7 @@ export default definePlugin({
       startsBeforeDocker: true,
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: {
-        name: blockTopic,
+        name: blockKey,
         start: async (own) => {
           load = () =>
             (loading ??= import('./agent.ts').then(

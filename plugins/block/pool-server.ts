@@ -47,11 +47,12 @@ export class PoolServer {
 
   /** Keeps tgtd running and removes what no volume needs. Returns the status to publish. */
   async step(): Promise<Pick<BlockFact, 'pools' | 'copies'>> {
-    const status: Pick<BlockFact, 'pools' | 'copies'> = { pools: [], copies: [] };
+    const pools: BlockFact['pools'][number][] = [];
+    const copies: BlockFact['copies'][number][] = [];
     const own = this.#own();
-    if (own.length === 0) return await this.remove().then(() => status);
+    if (own.length === 0) return await this.remove().then(() => ({ pools, copies }));
     const { volumes } = blockRecords(this.#context.member.node.envView());
-    const used = new Set(volumes.values().flatMap(({ copies }) => copies.map(({ id }) => id)));
+    const used = new Set(volumes.values().flatMap((one) => one.copies.map(({ id }) => id)));
     for (const [name, pool] of own) {
       try {
         const files = await this.#filesOf(pool);
@@ -60,7 +61,7 @@ export class PoolServer {
           const isExpired = this.#context.clock.wallMs() > copy.createdMs + unusedReservationMs;
           if (epoch === 0 && isExpired && !used.has(id)) await files.delete(id);
           else
-            status.copies.push({
+            copies.push({
               id,
               volume,
               pool: name,
@@ -75,12 +76,12 @@ export class PoolServer {
         await this.#targets.retain((id) => used.has(id));
         const exact = await files.freeBytes(pool.sizeBytes);
         const freeBytes = exact - (exact % freeStepBytes);
-        status.pools.push({ name, freeBytes, error: '' });
+        pools.push({ name, freeBytes, error: '' });
       } catch (error) {
-        status.pools.push({ name, freeBytes: 0, error: reasonOf(error) });
+        pools.push({ name, freeBytes: 0, error: reasonOf(error) });
       }
     }
-    return status;
+    return { pools, copies };
   }
 
   remove(): Promise<void> {

@@ -5,8 +5,10 @@ import { volumeBytes } from '../../crdt/kinds/storage.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
+import { parseAs, type Parsed } from '../../crdt/shapes.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
+import { defineFact } from '../../crdt/facts/topic.ts';
 
-export const blockTopic = 'block';
 export const copiesPerPoolMax = 256;
 /** Offers are rounded down to this, so that other writes to the disk do not change the status all the time. */
 export const freeStepBytes = 64 << 20;
@@ -58,6 +60,7 @@ function createSchemas() {
       wasAttached: z.boolean(),
     }),
     fact: z.object({
+      v: z.unknown().optional(),
       pools: z.object({ name, freeBytes: z.number(), error: text }).array(),
       copies: history
         .extend({ id, volume: name, pool: name, sizeBytes, epoch: z.int(), isFresh: z.boolean() })
@@ -80,14 +83,14 @@ function createSchemas() {
 }
 
 type Schemas = ReturnType<typeof createSchemas>;
-type Parsed<Name extends keyof Schemas> = z.output<Schemas[Name]>;
-export type PoolRecord = Parsed<'pools'>;
-export type Volume = Parsed<'volumes'>;
+type Valid<Name extends keyof Schemas> = Parsed<Schemas[Name]>;
+export type PoolRecord = Valid<'pools'>;
+export type Volume = Valid<'volumes'>;
 export type VolumeCopy = Volume['copies'][number];
-export type CopyRequest = Parsed<'request'>;
-export type CopyReply = Parsed<'reply'>;
+export type CopyRequest = Valid<'request'>;
+export type CopyReply = Valid<'reply'>;
 export type History = Pick<CopyReply, 'generation' | 'attached'>;
-export type BlockFact = Parsed<'fact'>;
+export type BlockFact = Valid<'fact'>;
 export type VolumeReport = BlockFact['volumes'][number];
 
 let schemas: Schemas | undefined;
@@ -100,16 +103,12 @@ export function blockSchemas(): Schemas {
 export function parseRecord<Kind extends 'pools' | 'volumes'>(
   kind: Kind,
   text: string,
-): Parsed<Kind> | null {
-  try {
-    return blockSchemas()[kind].parse(JSON.parse(text)) as Parsed<Kind>;
-  } catch {
-    return null;
-  }
+): Valid<Kind> | null {
+  return parseAs(blockSchemas()[kind], jsonOrNull(text));
 }
 
 export const blockRecords = memoized(({ block = {} }: EnvView) => {
-  const read = <Kind extends 'pools' | 'volumes'>(kind: Kind): ReadonlyMap<string, Parsed<Kind>> =>
+  const read = <Kind extends 'pools' | 'volumes'>(kind: Kind): ReadonlyMap<string, Valid<Kind>> =>
     new Map(
       Object.keys(block)
         .toSorted()
@@ -124,21 +123,18 @@ export const blockRecords = memoized(({ block = {} }: EnvView) => {
 export function blockPut<Kind extends 'pools' | 'volumes'>(
   kind: Kind,
   name: string,
-  record: Parsed<Kind> | null,
+  record: Valid<Kind> | null,
 ): LeafPut {
   const value = record && JSON.stringify(record);
   return { object: 'settings', pointer: `/${kind}/${name}`, value };
 }
 
-const noFact: BlockFact = { pools: [], copies: [], volumes: [] };
-const factIn = memoized((value: object) => blockSchemas().fact.safeParse(value).data ?? noFact);
-
-export function readBlockFact(value: unknown): BlockFact {
-  return typeof value === 'object' && value !== null ? factIn(value) : noFact;
-}
+const factShape = z.lazy(() => blockSchemas().fact);
+export const blockTopic = defineFact('block', factShape);
+export const noBlockFact: BlockFact = { pools: [], copies: [], volumes: [] };
 
 export function blockFactOf(node: NodeApi, host: HostView | undefined): BlockFact {
-  return readBlockFact(host && node.fact(blockTopic, host.node)?.value);
+  return (host && node.fact(blockTopic, host.node)?.value) ?? noBlockFact;
 }
 
 /** Returns the member that has a pool. */

@@ -1,7 +1,7 @@
 /** Finds the volumes that would have no complete copy on an online host without a given host. */
 import type { HostView } from '../../crdt/model.ts';
 import type { CopySurvey, SoleCopy } from '../../daemon/operations/data/copy-survey.ts';
-import { blockRecords, blockTopic, readBlockFact, type BlockFact, type Volume } from './records.ts';
+import { blockRecords, blockTopic, noBlockFact, type BlockFact, type Volume } from './records.ts';
 import { isNeeded } from './status.ts';
 
 export async function soleVolumeCopies(
@@ -14,8 +14,8 @@ export async function soleVolumeCopies(
   if (stored.length === 0) return [];
   const [status, statuses] = await Promise.all([survey.own(blockTopic), survey.others(blockTopic)]);
   const isOnline = status.ageMs === null;
-  const own = readBlockFact(status.value);
-  const others = statuses.map(({ value }) => readBlockFact(value));
+  const own = status.value ?? noBlockFact;
+  const others = statuses.map(({ value }) => value ?? noBlockFact);
   return stored.flatMap(([name, volume]): SoleCopy[] => {
     const ids = volume.copies.filter(isHere).map(({ id }) => id);
     if (own.copies.some(({ id, isFresh }) => ids.includes(id) && isFresh)) return [];

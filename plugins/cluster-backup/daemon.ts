@@ -11,10 +11,11 @@ import { vaultHosts } from '../secrets/service.ts';
 import commands from './commands.ts';
 import { ClusterBackups, clusterBackupsKey } from './daily.ts';
 import { externalTargets, factSchema, factsOf } from './status.ts';
-import { latestAttempt, ownCopies, statusOf, topic } from './status.ts';
+import { latestAttempt, ownCopies, statusOf, clusterBackupTopic } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { callOf } from '../../daemon/operations/call.ts';
+import type { BackupFact } from './status.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -49,7 +50,7 @@ export default definePlugin({
       for (const host of hosts) {
         context.progress(`backing up the cluster on ${host.name}`);
         const call = callOf('backup/write', { deliver });
-        const fact = factSchema.parse(await runOn(context, host, call));
+        const fact = factSchema.parse(await runOn(context, host, call)) as BackupFact;
         facts.set(host.id, fact);
         if (latestAttempt([fact], ownCopies)?.failure === undefined) deliver = false;
       }
@@ -66,7 +67,7 @@ export default definePlugin({
     return {
       services: { [clusterBackupsKey]: backups },
       background: backups,
-      plugin: backgroundPlugin(topic),
+      plugin: backgroundPlugin(clusterBackupTopic),
     };
   },
 });

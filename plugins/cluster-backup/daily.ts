@@ -17,7 +17,7 @@ import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
 import { launch } from '../shared/launcher.ts';
 import type { BackupAnswer } from './answers.ts';
 import { dayMs, externalTargets, factSchema, factsOf, isDaily } from './status.ts';
-import { latestAttempt, ownCopies, repositoryPrefix, topic } from './status.ts';
+import { latestAttempt, ownCopies, repositoryPrefix, clusterBackupTopic } from './status.ts';
 import type { Attempt, BackupFact } from './status.ts';
 import { isOnline } from '../../crdt/model.ts';
 
@@ -53,13 +53,14 @@ export class ClusterBackups {
   constructor(context: HostContext) {
     this.#context = context;
     this.#dir = join(context.store.stateDir, 'cluster-backups');
-    this.#stateFile = join(context.store.stateDir, 'plugins', topic, 'status.json');
+    this.#stateFile = join(context.store.stateDir, 'plugins', clusterBackupTopic, 'status.json');
   }
 
   start(): void {
     const { member, clock } = this.#context;
     const saved = existsSync(this.#stateFile) && factSchema.safeParse(readJson(this.#stateFile));
-    if (saved && saved.success) member.node.publishFact(topic, (this.#fact = saved.data));
+    if (saved && saved.success)
+      member.node.publishFact(clusterBackupTopic, (this.#fact = saved.data));
     const updateTimer = (): void => {
       if (isDaily(member.node)) this.#stopTimer ??= every(clock, checkMs, () => this.#check());
       else this.#stopTimer = this.#stopTimer?.() ?? null;
@@ -188,7 +189,7 @@ export class ClusterBackups {
 
   async #save(fact: BackupFact): Promise<void> {
     this.#fact = fact;
-    this.#context.member.node.publishFact(topic, fact);
+    this.#context.member.node.publishFact(clusterBackupTopic, fact);
     // Without the file, the next start of the daemon only repeats the backup.
     await writeFileAtomic(this.#stateFile, JSON.stringify(fact)).catch((error: unknown) =>
       this.#context.log.warn('cluster-backup.not-saved', { reason: reasonOf(error) }),

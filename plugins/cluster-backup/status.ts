@@ -6,8 +6,8 @@ import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
 import type { BackupStatus, TargetRow } from './answers.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
-export const topic = 'cluster-backup';
 export const dayMs = 86_400_000;
 const overdueMs = 2 * dayMs;
 /** The target that stands for a host's own copies. */
@@ -29,8 +29,10 @@ export const factSchema = z.object({
   files: z.string().max(4_096).array().max(100),
 });
 
-export type Attempt = z.infer<typeof attemptSchema>;
-export type BackupFact = z.infer<typeof factSchema>;
+export const clusterBackupTopic = defineFact('cluster-backup', factSchema);
+
+export type BackupFact = FactOf<typeof clusterBackupTopic>;
+export type Attempt = BackupFact['attempts'][number];
 export type Facts = ReadonlyMap<HostId, BackupFact>;
 
 /** Lists where the daily backup goes apart from the vault hosts. */
@@ -49,8 +51,7 @@ export function isDaily(node: NodeApi): boolean {
 export function factsOf(node: NodeApi): Facts {
   return new Map(
     envMembers(node).flatMap((host) => {
-      const value = node.fact(topic, host.node)?.value;
-      const fact = value === undefined ? undefined : factSchema.safeParse(value).data;
+      const fact = node.fact(clusterBackupTopic, host.node)?.value;
       return fact === undefined ? [] : [[host.id, fact] as const];
     }),
   );

@@ -12,8 +12,7 @@ import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';
 import { copySetPorts, heldAgoBy, pauseBy, storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
-import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
-import { storageTopic } from '../../daemon/exclusive/storage-facts.ts';
+import { storageTopic } from '../../crdt/facts/storage-fact.ts';
 import { askOtherHosts } from '../../daemon/operations/data/copy-survey.ts';
 
 function plannedImages(storage: string, inputs: PlanInputs | undefined): PlannedImages {
@@ -39,7 +38,7 @@ export default definePlugin({
       askOthers: async () => {
         const sources = { node, askFact: host.askFact };
         const statuses = await askOtherHosts(sources, { id: node.self.host }, storageTopic);
-        return statuses.flatMap(({ value }) => readStorageFact(value) ?? []);
+        return statuses.flatMap(({ value }) => value ?? []);
       },
       pause: pauseBy(leases.link, node.env, host),
       heldAgoMs: heldAgoBy(leases.link, node.env, node.self.host),

@@ -5,12 +5,11 @@ import type {
   StorageVersion,
 } from '../../crdt/facts/storage-fact.ts';
 import { isIn } from './host/state.ts';
-
-type Row = StorageFact['storage'][number];
+import type { StorageFactRow } from '../../crdt/facts/storage-fact.ts';
 
 /** Whether the host is a primary that has this data, or has kept it as the last primary of removed storage. */
 export function primaryIncludes(fact: StorageFact, wanted: InheritedVersion): boolean {
-  const isInPrimary = (row: Row): boolean =>
+  const isInPrimary = (row: StorageFactRow): boolean =>
     row.id === wanted.storage
       ? includes([row, ...(row.from ? [row.from] : []), ...(row.past ?? [])], wanted)
       : includes(row.inherited?.filter(({ storage }) => storage === wanted.storage) ?? [], wanted);
@@ -26,7 +25,7 @@ export function primaryIncludes(fact: StorageFact, wanted: InheritedVersion): bo
 export function replicaOf(
   fact: StorageFact,
   { storage, epoch }: Pick<InheritedVersion, 'storage' | 'epoch'>,
-): Row | undefined {
+): StorageFactRow | undefined {
   return fact.storage.find(
     (row) => row.id === storage && row.state === 'replica' && row.epoch === epoch,
   );

@@ -5,6 +5,7 @@ import type { AskFact } from '../../member/current-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 /** Data that exists on one host, and that no other online host is known to have. */
 export interface SoleCopy {
@@ -20,13 +21,13 @@ export interface SoleCopy {
   readonly isServedToOthers?: true;
 }
 
-export interface HostStatus {
+export interface HostStatus<Fact> {
   readonly host: HostView;
   /** The host's status under one topic, or null if there is none. */
-  readonly value: unknown;
+  readonly value: Fact | null;
 }
 
-export interface OwnStatus extends HostStatus {
+export interface OwnStatus<Fact> extends HostStatus<Fact> {
   /** Null if the host has just responded. Otherwise `value` is its last report, and this is the age of that report. */
   readonly ageMs: number | null;
 }
@@ -37,9 +38,9 @@ export interface CopySurvey {
   /** Whether the host's running services will be handed over, with a final transfer, before it goes away. */
   readonly willHandOver: boolean;
   /** Returns the status of the host that goes away. */
-  own(topic: string): Promise<OwnStatus>;
+  own<Fact>(topic: Topic<Fact>): Promise<OwnStatus<Fact>>;
   /** Asks the other hosts now. Those that do not respond, or that are leaving too, are left out. */
-  others(topic: string): Promise<readonly HostStatus[]>;
+  others<Fact>(topic: Topic<Fact>): Promise<readonly HostStatus<Fact>[]>;
 }
 
 export interface CopySources {
@@ -72,11 +73,11 @@ export function surveyOf(sources: CopySources, host: HostView, willHandOver: boo
 }
 
 /** Returns the current status of the hosts, other than `host`, that respond and will stay in the cluster. */
-export async function askOtherHosts(
+export async function askOtherHosts<Fact>(
   { node, askFact }: Pick<CopySources, 'node' | 'askFact'>,
   { id }: Pick<HostView, 'id'>,
-  topic: string,
-): Promise<readonly HostStatus[]> {
+  topic: Topic<Fact>,
+): Promise<readonly HostStatus<Fact>[]> {
   const replies = await Promise.all(
     envMembers(node)
       .filter((host) => host.id !== id)

@@ -1,17 +1,13 @@
 /** Finds what the members have kept of removed storage at a path where new storage is about to be created. */
 import type { LeafReader } from '../../../crdt/document/leaves.ts';
-import {
-  readStorageFact,
-  type Leftover,
-  type StorageFact,
-} from '../../../crdt/facts/storage-fact.ts';
+import { type Leftover, type StorageFact, storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { rememberedNumbers, storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
+import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
@@ -39,7 +35,7 @@ export async function storageReports(
 ): Promise<readonly StorageReport[]> {
   const reports = await Promise.all(
     envMembers(node).map(async (host) => {
-      const current = readStorageFact((await askFact(host, storageTopic))?.value);
+      const current = (await askFact(host, storageTopic))?.value ?? null;
       const fact = current ?? storageFactOf(node, host);
       return fact === null ? [] : [{ host, fact, isCurrent: current !== null }];
     }),

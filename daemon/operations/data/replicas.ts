@@ -9,11 +9,12 @@ import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOf, leaseSubjects } from '../../plan/leases/leases.ts';
 import { holderOfStorage, type LeaseWorld } from '../leases/lease-view.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 export interface HostReport {
   readonly host: HostView;
   readonly fact: StorageFact | null;
-  readonly row: StorageFact['storage'][number] | undefined;
+  readonly row: StorageFactRow | undefined;
 }
 
 export function findStorage(node: NodeApi, name: string): Storage {

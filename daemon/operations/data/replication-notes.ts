@@ -6,11 +6,10 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyNotes, ReplicationNote } from '../desired/apply-answers.ts';
 import { methodIn, reportsOn, snapshotProblems } from './replicas.ts';
-import { freeAt } from '../../../crdt/facts/inventory-fact.ts';
+import { freeAt, inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import { formatBytes } from '../../../plugins/shared/sizes.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
-import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 export function replicationNotes(
   node: NodeApi,
@@ -109,7 +108,7 @@ export function spaceShortages(
  * Returns the free space in Trellis's btrfs image file on the file system mounted at `mount`, or null if the host
  * reports no such file.
  */
-function poolFreeBytes(inventory: unknown, mount: string): number | null {
+function poolFreeBytes(inventory: InventoryFact | undefined, mount: string): number | null {
   const isDefault = freeAt(inventory, '/var/lib')?.mount === mount;
   const path = `${isDefault ? '/var/lib/' : `${mount.replace(/\/$/, '')}/.`}trellis-pool/mnt`;
   const pool = freeAt(inventory, path);

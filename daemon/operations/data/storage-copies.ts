@@ -4,11 +4,11 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { storageTopic, type StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { storageFactOf, storageTopic } from '../../exclusive/storage-facts.ts';
+import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
 import { isoOf } from '../format-time.ts';
 import { envMembers } from '../../exclusive/members.ts';
@@ -29,8 +29,6 @@ export interface HostReplica {
   /** A sort key, compared element by element. The highest value has the newest data. */
   readonly age: readonly [number, number];
 }
-
-type Row = StorageFact['storage'][number];
 
 /** Returns a storage's replicas on current members, newest first and then by host name. */
 export function replicasOf(
@@ -80,7 +78,12 @@ export function newer(a: HostReplica, b: HostReplica): number {
   return has || a.age[0] - b.age[0] || a.age[1] - b.age[1];
 }
 
-function toHostReplica(node: NodeApi, host: HostView, row: Row, isCopied: boolean): HostReplica {
+function toHostReplica(
+  node: NodeApi,
+  host: HostView,
+  row: StorageFactRow,
+  isCopied: boolean,
+): HostReplica {
   const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
   const isWhole = row.state === 'active' || row.state === 'replica' || row.epoch > 0;
   const isLost = isCopied && isAlive && row.isLost === true;
@@ -119,7 +122,7 @@ function unreportedCopy({ id, name, liveness }: HostView, epoch: number): HostRe
   };
 }
 
-function contentOf(row: Row, isCopied: boolean): string {
+function contentOf(row: StorageFactRow, isCopied: boolean): string {
   if (!isCopied)
     return row.use === undefined || row.use === 0 ? 'files that no service has used' : 'its files';
   if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;

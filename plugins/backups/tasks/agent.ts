@@ -65,7 +65,7 @@ export class BackupAgent implements Backups {
       runDir: join(runDir, `backups-${member.node.self.host.slice(0, 8)}`),
       stateDir: store.pluginDir(backupsTopic),
     };
-    this.#records = new TaskRecords(join(this.#dirs.stateDir, 'tasks.json'), context);
+    this.#records = new TaskRecords(context);
     this.#baselines = new Baselines(this.#node, this.#records);
   }
 

@@ -2,7 +2,7 @@
  * Decides whether a storage's data continues the data of its last backup. If it does not, backups are paused, so that
  * empty or outdated data neither becomes the latest backup nor displaces good ones.
  */
-import type { StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageVersion, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -11,7 +11,7 @@ import type { DataVersion } from '../data-version.ts';
 
 /** What the primary reports about the origin of its data. Storage that is not replicated has epoch 0. */
 export interface Lineage
-  extends StorageVersion, Pick<StorageFact['storage'][number], 'from' | 'past' | 'failover'> {
+  extends StorageVersion, Pick<StorageFactRow, 'from' | 'past' | 'failover'> {
   readonly host: DataVersion['host'];
 }
 

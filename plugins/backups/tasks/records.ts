@@ -1,18 +1,20 @@
 /** Keeps this host's task records on disk, and publishes them to the other hosts. */
 import { reasonOf } from '../../../daemon/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
-import { backupsTopic, readRecords, type TaskRecord } from './status.ts';
+import { backupsTopic, type TaskRecord, taskRecordShape } from './status.ts';
+import { z } from 'zod';
+import { defineState, StateFile } from '../../shared/state.ts';
+import type { FactOf } from '../../../crdt/facts/topic.ts';
 
-const blank = {
-  goodMs: 0,
-  failedMs: 0,
-  failures: 0,
-  error: '',
-  progress: '',
-  canCheck: false,
-  baseline: '',
-};
+const tasksState = defineState({
+  name: 'tasks.json',
+  shape: z.object({ v: z.number(), tasks: z.record(z.string(), taskRecordShape) }),
+  empty: { v: 1, tasks: {} },
+  ifDamaged: {
+    report:
+      'this host forgot when backups last ran and which are paused; check `trellis repository ls`',
+  },
+});
 /** Further errors are published without their text, so that the fact stays within its size limit. */
 const errorsMax = 50;
 const progressEveryMs = 10_000;
@@ -24,19 +26,19 @@ export class TaskRecords {
   };
 
   #saved: Promise<void> = Promise.resolve();
-  readonly #path: string;
+  readonly #file: StateFile<FactOf<typeof backupsTopic>>;
   readonly #context: HostContext;
   #records = new Map<string, TaskRecord>();
   #isChanged = false;
   #progressMs = -Infinity;
 
-  constructor(path: string, context: HostContext) {
-    this.#path = path;
+  constructor(context: HostContext) {
+    this.#file = new StateFile(tasksState, context.statePlace(backupsTopic));
     this.#context = context;
   }
 
   load(): void {
-    this.#records = new Map(readRecords(readJson(this.#path)));
+    this.#records = new Map(Object.entries(this.#file.now.tasks));
     for (const [key, { progress }] of this.#records)
       if (progress !== '') this.fail(key, Object.values(TaskRecords.interrupted).join('; '));
     if (this.#records.size > 0) this.#changed();
@@ -48,7 +50,8 @@ export class TaskRecords {
 
   update(key: string, changes: Partial<TaskRecord>): void {
     const known = this.#records.get(key);
-    const next = { ...(known ?? { ...blank, sinceMs: this.#context.clock.wallMs() }), ...changes };
+    const before = known ?? taskRecordShape.parse({ sinceMs: this.#context.clock.wallMs() });
+    const next = { ...before, ...changes };
     if (JSON.stringify(next) === JSON.stringify(known)) return;
     this.#records.set(key, next);
     this.#changed();
@@ -90,10 +93,10 @@ export class TaskRecords {
         const error = isCut ? "see the daemon's log" : record.error.slice(0, 600);
         return [key, Object.fromEntries(Object.entries({ ...record, error }).filter(([, v]) => v))];
       });
-      const fact = { v: 1, tasks: Object.fromEntries(tasks) as object };
+      const fact = { v: 1, tasks: Object.fromEntries(tasks) as Record<string, TaskRecord> };
       this.#context.member.node.publishFact(backupsTopic, fact);
-      this.#saved = this.#saved
-        .then(() => writeFileAtomic(this.#path, JSON.stringify(fact)))
+      this.#saved = this.#file
+        .replace(fact)
         .catch((error) => this.#context.log.warn('backup.not-saved', { reason: reasonOf(error) }));
     });
   }

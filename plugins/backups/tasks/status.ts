@@ -1,5 +1,4 @@
 /** What hosts report about their backups and checks, and what follows from it: when each is due, failed or overdue. */
-import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { defaultSchedule } from '../../../crdt/kinds/backup.ts';
 import { memoized } from '../../../crdt/memoized.ts';
@@ -15,8 +14,10 @@ import type { TaskStatus } from '../answers.ts';
 import { parseDataVersion, type DataVersion } from '../data-version.ts';
 import type { Repository } from '../schema/kind.ts';
 import { lineageOf, pauseReasonOf, pauseReasons, type PauseReason } from './lineage.ts';
-
-export const backupsTopic = 'backups';
+import { z } from 'zod';
+import { flagOrFalse, numberOrZero, recordOf, textOrEmpty } from '../../../crdt/shapes.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
+import { defineFact } from '../../../crdt/facts/topic.ts';
 
 const hourMs = 3_600_000;
 const checkEveryMs = 7 * 24 * hourMs;
@@ -27,39 +28,31 @@ export type Task = { readonly key: string; readonly repository: Repository } & (
   | { readonly kind: 'check'; readonly storage?: undefined }
 );
 
-/** One host's record of a task. Times are from its wall clock, and 0 means never. */
-export interface TaskRecord {
-  readonly sinceMs: number;
+const textUpTo = (charsMax: number) => textOrEmpty.transform((text) => text.slice(0, charsMax));
+
+/** One host's record of a task. Times are from its wall clock, and 0 means never. Empty fields are not sent or stored. */
+export const taskRecordShape = z.object({
+  sinceMs: numberOrZero,
   /** When the last good run started. */
-  readonly goodMs: number;
-  readonly failedMs: number;
+  goodMs: numberOrZero,
+  failedMs: numberOrZero,
   /** The number of failures since the last good run. */
-  readonly failures: number;
-  readonly error: string;
+  failures: numberOrZero,
+  error: textUpTo(600),
   /** What the task is doing, or '' if it is not running. */
-  readonly progress: string;
+  progress: textUpTo(100),
   /** Whether this host can check the repository. */
-  readonly canCheck: boolean;
+  canCheck: flagOrFalse,
   /** In the record with a storage's `baselineKey`, its baseline as a formatted `DataVersion`. Otherwise ''. */
-  readonly baseline: string;
-}
+  baseline: textUpTo(100),
+});
 
-export function readRecords(value: unknown): ReadonlyMap<string, TaskRecord> {
-  const read = (fields: Readonly<Record<string, unknown>>): TaskRecord => ({
-    sinceMs: numberOr(fields['sinceMs']),
-    goodMs: numberOr(fields['goodMs']),
-    failedMs: numberOr(fields['failedMs']),
-    failures: numberOr(fields['failures']),
-    error: textOr(fields['error']).slice(0, 600),
-    progress: textOr(fields['progress']).slice(0, 100),
-    canCheck: fields['canCheck'] === true,
-    baseline: textOr(fields['baseline']).slice(0, 100),
-  });
-  const tasks = Object.entries(fieldsOf(fieldsOf(value)['tasks']));
-  return new Map(tasks.map(([key, record]) => [key, read(fieldsOf(record))]));
-}
+export type TaskRecord = Parsed<typeof taskRecordShape>;
 
-const recordsIn = memoized((fact: object) => readRecords(fact));
+export const backupsTopic = defineFact(
+  'backups',
+  z.object({ v: numberOrZero, tasks: recordOf(taskRecordShape) }),
+);
 
 /** A task starts afresh when the location of its repository changes. */
 const tasksIn = memoized(({ repositories = [], storage = [] }: PlanInputs): readonly Task[] =>
@@ -98,7 +91,7 @@ export interface TaskState extends TaskStatus {
 function reportsOf(node: NodeApi) {
   return envMembers(node).flatMap((host) => {
     const fact = node.fact(backupsTopic, host.node);
-    return fact === null ? [] : { host, records: recordsIn(fieldsOf(fact.value)) };
+    return fact === null ? [] : { host, records: fact.value.tasks };
   });
 }
 
@@ -109,7 +102,7 @@ export function taskStates(node: NodeApi, nowMs: number): readonly TaskState[] {
   const reports = reportsOf(node);
   return tasks.map((task) => {
     const all = reports.flatMap(({ host, records }) => {
-      const record = records.get(task.key);
+      const record = records[task.key];
       return record === undefined ? [] : { ...record, host };
     });
     const state = stateOf(task, all, nowMs);
@@ -126,7 +119,7 @@ export function baselineKey({ id }: Pick<Storage, 'id'>): string {
 
 /** Returns the newest baseline that any host has. `own` is this host's record, which it may not have published yet. */
 export function baselineOf(node: NodeApi, storage: Storage, own?: TaskRecord): DataVersion | null {
-  const all = [own, ...reportsOf(node).map(({ records }) => records.get(baselineKey(storage)))];
+  const all = [own, ...reportsOf(node).map(({ records }) => records[baselineKey(storage)])];
   const baselines = all.flatMap((record) => parseDataVersion(record?.baseline ?? '') ?? []);
   return baselines.toSorted((a, b) => b.atMs - a.atMs)[0] ?? null;
 }

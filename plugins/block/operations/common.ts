@@ -9,10 +9,10 @@ import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import type { PluginKey } from '../../api.ts';
 import type { BlockAgent } from '../agent.ts';
-import { blockRecords, blockTopic, type Volume } from '../records.ts';
+import { blockRecords, type Volume } from '../records.ts';
 import { volumeRow } from '../status.ts';
 
-export const blockKey: PluginKey<{ load(): Promise<BlockAgent> }> = blockTopic;
+export const blockKey: PluginKey<{ load(): Promise<BlockAgent> }> = 'block';
 
 /** Writes records, and waits until the online hosts have them. */
 export async function save(

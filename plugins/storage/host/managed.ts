@@ -29,12 +29,13 @@ import type {
   Replicator,
   StorageParts,
 } from './replicator.ts';
-import { epochElsewhere, StorageStatus, type StorageRow, type Active } from './storage-status.ts';
+import { epochElsewhere, StorageStatus, type Active } from './storage-status.ts';
 import { freshState, withKnownVersion, type StorageState } from './state.ts';
 import type { Eligibility } from '../../storage-api.ts';
 import { lacksCurrentStandby, waitForReplicas } from './wait-for-replicas.ts';
 import { Verifier } from './verify/verifier.ts';
 import { lostCode } from './directory-identity.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 export interface ManagedOptions extends HostParts {
   readonly desired: DesiredStorage;
@@ -225,7 +226,7 @@ export class ManagedStorage {
     return this.#status.fitness();
   }
 
-  row(): StorageRow {
+  row(): StorageFactRow {
     this.#learn();
     const row = this.#status.row(this.#nowMs());
     if (this.desired.driver === 'local') return row;

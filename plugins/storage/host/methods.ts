@@ -3,7 +3,7 @@
  * storage convert` changes it later, and standbys use their primary's method.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { ReplicationMethod, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
@@ -54,7 +54,7 @@ export class Methods {
   }
 
   row(): Pick<
-    StorageFact['storage'][number],
+    StorageFactRow,
     'method' | 'snapshotProblem' | 'snapshotsFillingDisk' | 'updateSnapshots'
   > {
     const { method } = this.current;

@@ -36,7 +36,7 @@ import type { HostParts, KeptData } from './replicator.ts';
 import { CopyTool } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
-import { pollIntervalMs, StorageStatus, type StorageRow } from './storage-status.ts';
+import { pollIntervalMs, StorageStatus } from './storage-status.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import {
@@ -45,6 +45,8 @@ import {
   type Eligibility,
   defaultPoolDirectory,
 } from '../../storage-api.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 const publishEveryMs = 500;
 /**
@@ -94,7 +96,7 @@ class Storage implements RunningStorage {
   /** The storage that the last reconcile failed to open, with the reason. */
   #unopened: ReadonlyMap<string, string> = new Map();
   /** The status of each storage whose primary is this host but whose directory is missing, by storage ID. */
-  #lost: ReadonlyMap<string, StorageRow> = new Map();
+  #lost: ReadonlyMap<string, StorageFactRow> = new Map();
   /** Resolves when the current or first reconcile finishes. Until then, this host's storage is unknown. */
   #reconciled = Promise.withResolvers<void>();
   readonly #firstReconcile = this.#reconciled.promise;
@@ -167,7 +169,7 @@ class Storage implements RunningStorage {
     const former = await this.#stopOthers(wanted);
     await this.#finalizeRemoved();
     const unopened = new Map<string, string>();
-    const lost = new Map<string, StorageRow>();
+    const lost = new Map<string, StorageFactRow>();
     this.#desired.clear();
     for (const [id, desired] of wanted) this.#desired.set(id, desired);
     const reconcileOne = async ([id, desired]: [string, DesiredStorage]): Promise<void> => {
@@ -222,7 +224,7 @@ class Storage implements RunningStorage {
    * still learn of the loss. Null if this host was not its primary, or if the whole disk is missing. Never rejects,
    * because a read error is already reported by the check of the path.
    */
-  async #lostRow(desired: DesiredStorage): Promise<StorageRow | null> {
+  async #lostRow(desired: DesiredStorage): Promise<StorageFactRow | null> {
     const path = this.#paths.pathOf(desired.id) ?? desired.path;
     try {
       if (desired.driver !== 'sync') return null;
@@ -593,6 +595,6 @@ class Storage implements RunningStorage {
     const text = JSON.stringify(fact);
     if (text === this.#published) return;
     this.#published = text;
-    this.#context.publish('storage', fact);
+    this.#context.publish(storageTopic, fact);
   }
 }

@@ -3,7 +3,7 @@
  * These checks decide whether anything may be created, replicated or started at a path.
  */
 import { mkdir } from 'node:fs/promises';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFact, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage, DesiredView, PluginContext, ItemFailure } from '../../api.ts';
 import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
@@ -47,7 +47,7 @@ interface PathCheck {
 }
 
 /** The fields of a storage's published status that describe the files at its path. */
-export type FilesRow = Pick<StorageFact['storage'][number], 'use' | 'hasFiles' | 'diskProblem'>;
+export type FilesRow = Pick<StorageFactRow, 'use' | 'hasFiles' | 'diskProblem'>;
 
 /** The maximum number of quarantined directories in this host's published status. The newest are listed. */
 const asidesMax = 256;

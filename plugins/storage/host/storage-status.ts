@@ -8,7 +8,6 @@ import type {
   Failover,
   InheritedVersion,
   ReplicationMethod,
-  StorageFact,
   StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
@@ -19,8 +18,7 @@ import { recreated, type StorageState } from './state.ts';
 import { replicaLagMsMax, type Eligibility } from '../../storage-api.ts';
 import { StandbyProgress, type StandbyVersion } from './standby-progress.ts';
 import type { StoragePorts } from './ports.ts';
-
-export type StorageRow = StorageFact['storage'][number];
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 /** The location of a storage's primary. */
 export type Active = NonNullable<DesiredStorage['active']>;
@@ -138,7 +136,7 @@ export class StorageStatus {
       : { isFit: true, why: '' };
   }
 
-  row(nowMs: number): StorageRow {
+  row(nowMs: number): StorageFactRow {
     const { driver, name, id } = this.desired;
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
     const { role, epoch, version, since, from, past = [], inherited, failover } = this.state;
@@ -323,7 +321,7 @@ export class StorageStatus {
 }
 
 /** Builds the published status of a storage that is not replicated, and so has no versions or replicas. */
-function localRow(name: string, id: StorageRow['id'], epoch: number | null): StorageRow {
+function localRow(name: string, id: StorageFactRow['id'], epoch: number | null): StorageFactRow {
   const state = epoch === null ? 'absent' : 'active';
   const rest = { version: 0, lagMs: null, isInSync: true, bytes: 0, reason: null };
   return { name, id, state, epoch: epoch ?? 0, ...rest };

@@ -11,6 +11,7 @@ import type {
   StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import { isIn, type StorageState } from './state.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 /** A replica may be promoted if it lags no more than this behind the primary's last report. */
 export const lagMsMax = 10_000;
@@ -125,7 +126,7 @@ export class VersionTracker {
    * Records that the primary was up at this time. Also records the reported version as the newest at that time, unless
    * the primary's scan for changes failed or is overdue.
    */
-  #recordReport({ version, reason, isLate }: StorageFact['storage'][number], atMs: number): void {
+  #recordReport({ version, reason, isLate }: StorageFactRow, atMs: number): void {
     // Replicas do not fall further behind a primary whose directory is missing, because nothing writes to it.
     if (!this.#isLost) this.#activeMs = Math.max(this.#activeMs, atMs);
     const last = this.#heard.at(-1);

@@ -5,7 +5,7 @@
 import type { HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../shared/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -19,7 +19,6 @@ import {
   isOfEarlierRun,
   storageFactFilter,
   rememberedNumbers,
-  storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
 
 type CopySetPorts = Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'>;
@@ -58,7 +57,7 @@ export function storagePorts(
       const uses = node
         .facts(storageTopic)
         .filter(({ owner }) => owner !== node.self.node)
-        .flatMap(({ value }) => readStorageFact(value)?.storage ?? [])
+        .flatMap(({ value }) => value.storage)
         .filter(({ id }) => id === storage);
       return Math.max(
         rememberedNumbers(node, 'uses').get(storage) ?? 0,
@@ -71,13 +70,12 @@ export function storagePorts(
       return node.facts(storageTopic).flatMap((entry) => {
         const { owner, ageMs, value } = entry;
         const host = hostOf(owner);
-        const fact = readStorageFact(value);
-        if (host === undefined || fact === null) return [];
+        if (host === undefined) return [];
         // A host publishes its status only when it changes, so the status is known to be current as of the last contact
         // with that host, unless the daemon that published it is gone.
         const seenMs = isOfEarlierRun(node, entry) ? null : seen.get(owner);
         const heardMs = Math.min(ageMs, seenMs ?? Infinity);
-        return [{ host, ageMs: heardMs, fact: filter(host, fact) }];
+        return [{ host, ageMs: heardMs, fact: filter(host, value) }];
       });
     },
   };

@@ -1,6 +1,6 @@
 /** Finds the quarantined data that a command names, among the data that all hosts report. */
 import { join } from 'node:path';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -10,8 +10,6 @@ import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
-
-export type QuarantinedData = NonNullable<StorageFact['asides']>[number];
 
 export interface QuarantineParams {
   readonly env?: string | undefined;
@@ -24,7 +22,7 @@ export interface QuarantineParams {
 
 interface Found {
   readonly host: HostView;
-  readonly quarantined: QuarantinedData;
+  readonly quarantined: ReportedQuarantine;
 }
 
 export function findQuarantined(node: NodeApi, given: QuarantineParams): Found {
@@ -64,7 +62,7 @@ function quarantinedNamed(node: NodeApi, given: QuarantineParams): Found[] {
 }
 
 /** Returns the directory of quarantined data on its host. */
-export function directoryOf({ path, name }: QuarantinedData): string {
+export function directoryOf({ path, name }: ReportedQuarantine): string {
   return join(workDirectory(path), name);
 }
 

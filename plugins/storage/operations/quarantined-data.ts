@@ -3,7 +3,7 @@
  * storage. It uses disk space until an operator restores or discards it.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
@@ -14,7 +14,7 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 
 interface Found {
   readonly host: string;
-  readonly aside: NonNullable<StorageFact['asides']>[number];
+  readonly aside: ReportedQuarantine;
 }
 
 /** Maximum number of quarantined directories named per storage, largest first. */

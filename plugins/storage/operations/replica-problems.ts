@@ -4,15 +4,13 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { mayRunStorage, placementOf } from '../../../daemon/operations/data/replicas.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
 import { replicaLagMsMax } from '../../storage-api.ts';
-
-type Row = StorageFact['storage'][number];
 
 /**
  * Why a replica cannot take over.
@@ -152,7 +150,7 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
   });
 }
 
-function isRejoining(row: Row | undefined, epoch: number, lagMsMax: number): boolean {
+function isRejoining(row: StorageFactRow | undefined, epoch: number, lagMsMax: number): boolean {
   if (
     row === undefined ||
     row.state === 'absent' ||
@@ -163,7 +161,7 @@ function isRejoining(row: Row | undefined, epoch: number, lagMsMax: number): boo
   return row.epoch < epoch || (row.reason === null && (row.lagMs ?? 0) < lagMsMax);
 }
 
-function obstacleOf(row: Row | undefined): Obstacle {
+function obstacleOf(row: StorageFactRow | undefined): Obstacle {
   if (row === undefined || row.state === 'absent')
     return row?.progress === undefined ? 'initial' : 'copying';
   if (row.state !== 'active' && typeof row.lagMs === 'number') return 'behind';
@@ -172,7 +170,7 @@ function obstacleOf(row: Row | undefined): Obstacle {
   return row.progress === undefined ? 'stuck' : 'initial';
 }
 
-function whyNot(row: Row | undefined): string {
+function whyNot(row: StorageFactRow | undefined): string {
   if (row === undefined) return 'has not reported its replica';
   const progress = row.progress === undefined ? '' : `, ${row.progress}`;
   if (row.reason !== null) return `has no in-sync replica: ${row.reason}${progress}`;

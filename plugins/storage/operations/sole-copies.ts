@@ -1,10 +1,6 @@
 /** Finds the storage data that only one host has: of current storage, of removed storage, and in quarantine. */
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
-import {
-  readStorageFact,
-  type Leftover,
-  type StorageFact,
-} from '../../../crdt/facts/storage-fact.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import type { Leftover, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
@@ -12,7 +8,6 @@ import {
   rememberedNumbers,
   storageFactFilter,
   storageFactOf,
-  storageTopic,
 } from '../../../daemon/exclusive/storage-facts.ts';
 import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
 import { envDoc } from '../../../daemon/operations/member-access.ts';
@@ -20,14 +15,13 @@ import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { formatSpan, mayHaveHadRole } from '../../../daemon/operations/data/storage-copies.ts';
 import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
-import { reportedInstances } from '../../../daemon/plan/reported.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
-import { hostTopic } from '../../../crdt/facts/host-fact.ts';
-
-type Row = StorageFact['storage'][number];
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;
@@ -47,7 +41,7 @@ export async function soleStorageCopies(
   survey: CopySurvey,
 ): Promise<readonly SoleCopy[]> {
   const { value, ageMs } = await survey.own(storageTopic);
-  const own = withRemovalsApplied(survey.node, readStorageFact(value) ?? nothing);
+  const own = withRemovalsApplied(survey.node, value ?? nothing);
   const storage = [...survey.node.envView().storage.values()].filter(
     ({ id, role, driver, isShared }) =>
       driver !== 'iscsi' &&
@@ -58,15 +52,15 @@ export async function soleStorageCopies(
   );
   const needsOthers = storage.length > 0 || own.left !== undefined || own.replicas !== undefined;
   const [containers, statuses] = needsOthers
-    ? await Promise.all([survey.own('docker'), survey.others(storageTopic)])
+    ? await Promise.all([survey.own(instancesTopic), survey.others(storageTopic)])
     : [null, []];
   const trusted = storageFactFilter(survey.node);
   const others = statuses.map((one) => {
-    const fact = trusted(one.host.id, readStorageFact(one.value) ?? nothing);
+    const fact = trusted(one.host.id, one.value ?? nothing);
     return { host: one.host, fact: withCopySets(survey.node, one.host.id, fact) };
   });
   const running = new Set(
-    reportedInstances(containers?.value).flatMap(({ state, lease }) =>
+    (containers?.value?.instances ?? []).flatMap(({ state, lease }) =>
       state === 'running' && lease ? [lease] : [],
     ),
   );
@@ -97,7 +91,7 @@ function withRemovalsApplied(node: NodeApi, fact: StorageFact): StorageFact {
       hasFiles !== false && reader.leaf(id as Storage['id'], '/deleted') === true,
   );
   if (removed.length === 0) return fact;
-  const kept = ({ id, epoch, version }: Row): Leftover => ({
+  const kept = ({ id, epoch, version }: StorageFactRow): Leftover => ({
     storage: id,
     path: String(reader.leaf(id as Storage['id'], '/path')),
     ...(epoch > 0 && { versions: [{ epoch, version }] }),
@@ -118,8 +112,7 @@ function unreportedCopies({ survey: { node }, host }: Evidence): readonly SoleCo
   const used = [...rememberedNumbers(node, 'uses').keys()];
   const names = new Set(used.flatMap((id) => reader.leaf(id as Storage['id'], '/name') ?? []));
   // A daemon that is still starting checks again before it leaves.
-  const isReady =
-    (node.fact(hostTopic, host.node)?.value as HostFact | undefined)?.isReady === true;
+  const isReady = node.fact(hostTopic, host.node)?.value.isReady === true;
   if (names.size === 0 || !isReady) return [];
   return [
     {
@@ -139,7 +132,7 @@ async function unknownLeftovers({ survey, host }: Evidence): Promise<readonly So
     .filter((one) => mayHaveHadRole(survey.node, host, String(one.get('/role'))));
   if (removed.length === 0) return [];
   const kept = (await survey.others(storageTopic)).flatMap(
-    ({ value }) => readStorageFact(value)?.left?.map(({ path }) => path) ?? [],
+    ({ value }) => value?.left?.map(({ path }) => path) ?? [],
   );
   const inUse = [...survey.node.envView().storage.values()].map(({ path }) => path);
   const paths = new Set(removed.map((one) => String(one.get('/path'))));
@@ -200,7 +193,7 @@ function isNewestElsewhere(
   const newest = rememberedNumbers(survey.node, driver === 'sync' ? 'epochs' : 'uses').get(id) ?? 0;
   // Until its first use, a storage consists of the files on the host that initializes it.
   if (newest === 0 && begin?.host === host.id) return false;
-  const isNewest = (row: Row): boolean =>
+  const isNewest = (row: StorageFactRow): boolean =>
     driver === 'sync' ? row.state === 'active' && row.epoch >= newest : (row.use ?? 0) >= newest;
   // A host that has just joined remembers nothing, and learns these numbers only from the other hosts.
   const hasHeard = ageMs === null || hasHeardFromOthers(survey.node);
@@ -210,7 +203,7 @@ function isNewestElsewhere(
   );
 }
 
-function isReplicated({ id }: Storage, row: Row, evidence: Evidence): boolean {
+function isReplicated({ id }: Storage, row: StorageFactRow, evidence: Evidence): boolean {
   const { survey, others, running, ageMs } = evidence;
   const version = { storage: id, epoch: row.epoch, version: row.version };
   if (others.some(({ fact }) => primaryIncludes(fact, version))) return true;

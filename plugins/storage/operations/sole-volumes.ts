@@ -1,14 +1,14 @@
 /** Finds the data in the volumes that images declare. Trellis does not replicate those volumes. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
-import { reportedVolumes } from '../../../daemon/plan/reported.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export async function soleImageVolumes(
   host: HostView,
   survey: CopySurvey,
 ): Promise<readonly SoleCopy[]> {
-  const { value, ageMs } = await survey.own('docker');
-  return reportedVolumes(value)
+  const { value, ageMs } = await survey.own(instancesTopic);
+  return (value?.volumes ?? [])
     .filter(({ hasData }) => hasData !== false)
     .map(({ name, instance, path, hasData }) => ({
       what: `the volume ${path} of ${instance}`,

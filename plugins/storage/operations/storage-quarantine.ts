@@ -9,7 +9,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { findQuarantined, type QuarantinedData } from './find-quarantined.ts';
+import { findQuarantined } from './find-quarantined.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
@@ -18,6 +18,7 @@ import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
+import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 
 type Given = StorageParams<'storage restore'>;
 
@@ -32,7 +33,7 @@ export function quarantineOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-async function restore(tools: HostTools, { storage, name }: QuarantinedData): Promise<void> {
+async function restore(tools: HostTools, { storage, name }: ReportedQuarantine): Promise<void> {
   try {
     await tools.plugin(storageKey).restoreAside(storage, name);
   } catch (error) {
@@ -41,7 +42,7 @@ async function restore(tools: HostTools, { storage, name }: QuarantinedData): Pr
   }
 }
 
-function formatQuarantined({ path, name, atMs, bytes }: QuarantinedData): string {
+function formatQuarantined({ path, name, atMs, bytes }: ReportedQuarantine): string {
   const size = bytes === null ? 'size not measured yet' : formatBytes(bytes);
   const at = isoOf(atMs).slice(0, 16).replace('T', ' ');
   return `${name} of ${path} (quarantined at ${at} UTC, ${size})`;

@@ -6,18 +6,19 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { storageFactOf, storageTopic } from '../../../daemon/exclusive/storage-facts.ts';
+import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
 import type { LeaseWorld } from '../../../daemon/operations/leases/lease-view.ts';
 import { holderOf, hostName } from '../../../daemon/operations/leases/lease-view.ts';
 import { volumeNamed } from '../../block/service.ts';
 import { quarantineReason } from '../quarantine/text.ts';
-import { directoryOf, type QuarantinedData } from './find-quarantined.ts';
+import { directoryOf } from './find-quarantined.ts';
 import { lostWrites } from './lost-writes.ts';
 import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
+import { storageTopic, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 
 /** Lists the configured storage by name, followed by the remains of removed storage by path. */
 export function storageRows(world: LeaseWorld): StorageRow[] {
@@ -154,7 +155,7 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
 function asidesOf(
   node: NodeApi,
   host: HostView,
-  isWanted: (quarantined: QuarantinedData) => boolean,
+  isWanted: (quarantined: ReportedQuarantine) => boolean,
 ): readonly AsideRow[] {
   return (storageFactOf(node, host)?.asides ?? []).filter(isWanted).map((quarantined) => {
     const { name, bytes, atMs } = quarantined;

@@ -3,13 +3,12 @@ import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { tiesToHost } from '../../../daemon/plan/data/volume-data.ts';
-import { reportedVolumes } from '../../../daemon/plan/reported.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export function unreplicatedVolumeProblems(node: NodeApi): readonly Symptom[] {
   const view = node.envView();
   return envMembers(node).flatMap((host) =>
-    reportedVolumes(node.fact(instancesTopic, host.node)?.value).flatMap((volume) => {
+    (node.fact(instancesTopic, host.node)?.value.volumes ?? []).flatMap((volume) => {
       const service = view.services.get(volume.service);
       const storage = view.storage.get(service?.follows ?? '');
       if (service === undefined || storage === undefined || volume.hasData !== true) return [];

@@ -8,7 +8,7 @@ import { Baselines } from '../../../plugins/backups/tasks/baselines.ts';
 import { pauseReasonOf, type Lineage } from '../../../plugins/backups/tasks/lineage.ts';
 import {
   backupsTopic,
-  readRecords,
+  taskRecordShape,
   taskStates,
   type TaskRecord,
 } from '../../../plugins/backups/tasks/status.ts';
@@ -98,7 +98,7 @@ storage: { shop: { role: db, driver: sync, exclusive: true, path: /srv/shop, bac
   const state = () => taskStates(node, backedUpMs)[0]!;
   const findings = () => hooks.checks!.flatMap((check) => check.find(node, backedUpMs));
   const records = {
-    get: (key: string) => readRecords({ tasks }).get(key),
+    get: (key: string) => taskRecordShape.optional().parse(tasks[key]),
     update: (key: string, changes: Partial<TaskRecord>): void => {
       tasks = { ...tasks, [key]: { sinceMs: backedUpMs, ...tasks[key], ...changes } };
       node.setFact(backupsTopic, 'h1', { v: 1, tasks });

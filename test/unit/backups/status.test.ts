@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { HostView } from '../../../crdt/model.ts';
 import { symptomOf } from '../../../plugins/backups/hooks.ts';
 import {
-  readRecords,
+  taskRecordShape,
   stateOf,
   type Task,
   type TaskRecord,
@@ -15,7 +15,7 @@ const backup = { kind: 'backup', key: '', repository: { name: 'nas' }, storage }
 const at = (hours: number): number => Date.parse('2030-01-01T00:00+09:00') + hours * 3_600_000;
 
 function record(fields: Partial<TaskRecord>, liveness = 'alive') {
-  const read = readRecords({ tasks: { one: { sinceMs: at(0), ...fields } } }).get('one')!;
+  const read = taskRecordShape.parse({ sinceMs: at(0), ...fields });
   return { ...read, host: { name: 'h2', liveness } as HostView };
 }
 

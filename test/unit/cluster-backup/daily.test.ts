@@ -6,7 +6,7 @@ import type { HostContext } from '../../../daemon/plugin.ts';
 import { ClusterBackups, isDue } from '../../../plugins/cluster-backup/daily.ts';
 import hooks from '../../../plugins/cluster-backup/hooks.ts';
 import { commandPointer, dailyPointer } from '../../../plugins/cluster-backup/schema.ts';
-import { dayMs, topic, type Attempt } from '../../../plugins/cluster-backup/status.ts';
+import { dayMs, clusterBackupTopic, type Attempt } from '../../../plugins/cluster-backup/status.ts';
 import { FakeNode, session } from '../operations/fake-node.ts';
 
 const good = (target: string, day: number): Attempt => ({
@@ -27,7 +27,7 @@ function findings(settings: object, attempts: Record<string, Attempt[]>, day: nu
   );
   node.edit(session, 'env/prod', { message: 'settings', puts }, () => undefined);
   for (const [host, own] of Object.entries(attempts))
-    node.setFact(topic, host, { v: 1, attempts: own, files: [] });
+    node.setFact(clusterBackupTopic, host, { v: 1, attempts: own, files: [] });
   return hooks.checks!.flatMap((check) => check.find(node, day * dayMs).map(({ text }) => text));
 }
 

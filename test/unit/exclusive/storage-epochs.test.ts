@@ -5,9 +5,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { storageMax } from '../../../crdt/kinds/storage.ts';
 import { StorageEpochs } from '../../../daemon/exclusive/storage-epochs.ts';
 import type { StorageEpochsOptions } from '../../../daemon/exclusive/storage-epochs.ts';
-import { storageEpochsTopic } from '../../../daemon/exclusive/storage-facts.ts';
 import { eventually } from '../../await.ts';
 import { quietLog } from '../../conformance/lease/scratch-gates.ts';
+import { storageEpochsTopic } from '../../../crdt/facts/storage-fact.ts';
+import { readFact, type Topic } from '../../../crdt/facts/topic.ts';
 
 const idOf = (number: number): string => number.toString(16).padStart(16, '0');
 const db = idOf(1);
@@ -33,14 +34,13 @@ function begin(): StorageEpochs {
     env: 'prod',
     self: { node: 'self' },
     leaseGrants: () => granted,
-    facts: (topic: string) =>
-      (reported.get(topic) ?? []).map((value, index) => ({
-        owner: index === 0 ? 'self' : '',
-        value,
-      })),
+    facts: (topic: Topic) =>
+      (reported.get(topic) ?? [])
+        .map((body, index) => ({ owner: index === 0 ? 'self' : '', value: readFact(topic, body) }))
+        .filter(({ value }) => value !== null),
     publishFact: (_topic: string, value: unknown) => published.push(value),
   } as unknown as StorageEpochsOptions['node'];
-  return new StorageEpochs({ node, dir, log: quietLog });
+  return new StorageEpochs({ node, dir, log: quietLog, reportDamage: () => undefined });
 }
 
 function storage(epochs: Readonly<Record<string, number>>): unknown {

@@ -3,13 +3,14 @@ import { mkdirSync, mkdtempSync, renameSync, rmSync, symlinkSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { readStorageFact } from '../../../crdt/facts/storage-fact.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { eventually } from '../../await.ts';
 import { VersionTracker } from '../../../plugins/storage/host/version-tracker.ts';
 import { Layout } from '../../../plugins/storage/host/layout.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot } from '../../../plugins/storage/host/roots.ts';
 import { recreated, freshState, promoted } from '../../../plugins/storage/host/state.ts';
 import type { StorageState } from '../../../plugins/storage/host/state.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const id = 'ab'.repeat(8);
 let dir: string;
@@ -142,7 +143,7 @@ describe('replicas of a primary that was recreated within its epoch', () => {
   const afterReport = (state: StorageState) => {
     const { epoch, version, since, from, past } = state;
     const row = { id, name: 's', state: 'active', epoch, version, since, from, past, reason: null };
-    const fact = readStorageFact(JSON.parse(JSON.stringify({ v: 1, storage: [row] })));
+    const fact = readFact(storageTopic, JSON.parse(JSON.stringify({ v: 1, storage: [row] })));
     const known = new VersionTracker({ ...freshState(id), role: 'copy', epoch: 3, version: 7 });
     if (fact !== null) known.learn(id, [{ host: 'a' as never, ageMs: 0, fact }], 0);
     return (copy: number, of = 3) => known.isTakenOver({ epoch: of, version: copy }, state.epoch);
