@@ -12,13 +12,13 @@ import { z } from 'zod';
 import { ClusterError } from '../errors.ts';
 import type { CallControl, Watched } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
-import { valueAt, formatIssue } from '../operations/param-errors.ts';
 import type { CallInputBody, ClientLine } from '../operations/wire.ts';
 import { streamResponse } from './stream-response.ts';
 import { CallInput } from './call-input.ts';
 import type { ApiContext } from './context.ts';
 import { randomToken } from '../trust/text-forms.ts';
-import { every } from '../every.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { invalidParams } from '../operations/param-errors.ts';
 
 /** Maximum number of concurrent calls per listener. */
 const callsMax = 128;
@@ -34,7 +34,6 @@ const numberBytes = 24;
 const loginCheckMs = 1_000;
 const inputBodyBytesMax = 128 << 10;
 const linesMax = 1_000;
-const issuesMax = 5;
 
 const nameSchema = z.string().min(1).max(40);
 export const startSchema = z.strictObject({
@@ -117,20 +116,17 @@ export function addCalls(
  */
 function limitCall(context: ApiContext, { via, session }: Caller): Watched {
   const limit = new AbortController();
-  const timer = context.clock.setTimer(callMsMax, () => {
+  const timers = new Timers(context.clock);
+  timers.after(callMsMax, () => {
     const seconds = callMsMax / 1_000;
     const todo = 'start a new call';
     limit.abort(new ClusterError('TIMED_OUT', { what: 'the call', seconds, todo }));
   });
-  const stopChecking = every(context.clock, loginCheckMs, () => {
+  timers.every(loginCheckMs, () => {
     if (via === 'socket' || session === null || context.session(session.id) !== null) return;
     limit.abort(new ClusterError('LOGIN_REQUIRED', { action: 'continuing this call' }));
   });
-  const release = (): void => {
-    timer.cancel();
-    stopChecking();
-  };
-  return { signal: limit.signal, release };
+  return { signal: limit.signal, release: () => timers.stop() };
 }
 
 /**
@@ -152,10 +148,5 @@ function assertCapacity(open: ReadonlyMap<string, OpenCall>, owner: string): voi
 function parsed<T>(schema: z.ZodType<T>, body: unknown): T {
   const found = schema.safeParse(body);
   if (found.success) return found.data;
-  const issues = found.error.issues.slice(0, issuesMax);
-  const problems = issues.map((issue) =>
-    `${issue.path.join('.')} ${formatIssue(issue, valueAt(body, issue.path))}`.trim(),
-  );
-  const fields = issues.map(({ path }) => path.join('.'));
-  throw new ClusterError('INVALID', { reason: problems.join('; '), fields, problems });
+  throw invalidParams(found.error, body);
 }

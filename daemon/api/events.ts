@@ -10,7 +10,7 @@ import type { FollowedEvent } from '../operations/overview/overview-answers.ts';
 import type { Watched } from '../operations/bus.ts';
 import { isoOf } from '../operations/format-time.ts';
 import type { Clock } from '../ports.ts';
-import { every } from '../every.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** Maximum number of concurrent event streams. */
 const followersMax = 64;
@@ -24,11 +24,11 @@ const keepAliveMs = 15_000;
 const lateMsMax = 60_000;
 
 export class EventFollowers {
-  readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #open = new Set<() => void>();
 
   constructor(clock: Clock) {
-    this.#clock = clock;
+    this.#timers = new Timers(clock);
   }
 
   get count(): number {
@@ -68,7 +68,7 @@ export class EventFollowers {
         );
       }
     };
-    const stopKeepAlive = every(this.#clock, keepAliveMs, () => send(': still here\n\n'));
+    const stopKeepAlive = this.#timers.every(keepAliveMs, () => send(': still here\n\n'));
     const unsubscribe = node.onChange(sendNewEvents);
     const close = (): void => {
       stopKeepAlive();

@@ -11,7 +11,7 @@ import {
   type PlanRows,
   type ServerLine,
 } from '../operations/wire.ts';
-import { splitLines } from '../operations/wire-lines.ts';
+import { splitLines, noInput, untilDrained } from '../operations/wire-lines.ts';
 import { toWireError } from '../operations/wire-error.ts';
 
 /**
@@ -59,14 +59,7 @@ export class LineWriter {
   async write(line: ServerLine): Promise<void> {
     if (this.#isRefused || this.#out.destroyed || this.#out.writableEnded) return;
     this.begin();
-    if (this.#out.write(`${JSON.stringify(line)}\n`)) return;
-    await new Promise<void>((resolve) => {
-      const done = (): void => {
-        this.#out.off('drain', done).off('close', done);
-        resolve();
-      };
-      this.#out.on('drain', done).on('close', done);
-    });
+    if (!this.#out.write(`${JSON.stringify(line)}\n`)) await untilDrained(this.#out);
   }
 
   progress(text: string, plan?: PlanRows, code = progressCodeOf(text)): void {
@@ -104,10 +97,6 @@ export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGener
   for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
     yield parseLine(line);
 }
-
-const noInput: AsyncIterable<unknown> = {
-  [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
-};
 
 function parseLine(line: string): unknown {
   try {

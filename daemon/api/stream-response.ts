@@ -7,8 +7,8 @@ import type { FastifyReply } from 'fastify';
 import type { CallControl } from '../operations/bus.ts';
 import type { Clock } from '../ports.ts';
 import { LineWriter, disconnectedError } from './lines.ts';
-import { every } from '../every.ts';
 import type { CallLine } from '../operations/wire.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 interface LinesOptions {
   /**
@@ -46,7 +46,7 @@ export async function streamResponse(
     io: lines.io(taking?.input),
     progress: (...line) => lines.progress(...line),
   };
-  const stopHeartbeat = beats === null ? null : every(beats, heartbeatMs, () => lines.beat());
+  const stopHeartbeat = beats && new Timers(beats).every(heartbeatMs, () => lines.beat());
   await lines.finish(() => run(control)).finally(stopHeartbeat);
   return reply;
 }

@@ -53,7 +53,7 @@ async function serve(
   connection.once('close', () => gone.abort(disconnectedError()));
   try {
     const caller = callerOf(options, request);
-    const call = routeCall(options.context, request, callOf(request, options));
+    const call = routeCall(options.context, request, requestedCall(request, options));
     const control: CallControl = {
       signal: gone.signal,
       // Keep the connection open when the operation stops reading, so that it can still send its result.
@@ -66,7 +66,7 @@ async function serve(
   }
 }
 
-function callOf(request: IncomingMessage, options: RouteOptions): Call {
+function requestedCall(request: IncomingMessage, options: RouteOptions): Call {
   const path = pathOf(request.url);
   const [, group, command] = /^\/api\/v1\/([\w-]{1,40})\/([\w-]{1,40})$/.exec(path) ?? [];
   if (

@@ -9,16 +9,18 @@ import {
 } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
-import { readProgress, wireLineBytesMax } from '../operations/wire.ts';
-import type {
-  ClientLine,
-  PlanRows,
-  ProgressCode,
-  ServerLine,
-  WireError,
+import {
+  readProgress,
+  wireLineBytesMax,
+  type ClientLine,
+  type PlanRows,
+  type ProgressCode,
+  type ServerLine,
+  type WireError,
 } from '../operations/wire.ts';
-import { splitLines } from '../operations/wire-lines.ts';
+import { splitLines, untilDrained } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
+import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
 
 /** The named parameters of an API operation. */
 export type Params = Readonly<Record<string, unknown>>;
@@ -31,6 +33,7 @@ export interface CallHooks {
   timeoutMs?: number;
 }
 
+/** A connection to a daemon, which passes on any call. Commands use it as a `TypedClient`. */
 export interface Client {
   /** Calls the operation '<group>/<command>' and returns its result. Throws ClusterError on failure. */
   call(call: string, params: Params, hooks?: CallHooks): Promise<unknown>;
@@ -38,6 +41,16 @@ export interface Client {
   open(call: string, params: Params): Promise<DuplexCall>;
   /** Closes the connections that would keep the process alive. */
   close?(): void;
+}
+
+/** Checks names, parameters and answers against the command definitions. */
+export interface TypedClient {
+  call<Name extends CallName>(
+    name: Name,
+    params: CallParams<Name>,
+    hooks?: CallHooks,
+  ): Promise<AnswerTo<Name>>;
+  open<Name extends CallName>(name: Name, params: CallParams<Name>): Promise<DuplexCall>;
 }
 
 /** How requests reach a daemon. */
@@ -103,7 +116,6 @@ export function clientOver(
       method: 'POST',
       headers: { ...common, ...headers },
     });
-  const unreachable = (error: unknown): ClusterError => transport.explain(error);
   return {
     async call(call, params, hooks = {}) {
       const body = JSON.stringify(params);
@@ -120,7 +132,7 @@ export function clientOver(
           );
         outgoing.on('response', resolve).on('error', reject).end(body);
       }).catch((error: unknown) => {
-        throw unreachable(error);
+        throw transport.explain(error);
       });
       const type = response.headers['content-type'] ?? '';
       return type.startsWith('application/x-ndjson')
@@ -142,7 +154,7 @@ export function clientOver(
         const reason = 'the daemon did not upgrade the connection to a stream';
         readJsonResponse(response).then(() => reject(protocolError(reason)), reject);
       });
-      outgoing.on('error', (error) => reject(unreachable(error)));
+      outgoing.on('error', (error) => reject(transport.explain(error)));
       outgoing.end();
       return wrapDuplex(await promise, transport);
     },
@@ -194,16 +206,7 @@ function isErrorBody(body: unknown): body is { error: WireError } {
 function wrapDuplex(connection: Duplex, transport: Transport): DuplexCall {
   return {
     send: (line) => connection.writable && connection.write(`${JSON.stringify(line)}\n`),
-    drained: () =>
-      new Promise((resolve) => {
-        if (!connection.writableNeedDrain) return resolve();
-        // Remove both listeners, or the connection would leak one on every wait.
-        const done = (): void => {
-          connection.off('drain', done).off('close', done);
-          resolve();
-        };
-        connection.on('drain', done).on('close', done);
-      }),
+    drained: () => (connection.writableNeedDrain ? untilDrained(connection) : Promise.resolve()),
     lines: responseLines(connection, transport),
     close: () => void connection.destroy(),
   };

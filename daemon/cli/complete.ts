@@ -9,6 +9,7 @@ import { plainText } from './plain-text.ts';
 import { globalFlags, type Command, type Completer, type Flag, type Positional } from './spec.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
+import type { CallName } from '../operations/call.ts';
 
 /** Timeout for fetching names from the daemon. It is short because the shell blocks on every Tab press. */
 const namesTimeoutMs = 500;
@@ -180,7 +181,7 @@ function positionalAt(command: Command, index: number): Positional | undefined {
  * `name` field of each row.
  */
 const sources: Readonly<
-  Record<string, { readonly call?: string; readonly field: string; readonly meaning?: string }>
+  Record<string, { readonly call?: CallName; readonly field: string; readonly meaning?: string }>
 > = {
   instance: { call: 'service/ps', field: 'instance' },
   edit: { call: 'history/ls', field: 'hash', meaning: 'message' },

@@ -1,13 +1,12 @@
 /** Confirmation prompts that list what a destructive command will do before it runs. */
 import { olderSeenPlan } from '../../crdt/older-reasons.ts';
 import { ClusterError } from '../errors.ts';
-import type { UndoAnswer, RevertAnswer } from '../operations/history/history-answers.ts';
 import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';
 import { undoLines } from './views/history.ts';
 import type { Params } from './client.ts';
-import type { InfoAnswer } from '../operations/cluster/cluster-answers.ts';
+import { callOperation } from './show.ts';
 
 /**
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
@@ -27,7 +26,7 @@ export async function askForConfirmation(run: Run, losses: readonly string[]): P
 /** Returns ' in ENV' if the command names an environment or the cluster has several. */
 async function placeOf({ params, client }: Run): Promise<string> {
   if (typeof params['env'] === 'string') return ` in ${params['env']}`;
-  const { env, environments = [] } = (await client.call('cluster/info', {})) as InfoAnswer;
+  const { env, environments = [] } = await client.call('cluster/info', {});
   return environments.length > 1 ? ` in ${env}` : '';
 }
 
@@ -73,13 +72,16 @@ export interface DryRun {
 }
 
 export async function dryRun(run: Run): Promise<DryRun> {
-  const params = { ...run.params, dryRun: true };
-  return (await run.client.call(run.command.call ?? '', params)) as DryRun;
+  return (await callOperation(run, { ...run.params, dryRun: true }, {})) as DryRun;
 }
 
 /** Lists the fields that `operator revert` would change, with their current and restored values. */
 export async function previewRevert(run: Run): Promise<ToConfirm> {
-  const { changes = [] } = (await dryRun(run)) as Partial<RevertAnswer>;
+  const { changes } = await callOperation<'operator/revert'>(
+    run,
+    { ...run.params, dryRun: true },
+    {},
+  );
   const lines = changes.map(
     ({ field, now, before }) => `${field}: ${now ?? '(none)'} -> ${before ?? '(none)'}`,
   );
@@ -91,7 +93,7 @@ export async function previewRevert(run: Run): Promise<ToConfirm> {
  * is empty if there is nothing to revert.
  */
 export async function previewUndo(run: Run): Promise<ToConfirm> {
-  const answer = (await dryRun(run)) as unknown as UndoAnswer;
+  const answer = await callOperation<'history/undo'>(run, { ...run.params, dryRun: true }, {});
   if (answer.changes.length === 0) return { lines: [] };
   return { lines: undoLines(answer, makeStyle(false)), plan: answer.planned?.id };
 }
@@ -107,11 +109,7 @@ export async function previewDryRun(run: Run): Promise<ToConfirm> {
  * state that is deleted.
  */
 export async function previewLeave(run: Run): Promise<ToConfirm> {
-  const info = (await run.client.call('cluster/info', {})) as {
-    isMember?: boolean;
-    clusterName?: string;
-    host?: { name?: string };
-  };
+  const info = await run.client.call('cluster/info', {});
   // Skip the prompt only if the host has no cluster state to delete. A host that was removed from the cluster still has
   // that state, although its services have stopped.
   if (info.isMember === false && info.clusterName === undefined) return { lines: [] };
@@ -119,11 +117,7 @@ export async function previewLeave(run: Run): Promise<ToConfirm> {
   if (info.isMember === false)
     return { lines: [...dryRunLines, 'delete the keys and cluster state of this host'] };
   const hostName = info.host?.name ?? 'this host';
-  const volumes = (await run.client.call('volume/ls', { host: hostName })) as {
-    name: string;
-    path: string;
-    instance: string;
-  }[];
+  const volumes = await run.client.call('volume/ls', { host: hostName });
   const kept = volumes.map(
     ({ name, path, instance }) =>
       `keep the volume for ${path} of ${instance} in Docker: run \`docker volume rm ${name}\` to delete it`,

@@ -4,22 +4,21 @@
  */
 import type { Desired, DesiredInput } from '../compose/file-input.ts';
 import { briefRows, describeDifference } from '../compose/project-report.ts';
-import { progressHooks, show } from './show.ts';
-import type { ApplyAnswer } from '../operations/desired/desired-answers.ts';
-import type { ApplyNotes } from '../operations/desired/apply-answers.ts';
+import { progressHooks, show, callOperation } from './show.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { applyConfirmedPlan } from './confirm.ts';
 import { plainText } from './plain-text.ts';
+import type { AnswerTo } from '../operations/call.ts';
 
 /** Calls the command's operation with a file. Progress lines that are printed during the call are added to `printed`. */
-export async function callWithFile(
+export async function callWithFile<Name extends 'desired/apply' | 'desired/diff' = 'desired/apply'>(
   run: Run,
   { inFile, report }: Pick<DesiredInput, 'inFile' | 'report'>,
   params: Params,
   printed?: Set<string>,
-): Promise<unknown> {
+): Promise<AnswerTo<Name>> {
   const hooks = progressHooks(run);
   const isBrief = report !== undefined && run.params['verbose'] !== true;
   let isSaved = false;
@@ -29,8 +28,8 @@ export async function callWithFile(
     hooks.onProgress(text, isBrief && plan !== undefined ? briefRows(plan) : plan, code);
   };
   try {
-    const answer = await run.client.call(run.command.call ?? '', params, { onProgress });
-    return report === undefined ? answer : { ...(answer as object), ...report(answer as object) };
+    const answer = await callOperation<Name>(run, params, { onProgress });
+    return report === undefined ? answer : { ...answer, ...report(answer) };
   } catch (error) {
     // If the project does not come up, a difference from Docker Compose may be the cause.
     if (isSaved) printNotes(run, report?.({}).differences.map(describeDifference) ?? []);
@@ -49,9 +48,9 @@ export async function applyFile(
   seen: string | undefined,
 ): Promise<void> {
   const printed = new Set<string>();
-  const answer = (await applyConfirmedPlan(seen, (more) =>
+  const answer = await applyConfirmedPlan(seen, (more) =>
     callWithFile(run, input, { ...params, ...more }, printed),
-  )) as Partial<ApplyAnswer>;
+  );
   const { plan } = answer;
   if (run.options.isJson || plan == null) return show(run, answer);
   const isNew = (words: string): boolean => !printed.has(`${warningMark}${words}`);
@@ -67,7 +66,7 @@ export async function previewFile(run: Run, input: DesiredInput, params: Params)
   if (uploads.length > 0)
     printNotes(run, [`${uploads.join(', ')} would be uploaded from this machine`]);
   const lookups = imageLookupsBeforeBuild(input, uploads);
-  const answer = (await callWithFile(run, input, { ...params, ...lookups })) as Partial<ApplyNotes>;
+  const answer = await callWithFile(run, input, { ...params, ...lookups });
   if (images === undefined || images.builds.length === 0) return show(run, answer);
   const { withPlannedBuilds } = await import('../compose/build-images.ts');
   show(run, withPlannedBuilds(run, answer, images));
@@ -89,7 +88,7 @@ async function existingImages(run: Run, input: DesiredInput, params: Params): Pr
   if (input.images === undefined) {
     // Only the daemon can read a desired-state file, and it reports only the images that it lacks.
     const preview = run.command.call === 'desired/apply' ? { ...params, dryRun: true } : params;
-    const { unseenImages = [] } = (await callWithFile(run, input, preview)) as Partial<ApplyNotes>;
+    const { unseenImages = [] } = await callWithFile(run, input, preview);
     return unseenImages.map(({ image }) => image);
   }
   const { services = {} } = JSON.parse(String(params['text'])) as Desired;

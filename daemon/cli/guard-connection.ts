@@ -5,6 +5,7 @@
 import { connect, type Socket } from 'node:net';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Large enough for a status message with thousands of leases. */
 const lineBytesMax = 8 << 20;
@@ -54,24 +55,11 @@ export class GuardConnection {
       const line = this.#held.slice(0, end);
       this.#held = this.#held.slice(end + 1);
       if (line === '') continue;
-      const message = parse(line);
+      const message = jsonOrNull(line) as FromGuard | null;
       if (message === null) return void this.#socket.destroy();
       this.#handle(message);
     }
     if (this.#held.length > lineBytesMax) this.#socket.destroy();
-  }
-}
-
-/**
- * Parses a message from the guard process. Returns null if the line is not JSON, which means that some other program is
- * on the socket and the connection should be dropped.
- */
-function parse(line: string): FromGuard | null {
-  try {
-    return JSON.parse(line) as FromGuard;
-  } catch {
-    // The connection is closed on invalid JSON, so the user sees a lost connection.
-    return null;
   }
 }
 

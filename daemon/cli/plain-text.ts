@@ -11,6 +11,7 @@ export function plainText(text: string): string {
 }
 
 /** Replaces the control characters in every string of a JSON value. */
+export function plainData<Data>(data: Data): Data;
 export function plainData(data: unknown): unknown {
   if (typeof data === 'string') return plainText(data);
   if (Array.isArray(data)) return data.map((item) => plainData(item));

@@ -3,7 +3,7 @@ import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { asClusterError, errorTable, ClusterError } from '../errors.ts';
 import { parseArgs, type Parsed } from './args.ts';
-import { makeClient, type Client, type Params } from './client.ts';
+import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
 import { plainText } from './plain-text.ts';
@@ -89,7 +89,11 @@ async function dispatch(
     params,
     options,
     terminal: { ...terminal, note: (text) => terminal.note(withEnvInHints(text, run)) },
-    client: withChainWarnings(withProgressCleanup(client, terminal), terminal, globals),
+    client: withChainWarnings(
+      withProgressCleanup(client, terminal),
+      terminal,
+      globals,
+    ) as TypedClient,
   };
   try {
     return command.handler === undefined
@@ -174,7 +178,7 @@ async function runPlain(run: Run): Promise<number> {
       ? await runCli(
           ['--context', run.options.context ?? localContext, ...argv],
           run.terminal,
-          () => run.client,
+          () => run.client as Client,
         )
       : 0;
     if (exit !== 0) return exit;

@@ -1,23 +1,22 @@
 /** Prints a command's progress and result, as text or as JSON. */
-import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
+import { warningMark } from '../operations/wire.ts';
 import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
 import type { Run } from './spec.ts';
-import type { Client, Params } from './client.ts';
+import type { CallHooks, Client, Params } from './client.ts';
 import { printsReport, withEnvInHints } from './env-hints.ts';
+import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
 
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
 
-export function progressHooks(run: Run): {
-  onProgress(text: string, plan?: PlanRows, code?: ProgressCode): void;
-} {
+export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>> {
   const { terminal, options } = run;
   return {
     onProgress: (text, plan = [], code?) => {
       if (plan.length > 0 && !options.isJson) {
-        const lines = `${planTable(plainData(plan) as PlanRows, terminal.style).join('\n')}\n`;
+        const lines = `${planTable(plainData(plan), terminal.style).join('\n')}\n`;
         terminal.out(lines);
         printedPlans.set(options, lines);
       }
@@ -49,12 +48,13 @@ export function withProgressCleanup(client: Client, terminal: Run['terminal']): 
   };
 }
 
-/** Calls the command's operation and prints its progress. */
-export function callOperation(
+/** Calls the command's operation with the user's parameters, and prints its progress. `Name` types the answer. */
+export function callOperation<Name extends CallName = CallName>(
   run: Run,
   { verbose: _verbose, ...params }: Params,
-): Promise<unknown> {
-  return run.client.call(run.command.call ?? '', params, progressHooks(run));
+  hooks: CallHooks = progressHooks(run),
+): Promise<AnswerTo<Name>> {
+  return run.client.call(run.command.call as Name, params as CallParams<Name>, hooks);
 }
 
 /** Prints the result as a single JSON value with `--json`, and otherwise as text, by default with the command's view. */

@@ -1,6 +1,6 @@
 /** Types for the command table, which defines the CLI once for the parser, help, completion and tests. */
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
-import type { Client, Params } from './client.ts';
+import type { Params, TypedClient } from './client.ts';
 import type { Terminal } from './terminal.ts';
 import type { View } from './view.ts';
 import type { ClusterError } from '../errors.ts';
@@ -113,10 +113,10 @@ export interface Run {
   readonly command: Command;
   /** The full command table, which `trellis help` needs. */
   readonly commands: readonly Command[];
-  readonly params: Params;
+  readonly params: Params & { readonly env?: string };
   readonly options: GlobalOptions;
   readonly terminal: Terminal;
-  readonly client: Client;
+  readonly client: TypedClient;
 }
 
 export interface GlobalOptions {

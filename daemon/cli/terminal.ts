@@ -2,6 +2,7 @@
 import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
 import { ProgressLine } from './progress-line.ts';
+import { untilDrained } from '../operations/wire-lines.ts';
 
 export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -82,9 +83,9 @@ export function processTerminal(): Terminal {
       progress.show('');
       stdout.write(text);
     },
-    write: (stream, bytes) => {
+    write: async (stream, bytes) => {
       progress.show('');
-      return writeAll(stream === 'stdout' ? stdout : stderr, bytes);
+      if (!process[stream].write(bytes)) await untilDrained(process[stream]);
     },
     note: (text) => progress.printAbove(text),
     ...(canRedraw && { showProgress: (text: string) => progress.show(text) }),
@@ -107,13 +108,6 @@ export function terminalSize({ columns = 0, rows = 0 }: { columns?: number; rows
   rows: number;
 } {
   return columns > 0 && rows > 0 ? { columns, rows } : { columns: 80, rows: 24 };
-}
-
-function writeAll(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void> {
-  return new Promise((resolve) => {
-    if (stream.write(bytes)) resolve();
-    else stream.once('drain', resolve);
-  });
 }
 
 async function readAll(stdin: NodeJS.ReadStream, bytesMax: number): Promise<Buffer> {

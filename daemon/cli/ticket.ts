@@ -1,3 +1,5 @@
+import { jsonOrNull } from '../../crdt/json.ts';
+
 /**
  * The invitation that `trellis join` accepts: a bare code, the output of `trellis invite --json`, or the join command
  * that `trellis invite` prints. The last two also include the peer addresses and the cluster's CA certificate.
@@ -17,14 +19,8 @@ export function parseTicket(text: string): Ticket {
 
 function fromJson(text: string): Ticket | null {
   if (!text.startsWith('{')) return null;
-  let value: { code?: unknown; peers?: unknown; caPem?: unknown };
-  try {
-    value = JSON.parse(text) as typeof value;
-  } catch {
-    // The input is not JSON. It will be treated as a code and rejected as invalid.
-    return null;
-  }
-  if (typeof value.code !== 'string') return null;
+  const value = jsonOrNull(text) as { code?: unknown; peers?: unknown; caPem?: unknown } | null;
+  if (typeof value?.code !== 'string') return null;
   return {
     code: value.code,
     ...(Array.isArray(value.peers) ? { peers: value.peers.map(String) } : {}),

@@ -5,29 +5,31 @@
 import { objectsIn, type FileObjects } from '../../crdt/compose/export/objects.ts';
 import { composeText, type Exported } from '../../crdt/compose/export/project.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
-import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
-import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
+import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
-
-interface Selection {
-  readonly env?: unknown;
-  readonly source?: unknown;
-}
+import type { ComposeClient } from './read-project.ts';
 
 interface Cluster {
-  call(name: string, params: Params): Promise<unknown>;
-  /** Fetched with `call` if omitted. */
-  readonly resources?: readonly ProjectResources[];
+  desired(source?: string): Promise<Desired>;
+  resources(project: string): Promise<Pick<ProjectGround, 'resources'>>;
 }
 
-export async function composeExport(cluster: Cluster, of: Selection): Promise<string> {
-  return composeText(await exportedOf(cluster, of));
+export async function composeExport(cluster: Cluster, source?: string): Promise<string> {
+  return composeText(await exportedOf(cluster, source));
 }
 
 /** Exports a project as a Compose file, or returns null if it is not a Compose project. */
-export async function projectText(cluster: Cluster, name: string): Promise<string | null> {
-  const exported = await exportedOf(cluster, { source: name });
+export async function projectText(
+  client: Pick<ComposeClient, 'call'>,
+  name: string,
+): Promise<string | null> {
+  const cluster: Cluster = {
+    desired: (source) =>
+      client.call('desired/export', { format: 'json', source }) as Promise<Desired>,
+    resources: (project) => client.call('project/ground', { project }),
+  };
+  const exported = await exportedOf(cluster, name);
   return exported.storage === undefined ? null : composeText(exported);
 }
 
@@ -35,17 +37,13 @@ export async function projectText(cluster: Cluster, name: string): Promise<strin
  * Collects the services to export. Throws NOT_FOUND if the source has none, or USAGE if there are several projects to
  * choose from.
  */
-async function exportedOf(cluster: Cluster, { env, source }: Selection): Promise<Exported> {
-  const scope = { ...(env === undefined ? {} : { env }), format: 'json' };
-  const whole = (await cluster.call('desired/export', scope)) as Desired;
+async function exportedOf(cluster: Cluster, source?: string): Promise<Exported> {
+  const whole = await cluster.desired();
   // A site can only be validated in the cluster, and not at all if its `include` is redacted.
   const all = objectsIn(JSON.stringify({ ...whole, sites: undefined }));
   const projects = projectsIn(all);
-  const name = typeof source === 'string' ? source : onlyOf(projects);
-  const own =
-    name === null
-      ? whole
-      : ((await cluster.call('desired/export', { ...scope, source: name })) as Desired);
+  const name = source ?? onlyOf(projects);
+  const own = name === null ? whole : await cluster.desired(name);
   const names = Object.keys(own.services ?? {});
   const services = all.services.filter((service) => names.includes(service.name));
   if (services.length === 0)
@@ -57,11 +55,7 @@ async function exportedOf(cluster: Cluster, { env, source }: Selection): Promise
   const storage = all.storage.find((one) => projects.includes(one.name) && one.name === name);
   const project = storage?.name ?? projectOf(name);
   if (storage === undefined) return { project, services, storage };
-  const params = { ...(env === undefined ? {} : { env }), project };
-  const { resources = [] } =
-    cluster.resources === undefined
-      ? ((await cluster.call('project/ground', params)) as ProjectGround)
-      : cluster;
+  const { resources = [] } = await cluster.resources(project);
   const { volumes = [] } = resources.find((one) => one.project === project) ?? {};
   const volumeNames = new Map(volumes.map((volume) => [volume.key, volume.name]));
   return { project, services, storage, volumeNames, sites: own.sites };

@@ -10,13 +10,13 @@ type StartHost = ReturnType<typeof firstHost>;
 export async function withGpu(
   usual: StartHost,
   { services, bound, role }: ComposeProject & { readonly role: string | null },
-  ask: (paths: readonly string[]) => Promise<unknown>,
+  ask: (paths: readonly string[]) => Promise<ProjectGround>,
 ): Promise<StartHost> {
   const needsGpu = services.some(
     ({ fields }) => fields['gpus'] !== undefined && fields['follows'] !== undefined,
   );
   if (!needsGpu || bound.length > 0) return usual;
-  const { hosts } = (await ask(gpuDevices)) as ProjectGround;
+  const { hosts } = await ask(gpuDevices);
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   // A host with the files of an earlier project comes first, and an offline host may have some.
   if (able.some(({ hasFiles, isAlive }) => hasFiles || !isAlive)) return usual;

@@ -45,7 +45,7 @@ export async function imagesToUpload(
 
 export async function findImages(run: Run, images: readonly string[]): Promise<ImagesFound> {
   const params = { env: run.params['env'], images: [...new Set(images)] };
-  return (await run.client.call('image/find', params, progressHooks(run))) as ImagesFound;
+  return await run.client.call('image/find', params, progressHooks(run));
 }
 
 /** Returns the words that a `docker` command prints, or null if it fails. */

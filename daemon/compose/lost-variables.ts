@@ -4,12 +4,12 @@ import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { withoutProject } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretsUsedBy } from '../../crdt/compose/secrets/uses.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
-import type { Params } from '../cli/client.ts';
 import { ClusterError } from '../errors.ts';
 import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
 import type { Desired } from './file-input.ts';
 import { warningNotes } from './file-messages.ts';
 import { secretsParam } from './project-secrets.ts';
+import type { CallParams } from '../operations/call.ts';
 
 /** What a trial conversion overrides. */
 export interface Trial {
@@ -29,7 +29,7 @@ interface Checking {
   readonly isKeeping: boolean;
   /** Converts the project again. Returns null if the result is invalid. */
   read(trial: Trial): ComposeProject | null;
-  diff(params: Params): Promise<DiffAnswer>;
+  diff(params: CallParams<'desired/diff'>): Promise<DiffAnswer>;
 }
 
 /** Throws CONFLICT. */

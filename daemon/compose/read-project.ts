@@ -50,11 +50,13 @@ import { refuseLost, type Trial } from './lost-variables.ts';
 import { changedChoices, secretNotes, secretOptions, secretsParam } from './project-secrets.ts';
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
-import type { DiffAnswer } from '../operations/desired/desired-answers.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
+import type { CallParams, AnswerTo } from '../operations/call.ts';
 
 /** The name of the role that is created and assigned to every host if no roles exist yet. */
 const firstRole = 'main';
+
+type ComposeCall = 'project/ground' | 'file/salt' | 'desired/diff' | 'desired/export' | 'site/ls';
 
 /** The client that submits a Compose file, either the CLI or the web UI, with the inputs that only it has. */
 export interface ComposeClient {
@@ -68,7 +70,7 @@ export interface ComposeClient {
   readonly files: ProjectFiles & { follow(project: ProjectSalt | null): void };
   /** The caller's environment variables, which override those in `.env`. */
   readonly variables: Variables;
-  call(name: string, params: Params): Promise<unknown>;
+  call<Name extends ComposeCall>(name: Name, params: CallParams<Name>): Promise<AnswerTo<Name>>;
   /**
    * Compares the project's directory with the one it was last applied from. `refusal` is set if the project seems to
    * exist already under another name.
@@ -209,8 +211,7 @@ async function withPathChecks(
 ): Promise<ProjectGround> {
   const uses = pathsToCheck(info, bound);
   if (uses.length === 0) return info;
-  const params = { ...envOf(client), project: bound.name, uses };
-  return (await client.call('project/ground', params)) as ProjectGround;
+  return await client.call('project/ground', { ...envOf(client), project: bound.name, uses });
 }
 
 /**
@@ -229,8 +230,8 @@ async function adoptSalt(
   }
   try {
     const salt = await client.call('file/salt', { ...envOf(client), source });
-    client.files.follow(salt as ProjectSalt);
-    return salt as ProjectSalt;
+    client.files.follow(salt);
+    return salt;
   } catch (error) {
     // Operators who may not apply the project are refused its hash salt. Continue without it; their preview then shows
     // all files as changed.
@@ -244,12 +245,12 @@ async function fetchProjectInfo(
   { name, text, checkedImages }: Pick<ComposeProject, 'name' | 'text' | 'checkedImages'>,
 ): Promise<ProjectGround> {
   const images = imagesOnHost(JSON.parse(text) as Desired);
-  const info = (await client.call('project/ground', {
+  const info = await client.call('project/ground', {
     ...envOf(client),
     project: name,
     ...(images.length === 0 ? {} : { images }),
     ...(checkedImages.length === 0 ? {} : { checks: checkedImages }),
-  })) as ProjectGround;
+  });
   checkStorageOwner(info, name);
   return info;
 }
@@ -308,7 +309,7 @@ class Reader {
     if (project === undefined) return undefined;
     const info = await client.call('project/ground', { ...envOf(client), project });
     const { services = {} } = await appliedAs(client, project);
-    this.secrets = secretOptions(client.params, project, info as ProjectGround, services);
+    this.secrets = secretOptions(client.params, project, info, services);
     return services;
   }
 
@@ -325,8 +326,7 @@ class Reader {
         const tried = this.made(as, trial);
         return 'ok' in tried ? tried.ok : null;
       },
-      diff: (params) =>
-        client.call('desired/diff', { ...envOf(client), ...params }) as Promise<DiffAnswer>,
+      diff: (params) => client.call('desired/diff', { ...envOf(client), ...params }),
     });
   }
 
@@ -358,7 +358,7 @@ class Reader {
     // Suggest `trellis site add` for each route of another reverse proxy that has no equivalent site yet.
     const sites =
       siteHints.length === 0 ? [] : await this.client.call('site/ls', envOf(this.client));
-    const names = new Set((sites as readonly { readonly name: string }[]).map(({ name }) => name));
+    const names = new Set(sites.map(({ name }) => name));
     const { warnings: before, envFiles } = this.#texts;
     const { fileName } = this.#file;
     const hints = siteHints.filter(({ path }) => !names.has(path));
@@ -433,7 +433,7 @@ async function chooseStart(
     return { first: null, notes: isFree && isMoved ? [stay] : [] };
   }
   const isBound = made.bound.length > 0;
-  const ask = (uses: readonly string[]): Promise<unknown> =>
+  const ask = (uses: readonly string[]): Promise<ProjectGround> =>
     client.call('project/ground', { ...envOf(client), project: made.name, uses });
   const found =
     requested === undefined
@@ -507,8 +507,9 @@ interface Ported {
   }[];
 }
 
-function envOf({ params }: ComposeClient): Params {
-  return params['env'] === undefined ? {} : { env: params['env'] };
+function envOf(client: ComposeClient): { readonly env?: string } {
+  const env = textParam(client, 'env');
+  return env === undefined ? {} : { env };
 }
 
 function textParam({ params }: ComposeClient, name: string): string | undefined {
@@ -562,7 +563,7 @@ export function unknownRole(preferred: string, roles: readonly string[]): Cluste
 
 /** Fetches the project as it was last applied. */
 async function appliedAs(client: ComposeClient, source: string): Promise<Desired> {
-  const params = { ...envOf(client), source, format: 'json' };
+  const params = { ...envOf(client), source, format: 'json' } as const;
   return (await client.call('desired/export', params)) as Desired;
 }
 

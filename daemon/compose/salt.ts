@@ -6,6 +6,7 @@
  */
 import type { FilePermissions } from '../../crdt/compose/project-files.ts';
 import { extraEntry, extraEntryText } from './tar.ts';
+import { bytesToHex, concatBytes, randomBytes } from '@noble/hashes/utils.js';
 
 const entryName = 'salt';
 const saltBytes = 16;
@@ -26,7 +27,7 @@ interface NamedArchive {
 }
 
 export class Salting {
-  #salt: string | null = freshSalt();
+  #salt: string | null = bytesToHex(randomBytes(saltBytes));
   #names: ReadonlySet<string> = new Set();
 
   /**
@@ -44,10 +45,7 @@ export class Salting {
     // If an older release already uploaded this file without a salt, keep its hash. That hash is already visible in the
     // history, and a new one would recreate the containers.
     if (this.#salt === null || this.#names.has(plain.hash)) return plain;
-    const entry = extraEntry(entryName, this.#salt);
-    const salted = new Uint8Array(entry.length + archive.length);
-    salted.set(entry);
-    salted.set(archive, entry.length);
+    const salted = concatBytes(extraEntry(entryName, this.#salt), archive);
     return { hash: hashOf(salted), archive: salted };
   }
 }
@@ -56,9 +54,4 @@ export class Salting {
 export function saltIn(head: Uint8Array): string | null {
   const text = extraEntryText(entryName, head);
   return text !== null && /^[0-9a-f]{32}$/.test(text) ? text : null;
-}
-
-function freshSalt(): string {
-  const bytes = crypto.getRandomValues(new Uint8Array(saltBytes));
-  return [...bytes].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 }

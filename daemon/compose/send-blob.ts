@@ -3,7 +3,7 @@
  * hash.
  */
 import type { Run } from '../cli/spec.ts';
-import type { Params } from '../cli/client.ts';
+import type { CallName, CallParams } from '../operations/call.ts';
 
 const chunkBytes = 1 << 20;
 
@@ -11,10 +11,10 @@ export function sendBlob(run: Run, hash: string, bytes: Uint8Array): Promise<voi
   return sendStream(run, 'file/put', { hash }, [bytes]);
 }
 
-export async function sendStream(
+export async function sendStream<Name extends CallName>(
   run: Run,
-  call: string,
-  params: Params,
+  call: Name,
+  params: CallParams<Name>,
   source: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): Promise<void> {
   const link = await run.client.open(call, { ...params, env: run.params['env'] });

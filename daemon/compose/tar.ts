@@ -3,6 +3,7 @@
  * default. The output is byte-identical to that of `tar`, so a file has the same hash whichever client packs it.
  */
 import type { FilePermissions } from '../../crdt/compose/project-files.ts';
+import { concatBytes } from '@noble/hashes/utils.js';
 
 export interface TarEntry {
   /** The path under `content`, such as 'conf/app.ini', or '' for `content` itself. */
@@ -45,11 +46,8 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
 /** Builds a tar entry for metadata, such as the hash salt, to put before the `content` entry. Containers never see it. */
 export function extraEntry(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
-  const pieces = [
-    ...headers(name, { type: '0', sizeBytes: bytes.length, rights: {} }),
-    padded(bytes),
-  ];
-  return new Uint8Array(pieces.flatMap((piece) => [...piece]));
+  const head = headers(name, { type: '0', sizeBytes: bytes.length, rights: {} });
+  return concatBytes(...head, padded(bytes));
 }
 
 /** The size of a metadata entry in a tar archive: one header block and one block of text. */

@@ -47,7 +47,7 @@ function uploader(run: Run, image: string, file: string): Blobs['put'] {
     }
     const [hash, { size }] = [digest.digest('hex') as Hash, await spool.stat()];
     const asked = { hash, hasContent: false, env: run.params['env'] };
-    const { isStored } = (await run.client.call('image/store', asked)) as { isStored: boolean };
+    const { isStored } = await run.client.call('image/store', asked);
     if (!isStored) {
       if (!(source instanceof Uint8Array))
         run.terminal.note(

@@ -50,17 +50,13 @@ const reasonsByErrorCode: Partial<Readonly<Record<ErrorCode, string>>> = {
 };
 
 export async function withTimeout<T>(
-  { clock }: OperationContext,
+  { timers }: OperationContext,
   answer: Promise<T>,
   waitMs: number | undefined,
 ): Promise<T> {
   if (waitMs === undefined) return answer;
-  const late = Promise.withResolvers<never>();
   const details = { what: 'the request', seconds: waitMs / 1_000, todo: 'try again' };
-  const timer = clock.setTimer(waitMs, () => late.reject(new ClusterError('TIMED_OUT', details)));
-  try {
-    return await Promise.race([answer, late.promise]);
-  } finally {
-    timer.cancel();
-  }
+  return await timers.within(waitMs, answer, () => {
+    throw new ClusterError('TIMED_OUT', details);
+  });
 }

@@ -6,7 +6,6 @@
  * are audited with their outcome, including rejected ones but not dry runs. Exceptions become errors with a code. A bug
  * becomes INTERNAL and is logged with its stack trace, and the daemon keeps running.
  */
-import type { ZodError } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
 import { nameSchema } from '../../crdt/records.ts';
 import type { Blobs } from '../../plugins/api.ts';
@@ -18,7 +17,7 @@ import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
-import { valueAt, formatIssue } from './param-errors.ts';
+import { valueAt, invalidParams } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
 import {
   assertCanActIn,
@@ -31,7 +30,7 @@ import { nearestHost, runOn } from './find-host.ts';
 import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import { Timers } from '../../plugins/timers.ts';
-import type { Call } from './call.ts';
+import type { Call, TypedCall } from './call.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -162,12 +161,8 @@ export class Bus {
     const limit = new AbortController();
     const isWatched = isBound && operation.endsLogin !== true;
     const session = isWatched && caller.session !== null ? this.watch(caller.session) : null;
-    const signal = AbortSignal.any([
-      limit.signal,
-      ...(control.signal === undefined ? [] : [control.signal]),
-      ...(session === null ? [] : [session.signal]),
-      ...(caller.display === undefined ? [] : [caller.display.gone]),
-    ]);
+    const signals = [limit.signal, control.signal, session?.signal, caller.display?.gone];
+    const signal = AbortSignal.any(signals.filter((one) => one !== undefined));
     const timer = this.#startLimit(operation, limit);
     const stopWatching = operation.isStream === true ? this.#abortOnRemoval(limit) : null;
     this.#running++;
@@ -266,12 +261,8 @@ export class Bus {
         // A getter, because the store for images and uploaded files does not exist before `trellis init`.
         return host.blobs();
       },
-      remote: async (target, call, remoteIo) => {
-        const ownControl: CallControl = {
-          signal,
-          progress,
-          ...(remoteIo === undefined ? {} : { io: remoteIo }),
-        };
+      remote: (async (target: HostId, call: Call, remoteIo?: StreamIo) => {
+        const ownControl: CallControl = { signal, progress, ...(remoteIo && { io: remoteIo }) };
         if (host.node()?.self.host === target)
           return this.run(
             node === home ? call : { ...call, params: { ...(call.params as object), env } },
@@ -293,7 +284,7 @@ export class Bus {
         } finally {
           session.release();
         }
-      },
+      }) as OperationContext['remote'],
     };
   }
 
@@ -328,7 +319,7 @@ export class Bus {
     if (!this.#options.mayAct(session, needed, env ?? node.env)) {
       if (env !== undefined) assertExists(node, env);
       const action = env === undefined ? `call ${what}` : `call ${what} in environment ${env}`;
-      throw new ClusterError('FORBIDDEN', { operator: session.operator, action });
+      throw forbidden({ caller }, action);
     }
     if (operation.isClusterWide && !this.#options.mayAct(session, needed, null))
       throw forbidden({ caller }, `call ${what}, which affects all environments`);
@@ -385,7 +376,7 @@ async function dispatch(
   const { node } = context;
   const isForwarded = operation.otherEnv === 'forward' && valueAt(params, ['host']) === undefined;
   if (isForwarded && node !== null && !isHome(node))
-    return await runOn(context, nearestHost(node), call);
+    return await runOn(context, nearestHost(node), call as TypedCall);
   return await nodeOfCall.run(node, () => operation.run(context, params));
 }
 
@@ -415,14 +406,11 @@ function requiredPermission(access: Access, via: Caller['via']): 'nothing' | Rig
   }
 }
 
+/** Throws USAGE for unknown parameters or INVALID for bad values, naming at most five fields. */
 function parseParams(operation: Operation, params: unknown): unknown {
   const parsed = operation.params.safeParse(params ?? {});
   if (parsed.success) return parsed.data;
-  throw paramsError(operation, parsed.error, params);
-}
-
-/** Builds a USAGE error for unknown parameters or an INVALID error for bad values, naming at most five fields. */
-function paramsError(operation: Operation, error: ZodError, params: unknown): ClusterError {
+  const { error } = parsed;
   const command =
     operation.group === 'cluster' ? operation.command : `${operation.group} ${operation.command}`;
   const unknown = error.issues.flatMap((issue) =>
@@ -430,15 +418,9 @@ function paramsError(operation: Operation, error: ZodError, params: unknown): Cl
   );
   if (unknown.length > 0) {
     const reason = `${operation.group} ${operation.command} has no parameter ${unknown.slice(0, 5).join(', ').slice(0, 200)}`;
-    return new ClusterError('USAGE', { reason, command, fields: unknown.slice(0, 5) });
+    throw new ClusterError('USAGE', { reason, command, fields: unknown.slice(0, 5) });
   }
-  const issues = error.issues.slice(0, 5);
-  const fields = issues.map((issue) => issue.path.join('.'));
-  const problems = issues.map((issue, i) => {
-    const words = formatIssue(issue, valueAt(params, issue.path));
-    return fields[i] === '' ? words : `${fields[i]} ${words}`;
-  });
-  return new ClusterError('INVALID', { reason: problems.join('; '), fields, problems });
+  throw invalidParams(error, params);
 }
 
 function nameOf(operation: Operation): string {

@@ -4,11 +4,13 @@ import type { Operations } from '../ui/client/api-types.ts';
 /** The answer of each operation, by its name. `cli/table.ts` fills it in. */
 export interface Answers {}
 
-export type CallName = keyof Operations;
-export type CallParams<Name extends CallName> = Operations[Name]['params'];
-export type AnswerTo<Name extends CallName> = Name extends keyof Answers
-  ? Answers[Name]
-  : Operations[Name]['answer'];
+export type CallName = keyof Answers;
+export type AnswerTo<Name extends CallName> = Answers[Name];
+
+/** OpenAPI does not describe the socket-only operations, so only the daemon checks their parameters. */
+export type CallParams<Name extends CallName> = Name extends keyof Operations
+  ? Operations[Name]['params']
+  : Readonly<Record<string, unknown>>;
 
 /** A call as it is received, before validation. */
 export interface Call {

@@ -25,7 +25,7 @@ export interface OperationHooks {
   /** Finds the plugin's problems, which appear in `status`, `findings`, `alert ls` and `doctor`. */
   readonly checks?: readonly Check[];
   /** Returns checks of this host that only `doctor` runs. Unlike `checks`, they may do I/O. */
-  doctorChecks?(node: NodeApi): readonly NamedCheck[];
+  doctorChecks?(node: NodeApi, timers: OperationContext['timers']): readonly NamedCheck[];
   /** Opens a backup for `init --restore`, and returns the request that creates its cluster. It changes nothing. */
   openBackup?(request: RestoreRequest, control: Control): Promise<InitRequest>;
   /** Fills a new environment, which `context` is at, with the definitions of `from`. Returns notes to show. */

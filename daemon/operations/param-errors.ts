@@ -3,6 +3,7 @@
  * and regular expressions.
  */
 import type { z } from 'zod';
+import { ClusterError } from '../errors.ts';
 
 type Issue = z.core.$ZodIssue;
 
@@ -67,4 +68,14 @@ export function valueAt(params: unknown, path: readonly PropertyKey[]): unknown 
   let value = params;
   for (const key of path) value = (value as Record<PropertyKey, unknown> | null | undefined)?.[key];
   return value;
+}
+
+/** Describes the first few issues of rejected parameters. */
+export function invalidParams(error: z.ZodError, params: unknown): ClusterError {
+  const issues = error.issues.slice(0, 5);
+  const fields = issues.map(({ path }) => path.join('.'));
+  const problems = issues.map((issue, i) =>
+    `${fields[i]} ${formatIssue(issue, valueAt(params, issue.path))}`.trim(),
+  );
+  return new ClusterError('INVALID', { reason: problems.join('; '), fields, problems });
 }

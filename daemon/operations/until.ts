@@ -17,7 +17,7 @@ type Timeout = ErrorDetails & { readonly what: string; readonly todo: string };
  * TIMED_OUT if that returns only the error's details. Without `timeoutMs`, the default timeout starts again whenever
  * `isProgressing` returns true.
  */
-export function until<T>(
+export async function until<T>(
   context: OperationContext,
   options: {
     timeoutMs: number | undefined;
@@ -26,21 +26,30 @@ export function until<T>(
     timedOut: () => ClusterError | Timeout;
   },
 ): Promise<T> {
+  let timeoutMs = options.timeoutMs ?? waitMsDefault;
+  const limitMs = (waitedMs: number): number => {
+    if (options.timeoutMs === undefined && options.isProgressing?.() === true)
+      timeoutMs = Math.min(waitMsMax, waitedMs + waitMsDefault);
+    return timeoutMs;
+  };
+  const found = await waitAtMost(context, limitMs, options.check);
+  if (found !== null) return found;
+  const failure = options.timedOut();
+  if (failure instanceof ClusterError) throw failure;
+  const { what, ...rest } = failure;
+  throw new ClusterError('TIMED_OUT', { what, seconds: roundedSeconds(timeoutMs), ...rest });
+}
+
+/** Like `until`, but returns null when the time is up. */
+export function waitAtMost<T>(
+  context: OperationContext,
+  limitMs: number | ((waitedMs: number) => number),
+  check: () => T | null,
+): Promise<T | null> {
   const node = nodeOf(context);
   const { clock, signal } = context;
   const beganMs = clock.monotonicMs();
-  let timeoutMs = options.timeoutMs ?? waitMsDefault;
-  const timeoutError = (): ClusterError => {
-    const found = options.timedOut();
-    if (found instanceof ClusterError) return found;
-    const { what, ...rest } = found;
-    return new ClusterError('TIMED_OUT', {
-      what,
-      seconds: roundedSeconds(timeoutMs),
-      ...rest,
-    });
-  };
-  return new Promise<T>((resolve, reject) => {
+  return new Promise((resolve, reject) => {
     let timer = clock.setTimer(0, poll);
     const unsubscribe = node.onChange(poll);
     const finish = (act: () => void) => {
@@ -49,31 +58,22 @@ export function until<T>(
       signal.removeEventListener('abort', abort);
       act();
     };
-    const abort = () =>
-      finish(() =>
-        reject(
-          new ClusterError('COMMAND_FAILED', {
-            command: 'waiting',
-            reason: 'the request was canceled',
-          }),
-        ),
-      );
+    const canceled = { command: 'waiting', reason: 'the request was canceled' };
+    const abort = () => finish(() => reject(new ClusterError('COMMAND_FAILED', canceled)));
     signal.addEventListener('abort', abort);
     function poll(): void {
       try {
         refuseRemoved(node);
-        const found = options.check();
+        const found = check();
         if (found !== null) return finish(() => resolve(found));
         const waitedMs = clock.monotonicMs() - beganMs;
-        if (options.timeoutMs === undefined && options.isProgressing?.() === true)
-          timeoutMs = Math.min(waitMsMax, waitedMs + waitMsDefault);
-        if (waitedMs >= timeoutMs) return finish(() => reject(timeoutError()));
+        const leftMs = (typeof limitMs === 'number' ? limitMs : limitMs(waitedMs)) - waitedMs;
+        if (leftMs <= 0) return finish(() => resolve(null));
+        timer.cancel();
+        timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), poll);
       } catch (error) {
-        return finish(() => reject(error as Error));
+        finish(() => reject(error as Error));
       }
-      timer.cancel();
-      const leftMs = beganMs + timeoutMs - clock.monotonicMs();
-      timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), poll);
     }
   });
 }

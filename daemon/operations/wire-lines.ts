@@ -1,4 +1,5 @@
 /** Splits the stream between daemon and client into lines. It has no imports, to keep the CLI's startup fast. */
+import type { Writable } from 'node:stream';
 
 /** Yields the non-blank lines of a byte stream. Throws the error from `tooLong` if a line exceeds `bytesMax`. */
 export async function* splitLines(
@@ -20,4 +21,18 @@ export async function* splitLines(
     heldBytes += chunk.length;
     if (heldBytes > bytesMax) throw tooLong();
   }
+}
+
+export const noInput: AsyncIterable<unknown> = { async *[Symbol.asyncIterator]() {} };
+
+/** Resolves when a stream whose buffer is full accepts data again, or closes. */
+export function untilDrained(stream: Writable): Promise<void> {
+  return new Promise((resolve) => {
+    // Remove both listeners, or the stream would leak one on every wait.
+    const done = (): void => {
+      stream.off('drain', done).off('close', done);
+      resolve();
+    };
+    stream.on('drain', done).on('close', done);
+  });
 }

@@ -4,7 +4,7 @@ import { request } from 'node:https';
 import { checkServerIdentity } from 'node:tls';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { InfoAnswer } from '../../operations/cluster/cluster-answers.ts';
-import { clientOver, type Transport } from '../client.ts';
+import { clientOver, type Transport, type TypedClient } from '../client.ts';
 import type { Terminal } from '../terminal.ts';
 import type { Context, ContextHost } from './saved.ts';
 import { connectBySsh } from './ssh.ts';
@@ -49,11 +49,8 @@ export async function identify(
 ): Promise<InfoAnswer | null> {
   let info: InfoAnswer;
   try {
-    info = (await clientOver(transport, { operator, token }).call(
-      'cluster/info',
-      {},
-      { timeoutMs: responseMsMax },
-    )) as InfoAnswer;
+    const client = clientOver(transport, { operator, token }) as TypedClient;
+    info = await client.call('cluster/info', {}, { timeoutMs: responseMsMax });
   } catch (error) {
     if (!(error instanceof ClusterError && error.code === 'LOGIN_REQUIRED'))
       throw new Error(failureOf(error), { cause: error });

@@ -49,10 +49,7 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const isRisky = plain['prune'] === true || isOthers;
   const mayRent = project === undefined && String(plain['text']).includes('provider');
   if ((isRisky || mayRent) && !run.options.isConfirmed) {
-    const dry = (await callWithFile(run, input, {
-      ...params,
-      dryRun: true,
-    })) as Partial<ApplyAnswer>;
+    const dry = await callWithFile(run, input, { ...params, dryRun: true });
     await askForConfirmation(run, [
       ...(isOthers ? changedObjects(dry) : []),
       ...(dry.pruned ?? []).map((name) => `delete ${name}`),

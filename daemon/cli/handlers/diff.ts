@@ -3,7 +3,6 @@ import { desiredInput } from '../desired-input.ts';
 import { callWithFile, printNotes } from '../file-call.ts';
 import { show } from '../show.ts';
 import type { Run } from '../spec.ts';
-import type { DiffAnswer } from '../../operations/desired/desired-answers.ts';
 
 export async function run(run: Run): Promise<number> {
   const input = await desiredInput(run, { isNeeded: true });
@@ -13,7 +12,7 @@ export async function run(run: Run): Promise<number> {
   // Leave out the options that choose the initial role and host. They affect only where things first run, so they are
   // not part of the diff.
   const { firstRole: _role, beginOn: _host, empty: _empty, ...file } = input.params;
-  const data = (await callWithFile(run, { ...input, report: undefined }, file)) as DiffAnswer;
+  const data = await callWithFile<'desired/diff'>(run, { ...input, report: undefined }, file);
   show({ ...run, params: { ...run.params, isCompose: input.project !== undefined } }, data);
   return data.changes.length > 0 || data.secrets !== undefined ? 1 : 0;
 }

@@ -29,7 +29,7 @@ export async function run(run: Run): Promise<number> {
 async function examine(run: Run): Promise<DoctorAnswer> {
   const { params, terminal } = run;
   try {
-    return (await callOperation(run, params)) as DoctorAnswer;
+    return await callOperation<'cluster/doctor'>(run, params);
   } catch (error) {
     const failure = asClusterError(error);
     if (failure.code !== 'DAEMON_UNREACHABLE' || params['host'] !== undefined) throw failure;

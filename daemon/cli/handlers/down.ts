@@ -4,33 +4,22 @@
  * services, since the project's other services may come from another directory with the same name.
  */
 import { ClusterError } from '../../errors.ts';
-import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { findSources } from '../../operations/projects/find-sources.ts';
-import type { ProjectRow } from '../../operations/projects/project-answers.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
 import type { DesiredInput } from '../../compose/file-input.ts';
 import { applyFile, printNotes } from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
-import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { shellQuote } from '../views/parts.ts';
+import type { CallParams } from '../../operations/call.ts';
 
 /**
  * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or
  * project.
  */
 const emptyFile = 'apiVersion: trellis/v1\n';
-
-/** The fields of `storage ls` that say where a storage's data is kept. */
-interface StorageRow {
-  readonly driver: string;
-  readonly id: string;
-  readonly name: string;
-  readonly path: string;
-  readonly active: string | null;
-}
 
 interface RemainingState {
   /** A desired-state file that contains the objects to keep. */
@@ -52,16 +41,15 @@ export async function run(run: Run): Promise<number> {
  * instead of a file.
  */
 async function removeSource(run: Run, source: string, input: DesiredInput | null): Promise<number> {
-  const { overwrite = false } = run.params;
-  const scope = scopeOf(run);
+  const overwrite = run.params['overwrite'] === true;
+  const scope = { env: run.params.env };
   const services = input?.project?.services;
   const left =
     services === undefined
       ? { text: emptyFile, services: [] }
       : await remainingState(run, { ...scope, source }, services);
   const params = { ...scope, source, fileName: source, text: left.text, prune: true, overwrite };
-  const { call = '' } = run.command;
-  const dry = (await run.client.call(call, { ...params, dryRun: true })) as Partial<ApplyAnswer>;
+  const dry = await run.client.call('desired/apply', { ...params, dryRun: true });
   const pruned = dry.pruned ?? [];
   const { warning, formerly } = input?.project ?? {};
   if (warning !== undefined) printNotes(run, [warning]);
@@ -90,7 +78,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
     show(run, dry);
     return 0;
   }
-  const rows = (await run.client.call('storage/ls', scope)) as StorageRow[];
+  const rows = await run.client.call('storage/ls', scope);
   const kept = rows.filter(({ name, id }) => id !== '' && pruned.includes(`storage ${name}`));
   await askForConfirmation(
     run,
@@ -113,7 +101,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
   // with an empty file so that it does not include the services that remain.
   const ended = { ...params, text: emptyFile, prune: false, wait: true, watchMs: 0 };
   const hooks = progressHooks(run);
-  await run.client.call(call, ended, {
+  await run.client.call('desired/apply', ended, {
     // The daemon reports that this last call changes nothing, but the command as a whole did.
     onProgress: (text, plan, code) =>
       code === 'no-change'
@@ -123,17 +111,13 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
   return 0;
 }
 
-function scopeOf({ params: { env } }: Run): Params {
-  return env === undefined ? {} : { env };
-}
-
 /**
  * Resolves a project or file name to the full name under which it was applied, which for a file is its path. Only
  * projects and files that have services are searched, and a name with no match is returned unchanged. Throws AMBIGUOUS
  * if there are several matches.
  */
 async function resolveSourceName(run: Run, name: string): Promise<string> {
-  const rows = (await run.client.call('project/ls', scopeOf(run))) as readonly ProjectRow[];
+  const rows = await run.client.call('project/ls', { env: run.params.env });
   const names = rows.map((row) => row.name);
   const choices = findSources(name, names);
   if (choices.length > 1) throw new ClusterError('AMBIGUOUS', { name, kind: 'project', choices });
@@ -143,10 +127,10 @@ async function resolveSourceName(run: Run, name: string): Promise<string> {
 /** Returns the project's desired state without the given services, or an empty file if no service remains. */
 async function remainingState(
   run: Run,
-  project: Params,
+  project: CallParams<'desired/export'>,
   gone: readonly string[],
 ): Promise<RemainingState> {
-  const params = { ...project, format: 'json' };
+  const params = { ...project, format: 'json' } as const;
   const applied = (await run.client.call('desired/export', params)) as { services?: object };
   const others = Object.entries(applied.services ?? {}).filter(([name]) => !gone.includes(name));
   if (others.length === 0) return { text: emptyFile, services: [] };

@@ -3,8 +3,7 @@
  * shows everything that happened near a given time.
  */
 import { ClusterError } from '../../errors.ts';
-import type { EventRow, MomentAnswer } from '../../operations/overview/overview-answers.ts';
-import type { LeaseRow } from '../../operations/leases/lease-answers.ts';
+import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -23,8 +22,7 @@ export async function run(run: Run): Promise<number> {
     onData: (data) => {
       const event = titles === null ? (data as EventRow) : briefEvent(data as EventRow, titles);
       if (event === null) return;
-      if (!options.isJson)
-        terminal.out(`${eventLine(plainData(event) as EventRow, terminal.style)}\n`);
+      if (!options.isJson) terminal.out(`${eventLine(plainData(event), terminal.style)}\n`);
       else if (isFollowing) terminal.out(`${JSON.stringify(event)}\n`);
       else events.push(event);
     },
@@ -34,7 +32,7 @@ export async function run(run: Run): Promise<number> {
 }
 
 async function leaseTitles({ client, params: { env } }: Run): Promise<ReadonlyMap<string, string>> {
-  const rows = (await client.call('lease/ls', { env })) as readonly LeaseRow[];
+  const rows = await client.call('lease/ls', { env });
   return new Map(rows.map(({ name, title }) => [name, title]));
 }
 
@@ -46,13 +44,12 @@ async function showEventsAround(run: Run): Promise<number> {
     const reason = `--around cannot be combined with --${other}`;
     throw new ClusterError('USAGE', { reason, command: 'events' });
   }
-  const given = { at, ...(env === undefined ? {} : { env }) };
-  const answer = await client.call('cluster/moment', given, progressHooks(run));
+  const answer = await client.call('cluster/moment', { at: String(at), env }, progressHooks(run));
   if (options.isJson) {
     show(run, answer);
     return 0;
   }
-  const { rows, leftOut, unheard } = plainData(answer) as MomentAnswer;
+  const { rows, leftOut, unheard } = plainData(answer);
   for (const { at: time, what, host, operator = '', severity, kind = what, text } of rows) {
     const event = { at: time, host: host ?? operator, seq: 0, severity, kind, text };
     terminal.out(`${eventLine(event, terminal.style)}\n`);

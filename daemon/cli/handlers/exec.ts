@@ -10,6 +10,7 @@ import { ClusterError } from '../../errors.ts';
 import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { terminalSize } from '../terminal.ts';
+import type { CallParams } from '../../operations/call.ts';
 
 const scripts: Readonly<Record<string, string>> = {
   shell: 'command -v bash >/dev/null && exec bash; exec sh',
@@ -35,7 +36,7 @@ export async function run(run: Run): Promise<number> {
     cmd: script === undefined ? cmd : ['/bin/sh', '-c', script],
     isTty,
     ...(isTty ? terminalSize(process.stdout) : {}),
-  });
+  } as CallParams<'service/exec'>);
   const restore = attachInput(link, isTty && process.stdin.isTTY);
   try {
     return await passOutput(run, link);

@@ -5,11 +5,10 @@
 import { progressHooks, callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { invitation } from '../views/cluster.ts';
-import type { InviteAnswer } from '../../operations/cluster/invite-answers.ts';
 
 export async function run(run: Run): Promise<number> {
   const { wait, ...params } = run.params;
-  const made = (await callOperation(run, params)) as InviteAnswer;
+  const made = await callOperation<'invite/create'>(run, params);
   show(run, made, invitation);
   if (wait !== true) return 0;
   const { terminal } = run;

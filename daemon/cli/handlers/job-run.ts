@@ -2,7 +2,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import type { RunRow } from '../../operations/jobs/job-answers.ts';
 import type { OutputText } from '../../operations/wire.ts';
-import { progressHooks, show } from '../show.ts';
+import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { resultText } from '../views/jobs.ts';
 
@@ -12,7 +12,7 @@ const retryMs = 250;
 export async function run(run: Run): Promise<number> {
   const { client, params, terminal, options } = run;
   const { follow, ...asked } = params;
-  const startedRun = (await client.call('job/run', asked, progressHooks(run))) as RunRow;
+  const startedRun = await callOperation<'job/run'>(run, asked);
   const job = String(params['job']);
   if (follow !== true) {
     if (options.isJson) show(run, startedRun);
@@ -22,10 +22,7 @@ export async function run(run: Run): Promise<number> {
       );
     return 0;
   }
-  const isOver = client.call('job/wait', {
-    ...asked,
-    number: startedRun.number,
-  }) as Promise<RunRow>;
+  const isOver = client.call('job/wait', { ...asked, job, number: startedRun.number });
   const ended = await followRun(run, startedRun, isOver);
   if (options.isJson) show(run, ended);
   else terminal.note(`${job} on ${ended.host}: ${resultText(ended, terminal.style)}`);
@@ -35,7 +32,12 @@ export async function run(run: Run): Promise<number> {
 /** Streams a job's output until the run finishes, and returns the result of the run. */
 async function followRun(run: Run, startedRun: RunRow, isOver: Promise<RunRow>): Promise<RunRow> {
   const { client, params, terminal, options } = run;
-  const which = { env: params['env'], service: params['job'], host: startedRun.host, text: true };
+  const which = {
+    env: params.env,
+    service: String(params['job']),
+    host: startedRun.host,
+    text: true,
+  };
   let after = startedRun.started;
   const printLine = (data: unknown): void => {
     const { text, at } = data as Partial<OutputText>;

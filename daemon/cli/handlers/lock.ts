@@ -16,6 +16,8 @@ import type { LockTicket } from '../../operations/leases/lease-answers.ts';
 import { version } from '../../version.ts';
 import { GuardConnection } from '../guard-connection.ts';
 import type { Run } from '../spec.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../clock.ts';
 
 const waitMsDefault = 30_000;
 /** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
@@ -62,7 +64,7 @@ type Granted = GuardReply & { readonly isOk: true };
 export async function run(run: Run): Promise<number> {
   const { name, cmd, waitMs: given, ...rest } = run.params;
   const waitMs = Math.min(typeof given === 'number' ? given : waitMsDefault, waitMsMax);
-  const ticket = (await run.client.call('lock/prepare', { ...rest, name })) as LockTicket;
+  const ticket = await run.client.call('lock/prepare', { ...rest, name });
   const guard = await GuardConnection.open(ticket.socket);
   const lock = new Lock(run, ticket, guard);
   try {
@@ -94,7 +96,7 @@ class Lock {
    * started may not have its configuration yet.
    */
   #newUntilMs = 0;
-  #again: NodeJS.Timeout | null = null;
+  readonly #timers = new Timers(systemClock);
 
   constructor(run: Run, ticket: LockTicket, guard: GuardConnection) {
     this.#run = run;
@@ -115,32 +117,20 @@ class Lock {
     this.#newUntilMs = performance.now() + newGuardMsMax;
     this.#guard.send({ kind: 'hello', v: guardApiVersion, version });
     this.#requestLease(waitMs);
-    const note = setTimeout(
-      () => this.#run.terminal.note(`waiting for ${lease.title}`),
-      waitingNoteMs,
-    );
-    const late = Promise.withResolvers<never>();
-    const timer = setTimeout(
-      () => late.reject(this.#timedOut(waitMs, 'the guard process did not respond')),
-      waitMs + newGuardMsMax + answerSlackMs,
-    );
+    this.#timers.after(waitingNoteMs, () => this.#run.terminal.note(`waiting for ${lease.title}`));
     const gone = this.#lost.promise.then((reason): never => {
       throw new ClusterError('GUARD_UNREACHABLE', { host: 'here', reason });
     });
     try {
-      const reply = await Promise.race([
-        this.#reply.promise,
-        this.#interrupted.promise,
-        late.promise,
-        gone,
-      ]);
+      const first = Promise.race([this.#reply.promise, this.#interrupted.promise, gone]);
+      const reply = await this.#timers.within(waitMs + newGuardMsMax + answerSlackMs, first, () => {
+        throw this.#timedOut(waitMs, 'the guard process did not respond');
+      });
       this.#isGranted = reply?.isOk === true;
       if (reply === null || reply.isOk) return reply;
       throw this.#refused(reply, waitMs);
     } finally {
-      if (this.#again !== null) clearTimeout(this.#again);
-      clearTimeout(note);
-      clearTimeout(timer);
+      this.#timers.stop();
     }
   }
 
@@ -211,10 +201,8 @@ class Lock {
       id: releaseId,
       command: { kind: 'release', name, reason },
     });
-    const timeout = Promise.withResolvers<void>();
-    const timer = setTimeout(() => timeout.resolve(), releaseMsMax);
-    await Promise.race([this.#released.promise, this.#guard.closed, timeout.promise]);
-    clearTimeout(timer);
+    const released = Promise.race([this.#released.promise, this.#guard.closed]);
+    await this.#timers.within(releaseMsMax, released, () => null);
     this.#guard.destroy();
   }
 
@@ -254,7 +242,7 @@ class Lock {
       return;
     }
     const waitMs = Math.max(0, Math.round(leftMs - retryMs));
-    this.#again = setTimeout(() => this.#requestLease(waitMs), retryMs);
+    this.#timers.after(retryMs, () => this.#requestLease(waitMs));
   }
 
   #signalled(signal: NodeJS.Signals): void {

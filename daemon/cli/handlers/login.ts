@@ -2,7 +2,6 @@
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { ClusterError } from '../../errors.ts';
-import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
 import { loggedIn } from '../views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 
@@ -28,11 +27,11 @@ export async function run(run: Run): Promise<number> {
 
 /** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */
 async function assertOneOperator(run: Run): Promise<void> {
-  const rows = (await run.client.call('operator/ls', {}).catch((error: unknown) => {
+  const rows = await run.client.call('operator/ls', {}).catch((error: unknown) => {
     // Over HTTPS, a cluster lists its operators only after the login.
     if (error instanceof ClusterError && error.code.endsWith('LOGIN_REQUIRED')) return [];
     throw error;
-  })) as readonly OperatorRow[];
+  });
   const active = rows.filter(({ state }) => state === 'active');
   const names = new Set(active.map(({ name }) => name));
   if (names.size < 2) return;

@@ -3,7 +3,7 @@
  * are several instances.
  */
 import { TextDecoder } from 'node:util';
-import type { FailedLog, OutputChunk, OutputEnd } from '../../operations/wire.ts';
+import type { OutputChunk, OutputEnd } from '../../operations/wire.ts';
 import { when } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
@@ -24,14 +24,14 @@ export async function run(run: Run): Promise<number> {
   // single run.
   const isOneTry = params['attempt'] !== undefined;
   const asked = isOneTry && !options.isJson ? { ends: true, ...params } : params;
-  const answer = (await run.client.call('service/logs', asked, {
+  const answer = await run.client.call('service/logs', asked, {
     ...progressHooks(run),
     onData: (data) => {
       const message = data as OutputChunk | OutputEnd | Announcement;
       if ('ended' in message) emit(message);
       else splitter.push(message).forEach(emit);
     },
-  })) as { failed?: readonly FailedLog[] } | null;
+  });
   splitter.flush().forEach(emit);
   if (options.isJson && !isFollowing) show(run, entries);
   const missing = answer?.failed ?? [];

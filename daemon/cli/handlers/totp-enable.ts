@@ -1,6 +1,6 @@
 /** Implements `trellis totp enable`, which shows a secret and confirms it with a first code. */
 import { ClusterError } from '../../errors.ts';
-import type { TotpEnabled, TotpSetup } from '../../operations/operators/operator-answers.ts';
+import type { TotpEnabled } from '../../operations/operators/operator-answers.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
@@ -18,7 +18,7 @@ export async function run(run: Run): Promise<number> {
     return 0;
   };
   if (setup !== undefined) return await enable({ setup, code });
-  const made = (await run.client.call('totp/prepare', params)) as TotpSetup;
+  const made = await run.client.call('totp/prepare', params);
   const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\` with your passphrase`;
   if (!run.terminal.isInTty) {
     show(

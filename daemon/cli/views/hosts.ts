@@ -12,17 +12,7 @@ import { ago, pairs, size, state, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { editedText, instanceTable } from './parts.ts';
-
-/**
- * The hardware and operating system details that `host show` prints. The full host inventory is available with
- * `--json`.
- */
-interface Inventory {
-  os?: { name?: string };
-  kernel?: { release?: string };
-  cpu?: { count?: number; model?: string };
-  memory?: { totalBytes?: number };
-}
+import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 
 export const hostTable = listView<HostRow>('', (row, style) => ({
   NAME: row.isSelf ? style.bold(row.name) : row.name,
@@ -35,7 +25,7 @@ export const hostTable = listView<HostRow>('', (row, style) => ({
 }));
 
 export function hostDetails(host: HostDetails, { style }: ViewContext): string {
-  const inventory = (host.inventory ?? {}) as Inventory;
+  const inventory = (host.inventory ?? {}) as Partial<InventoryFact>;
   const text = pairs(
     [
       ['name', host.name],
@@ -54,7 +44,10 @@ export function hostDetails(host: HostDetails, { style }: ViewContext): string {
       ['last seen', host.isSelf ? 'this host' : ago(host.lastSeenMs)],
       ['system', systemText(inventory)],
       ['cpu', [inventory.cpu?.count, inventory.cpu?.model].filter(Boolean).join(' x ')],
-      ['memory', sizeOrNothing(inventory.memory?.totalBytes)],
+      [
+        'memory',
+        inventory.memory?.totalBytes === undefined ? '' : size(inventory.memory.totalBytes),
+      ],
       ...Object.entries(host.details ?? {}),
     ],
     style,
@@ -141,12 +134,8 @@ function metaText(meta: HostRow['meta']): string {
     .join(' ');
 }
 
-function systemText(inventory: Inventory): string {
+function systemText(inventory: Partial<InventoryFact>): string {
   const { release } = inventory.kernel ?? {};
   const kernel = release === undefined ? '' : `kernel ${release}`;
   return [inventory.os?.name ?? '', kernel].filter(Boolean).join(', ');
-}
-
-function sizeOrNothing(bytes: number | undefined): string {
-  return bytes === undefined ? '' : size(bytes);
 }

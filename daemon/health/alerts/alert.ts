@@ -3,6 +3,9 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { objectRefs, problemId, type ObjectRef, type Problem } from '../problem.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { z } from 'zod';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import { listOf, optional } from '../../../crdt/shapes.ts';
 
 /** A problem under the field names that hosts publish, where `kind` is its code. */
 export interface Alert extends Omit<Problem, 'code' | 'severity' | 'objects'> {
@@ -16,24 +19,38 @@ export interface RaisedAlert extends Alert {
   readonly sinceWallMs: number;
 }
 
-/** The active alerts of one host, as published to the other hosts. */
-interface AlertsFact {
-  readonly v: 1;
-  readonly alerts: readonly RaisedAlert[];
-}
-
-export const alertsTopic = 'alerts';
 export const serviceAlertKind = 'service-down';
 
 /** The maximum number of active alerts per host. Beyond it, alerts about services are left out first. */
 export const alertsMax = 64;
+
+const alertShape = z.object({
+  id: z.string(),
+  kind: z.string(),
+  severity: z.enum(['warn', 'alarm']),
+  subject: z.string(),
+  text: z.string(),
+  todo: z.string(),
+  holdsUp: optional(z.literal(true)),
+  sinceWallMs: z.int(),
+  objects: optional(
+    z.custom(Array.isArray).pipe(listOf(z.object({ kind: z.string(), name: z.string() }))),
+  ),
+  unreachable: optional(z.string()),
+  isRetried: optional(z.literal(true)),
+});
+
+export const alertsTopic = defineFact(
+  'alerts',
+  z.object({ v: z.literal(1).catch(1), alerts: listOf(alertShape, alertsMax) }),
+);
 
 export function alertOf({ code, severity, ...problem }: Problem): Alert {
   const id = problemId({ code, subject: problem.subject });
   return { id, kind: code, severity: severity === 'alarm' ? 'alarm' : 'warn', ...problem };
 }
 
-export function alertsFact(raised: readonly RaisedAlert[]): AlertsFact {
+export function alertsFact(raised: readonly RaisedAlert[]): FactOf<typeof alertsTopic> {
   const alerts = raised.map((alert) => {
     const { id, kind, severity, subject, text, todo, holdsUp, sinceWallMs, objects = [] } = alert;
     const more = objects.length > 0 &&
@@ -69,12 +86,7 @@ export function alertsOfAll(node: NodeApi): readonly AlertReport[] {
     // A restarted daemon does not know the alerts of its predecessor, so it would never clear them.
     if (run < (node.fact(hostTopic, owner)?.run ?? 0)) return [];
     const host = byNode.get(owner);
-    const alerts = (value as Partial<AlertsFact> | null)?.alerts;
-    if (host === undefined || isGone(host) || !Array.isArray(alerts)) return [];
-    return alerts
-      .filter(isAlert)
-      .slice(0, alertsMax)
-      .map((alert) => ({ host, alert }));
+    return host === undefined || isGone(host) ? [] : value.alerts.map((alert) => ({ host, alert }));
   });
 }
 
@@ -83,25 +95,9 @@ export function isGone({ liveness }: Pick<HostView, 'liveness'>): boolean {
   return liveness === 'dead' || liveness === 'left';
 }
 
-function isAlert(value: unknown): value is RaisedAlert {
-  const alert = value as Partial<RaisedAlert> | null;
-  return (
-    [alert?.id, alert?.kind, alert?.subject, alert?.text, alert?.todo].every(
-      (text) => typeof text === 'string',
-    ) &&
-    (alert?.severity === 'warn' || alert?.severity === 'alarm') &&
-    Number.isSafeInteger(alert.sinceWallMs)
-  );
-}
-
 /** Returns the objects of a published alert, skipping malformed ones. */
 export function objectsOf(alert: Alert): readonly ObjectRef[] {
-  if (!Array.isArray(alert.objects)) return objectsInSubject(alert);
-  return (alert.objects as readonly (Partial<ObjectRef> | null)[]).flatMap((one) =>
-    typeof one?.kind === 'string' && typeof one.name === 'string'
-      ? { kind: one.kind, name: one.name }
-      : [],
-  );
+  return alert.objects ?? objectsInSubject(alert);
 }
 
 const ofHosts =

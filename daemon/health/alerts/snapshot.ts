@@ -11,6 +11,7 @@ import type { Symptom, Problem } from '../problem.ts';
 import { isGone } from './alert.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { LeaseFact } from '../../exclusive/facts.ts';
 
 export interface AlertHost {
   readonly host: HostId;
@@ -24,17 +25,9 @@ export interface AlertHost {
   readonly hasGuard: boolean;
   /** Why the host cannot freeze the containers of a service that loses its lease, or null if no problem was reported. */
   readonly gateFault: string | null;
-  readonly held: readonly {
-    readonly name: string;
-    readonly epoch: number;
-    readonly state: string;
-  }[];
+  readonly held: LeaseFact['held'];
   /** Leases that the host is configured to take over but currently cannot acquire, each with the reason. */
-  readonly unfit: readonly {
-    readonly name: string;
-    readonly why: string;
-    readonly code?: string;
-  }[];
+  readonly unfit: LeaseFact['unfit'];
   /** The feature level of the host's release (see `crdt/levels.ts`), if the host has reported it. */
   readonly level?: number;
 }

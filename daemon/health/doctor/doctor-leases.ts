@@ -4,7 +4,6 @@
  * if the environment has such services, and a warning otherwise.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
-import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
@@ -108,10 +107,7 @@ async function gateCheck(
 }
 
 function cgroupsCheck(node: NodeApi, grade: typeof bad): CheckResult {
-  const fact = node.fact(inventoryTopic, node.self.node)?.value as
-    | Partial<InventoryFact>
-    | undefined;
-  const version = fact?.kernel?.cgroup;
+  const version = node.fact(inventoryTopic, node.self.node)?.value.kernel.cgroup;
   if (version === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   if (version === 'none')
     return grade(

@@ -3,7 +3,7 @@
  * change anything. Each has a timeout, and a check that throws is reported as failed without aborting the others.
  */
 import { shortfalls, hostProfiles } from '../../../crdt/facts/minimums.ts';
-import { readInventoryFact, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
+import { readInventoryFact, inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { defaultConfig } from '../../config.ts';
@@ -11,7 +11,6 @@ import { reasonOf, ClusterError } from '../../errors.ts';
 import { logLocation } from '../alerts/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { CheckRow, DoctorAnswer } from './doctor-answers.ts';
-import type { HostRow } from '../../operations/hosts/host-answers.ts';
 import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
 import { bad, good, warn, resultOf, type CheckResult, type NamedCheck } from './check-result.ts';
@@ -41,7 +40,6 @@ import { alertChecks, problemsOf } from '../checks.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
-import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { callOf } from '../../operations/call.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
@@ -70,7 +68,7 @@ export function doctorOperations(tools: HostTools): readonly Operation[] {
         const node = nodeOf(context, given);
         const host = findHost(node, given.host);
         const call = callOf('cluster/doctor', { profile: given.profile });
-        if (host.id !== node.self.host) return runOn(context, host, call) as Promise<DoctorAnswer>;
+        if (host.id !== node.self.host) return runOn(context, host, call);
       }
       return runChecks(context, tools, given);
     }),
@@ -109,7 +107,7 @@ async function runChecks(
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
       ...conditionalChecks(node, tools),
-      ...operationHooks.flatMap((hooks) => hooks.doctorChecks?.(node) ?? []),
+      ...operationHooks.flatMap((hooks) => hooks.doctorChecks?.(node, context.timers) ?? []),
       ...alertChecks()
         .filter(({ skipsDoctor }) => skipsDoctor !== true)
         .map((check): NamedCheck => [
@@ -146,16 +144,14 @@ function conditionalChecks(node: NodeApi, tools: HostTools): NamedCheck[] {
 }
 
 async function runCheck(context: OperationContext, [name, check]: NamedCheck): Promise<CheckRow> {
-  const late = Promise.withResolvers<CheckResult>();
-  const timer = context.clock.setTimer(checkTimeoutMs, () =>
-    late.resolve(bad(`the check timed out after ${checkTimeoutMs / 1000} s`, checkLogAdvice)),
-  );
+  const late = () => bad(`the check timed out after ${checkTimeoutMs / 1000} s`, checkLogAdvice);
   try {
-    return { name, ...(await Promise.race([check(), late.promise])) };
+    return {
+      name,
+      ...(await context.timers.within(checkTimeoutMs, Promise.resolve(check()), late)),
+    };
   } catch (error) {
     return { name, ...bad(reasonOf(error), checkLogAdvice) };
-  } finally {
-    timer.cancel();
   }
 }
 
@@ -246,7 +242,7 @@ async function minimumsCheck(
   node: NodeApi,
   profile: keyof typeof hostProfiles | undefined,
 ): Promise<CheckResult> {
-  const fact = node.fact(inventoryTopic, node.self.node)?.value as InventoryFact | undefined;
+  const fact = node.fact(inventoryTopic, node.self.node)?.value;
   if (fact === undefined) return warn('no inventory yet', 'run `trellis host rescan`');
   // Ask the container engine directly, because this host's cached hardware and software inventory is refreshed rarely,
   // and the engine may have been installed or removed since.
@@ -337,7 +333,7 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   const differing: string[] = [];
   const ask = async (host: (typeof others)[number]): Promise<void> => {
     try {
-      const rows = (await runOn(context, host, call)) as HostRow[];
+      const rows = await runOn(context, host, call);
       const theirs = liveNames(rows);
       if (theirs.join() !== mine.join()) differing.push(`${host.name} sees ${theirs.join(', ')}`);
     } catch (error) {
@@ -416,7 +412,7 @@ async function headsSeenBy(
 ): Promise<readonly SeenHead[] | null> {
   const call = callOf('audit/seen', { node });
   try {
-    return (await runOn(context, host, call)) as SeenHead[];
+    return await runOn(context, host, call);
   } catch (error) {
     if (error instanceof ClusterError) return null;
     throw error;

@@ -24,8 +24,7 @@ export function auditOperations(
         const node = nodeOf(context, { env });
         const host = findHost(node, name);
         const call = callOf('audit/ls', params);
-        if (host.id !== node.self.host)
-          return runOn(context, host, call) as Promise<readonly AuditRow[]>;
+        if (host.id !== node.self.host) return runOn(context, host, call);
       }
       return params.strangers === true
         ? unauthenticatedRows(tools, params.max)

@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { hostname } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { nameSchema } from '../../../crdt/records.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { roleChoices } from '../hosts/role-conflicts.ts';
@@ -46,7 +45,7 @@ export function clusterOperations(
       if (cluster === null) return { isMember: false, ...host };
       const { node } = cluster;
       const self = node.hosts().find(({ id }) => id === node.self.host);
-      const fact = node.fact(hostTopic, node.self.node)?.value as HostFact | undefined;
+      const fact = node.fact(hostTopic, node.self.node)?.value;
       const members = node.members();
       const removed = removedError(node);
       return {

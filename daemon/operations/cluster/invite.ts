@@ -28,7 +28,6 @@ import { formatInviteProgress } from './format-invite-progress.ts';
 import { clusterOf, signerOf, type ClusterAccess, type Lifecycle } from './lifecycle.ts';
 import type { Operation } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { InviteDefaults } from '../operation-hooks.ts';
@@ -392,7 +391,7 @@ export function invitedHosts(
     key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;
   const names = hostNames(node);
   const memberRow = ({ node: key, host, record }: RosterMember): InvitedHost => {
-    const fact = node.fact(hostTopic, key)?.value as HostFact | undefined;
+    const fact = node.fact(hostTopic, key)?.value;
     const seen = attempts.get(record.invite ?? '')?.find((one) => one.node === key);
     return {
       host: names.get(host) ?? record.name,

@@ -6,7 +6,6 @@ import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { ownSoleCopies, refuseToLeave } from '../../member/leave-check.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { lossAuditEntries, lossWarnings } from '../data/sole-copies.ts';
 import { handle } from '../handle.ts';
 import { assertVoteCanMove, blockedVoteWarnings } from '../hosts/parked-leases.ts';
@@ -60,7 +59,7 @@ function twoHostWarnings({ node, subjects }: LeaseWorld): readonly string[] {
 }
 
 function stoppedInstances(node: NodeApi): readonly string[] {
-  const instances = reportedInstances(node.fact(instancesTopic, node.self.node)?.value);
+  const instances = node.fact(instancesTopic, node.self.node)?.value.instances ?? [];
   return instances.map(({ instance }) => `stop and remove ${instance}`);
 }
 

@@ -22,10 +22,11 @@ export const exportOperations: readonly Operation[] = [
     if (format === 'compose') {
       // Loaded on demand, because no other part of the daemon handles Compose files.
       const { composeExport } = await import('../../compose/compose-export.ts');
-      const call = (_name: string, asked: { readonly source?: unknown }) =>
-        Promise.resolve(exportFile(ofSource(view, asked.source as string | undefined)));
-      const resources = projectResources(nodeOf(context, given));
-      return { format, text: await composeExport({ call, resources }, { source }) };
+      const cluster = {
+        desired: async (name?: string) => exportFile(ofSource(view, name)),
+        resources: async () => ({ resources: projectResources(nodeOf(context, given)) }),
+      };
+      return { format, text: await composeExport(cluster, source) };
     }
     const value = exportFile(ofSource(view, source));
     return format === 'json' ? value : { format, text: stringify(value) };

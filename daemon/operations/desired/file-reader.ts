@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import { readHere, type Reading, type ReadResult } from './file-reading.ts';
+import { oneAtATime } from '../../../plugins/shared/one-at-a-time.ts';
 
 /** Files up to this many characters are parsed on the main thread, which takes about 20 ms. */
 const smallMax = 64 << 10;
@@ -14,7 +15,8 @@ const memoryMegabytesMax = 1_024;
 /** Maximum number of large files that are being parsed or are queued. */
 const readingMax = 8;
 
-let queue: Promise<unknown> = Promise.resolve();
+/** Parses one file at a time, because each uses a CPU core and a lot of memory. */
+const inTurn = oneAtATime();
 let reading = 0;
 
 /** Parses a desired state file. Rejects with BUSY, FILE_INVALID or the abort reason of `signal`. */
@@ -23,11 +25,8 @@ export async function readDesiredFile(given: Reading, signal: AbortSignal): Prom
   if (reading >= readingMax)
     throw new ClusterError('BUSY', { max: readingMax, what: 'reads of large files' });
   reading++;
-  // Parse one file at a time, because each uses a CPU core and a lot of memory.
-  const read = queue.then(() => readInWorker(given, signal));
-  queue = read.catch(() => undefined);
   try {
-    return await read;
+    return await inTurn(() => readInWorker(given, signal));
   } finally {
     reading--;
   }

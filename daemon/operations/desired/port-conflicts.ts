@@ -30,7 +30,6 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOfService } from '../../plan/leases/leases.ts';
 import { fileError } from './file-errors.ts';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { ClusterError } from '../../errors.ts';
 import type { OperationContext } from '../operation.ts';
 import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
@@ -39,6 +38,7 @@ import { entryOf } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import { callOf } from '../call.ts';
+import { leaseTopic } from '../../exclusive/facts.ts';
 
 interface Views {
   readonly before: EnvView;
@@ -223,8 +223,7 @@ function placeOf(tree: FileNode | null, service: string): Place | null {
 
 /** Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there. */
 export function ownPortsOf(node: NodeApi): OwnPorts[] {
-  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
-  return hosts.map((host) => ({
+  return envMembers(node).map((host) => ({
     name: host.name,
     roles: host.roles,
     ports: portsOf(node, host),
@@ -257,8 +256,7 @@ async function sshPortsOn(
   try {
     // Request a firewall preview (`as`), because it lists the SSH ports even before the host has any rules, and fails
     // if the host cannot determine its listening ports.
-    const call = callOf('firewall/show', { as: 'off' });
-    return ((await context.remote(id, call)) as { sshPorts?: readonly number[] }).sshPorts;
+    return (await context.remote(id, callOf('firewall/show', { as: 'off' }))).sshPorts;
   } catch (error) {
     if (error instanceof ClusterError) return undefined;
     throw error;
@@ -267,6 +265,6 @@ async function sshPortsOn(
 
 function portsOf(node: NodeApi, host: HostView): number[] {
   const fact = hostFactOf(node, host);
-  const lease = node.fact('lease', host.node)?.value as Partial<LeaseFact> | undefined;
+  const lease = node.fact(leaseTopic, host.node)?.value;
   return [fact?.peerPort, fact?.apiPort, lease?.leasePort].filter((port) => port !== undefined);
 }

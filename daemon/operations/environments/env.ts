@@ -79,8 +79,7 @@ export const envOperations: readonly Operation[] = [
     if (name === undefined || name === node.env) return envDetails(leaseWorld(context, {}));
     assertExists(node, name);
     // Calling again lets the bus check the chain and the permission.
-    const call = callOf('env/show', { env: name });
-    return context.at(node.homeEnv).remote(node.self.host, call) as Promise<EnvDetails>;
+    return context.at(node.homeEnv).remote(node.self.host, callOf('env/show', { env: name }));
   }),
   handle(commands['env set'], { params: setParams, run: set }),
   handle(commands['env force-voters'], forceVoters),
@@ -271,8 +270,7 @@ async function forceVoters(
     // Leave removed hosts out of the forwarded call, because the receiving host treats them as dead anyway.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const params = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
-    const call = callOf('env/force-voters', params);
-    return (await runOn(context, survivor, call)) as ForceVotersAnswer;
+    return await runOn(context, survivor, callOf('env/force-voters', params));
   }
   context.progress('waiting for all leases granted by the old voters to expire');
   const ids = { voters: voters.map(({ id }) => id), assertDead: dead.map(({ id }) => id) };

@@ -77,22 +77,8 @@ function voterRow(world: LeaseWorld, host: HostId): VoterRow {
  */
 function newestConfig(world: LeaseWorld): VoterConfig | null {
   const known = [world.status?.chosen, ...world.facts.map(({ fact }) => fact.chosen)];
-  const configs = known.flatMap((chosen) => {
-    const config = (chosen as { config?: unknown } | null | undefined)?.config;
-    return isConfig(config) ? [config] : [];
-  });
+  const configs = known.flatMap((chosen) => chosen?.config ?? []);
   return configs.toSorted((a, b) => b.generation - a.generation || b.n - a.n)[0] ?? null;
-}
-
-/** Whether a set of voters published by another host is well-formed. Malformed ones are ignored. */
-function isConfig(value: unknown): value is VoterConfig {
-  const config = value as Partial<VoterConfig> | null | undefined;
-  return (
-    Number.isSafeInteger(config?.n) &&
-    Number.isSafeInteger(config?.generation) &&
-    Array.isArray(config?.voters) &&
-    config.voters.every((voter) => typeof voter === 'string')
-  );
 }
 
 const noQuorumEffect = 'exclusive services cannot fail over, and they stop';

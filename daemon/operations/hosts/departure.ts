@@ -16,20 +16,14 @@ import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { until } from '../until.ts';
-import type { DrainAnswer } from './host-answers.ts';
 import { formatRemaining } from './remaining-instances.ts';
-import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../call.ts';
 
-function containersOn(node: NodeApi, host: HostView): Partial<InstancesFact> {
-  return node.fact(instancesTopic, host.node)?.value ?? {};
-}
-
 /** Whether the host runs nothing, and has examined its volumes since their containers were removed. */
 export function isVacant(node: NodeApi, host: HostView): boolean {
-  const { engine, instances, volumes } = containersOn(node, host);
+  const { engine, instances, volumes } = node.fact(instancesTopic, host.node)?.value ?? {};
   return (
     engine?.state === 'ok' &&
     instances?.length === 0 &&
@@ -88,15 +82,12 @@ export async function drainAndDepart(
   const { name, id } = host;
   const depart = (dryRun: boolean) =>
     runOn(context, host, callOf('host/depart', { dryRun, ...(isForced && { force: true }) }));
-  const { blobs } = (await depart(true)) as { blobs: readonly Hash[] };
+  const { blobs } = await depart(true);
   context.progress(
     `draining ${name}; to cancel, interrupt this command and run \`trellis host undrain ${name}\``,
   );
   const params = { env: node.env, host: id, wait: true, timeoutMs, partly: isForced };
-  const { left = [] } = (await context.remote(
-    node.self.host,
-    callOf('host/drain', params),
-  )) as DrainAnswer;
+  const { left = [] } = await context.remote(node.self.host, callOf('host/drain', params));
   if (left.length > 0 && !isForced)
     throw new ClusterError('CONFLICT', {
       reason: `${name} is drained but not empty: ${formatRemaining(left)}`,
@@ -105,7 +96,7 @@ export async function drainAndDepart(
   const others = node.hosts().filter((one) => one.id !== id);
   if (blobs.length > 0) context.progress('copying images to other hosts');
   for (const blob of blobs)
-    for (const other of replicaHostsOf(blob, others))
+    for (const other of replicaHostsOf(blob as Hash, others))
       await context.remote(other, callOf('image/keep', { blobs: [blob] }));
   context.progress(`asking ${name} to leave`);
   const force = `trellis host remove ${name} --force`;

@@ -9,7 +9,6 @@ import { handle } from '../handle.ts';
 import { runOn } from '../find-host.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
-import type { LackingParts } from './host-answers.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { callOf } from '../call.ts';
 
@@ -42,7 +41,7 @@ export async function lackingParts(
   const reported = await Promise.all(
     hosts.slice(0, hostsMax).map(async (host) => {
       try {
-        const { lacks } = (await runOn(context, host, call)) as LackingParts;
+        const { lacks } = await runOn(context, host, call);
         return lacks === undefined ? [] : [[host.name, lacks] as const];
       } catch (error) {
         // The request fails if the host runs an older release or has just gone offline. Leave such a host out of the

@@ -3,8 +3,8 @@
  * status and reachability.
  */
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
-import type { InstanceFact, InstancesFact } from '../../../crdt/facts/instances-fact.ts';
+import { type HostFact, hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { compareText } from '../../../crdt/codec.ts';
@@ -22,12 +22,11 @@ import { awaitedSecrets } from '../services/awaited-secrets.ts';
 import { reportedServices } from '../services/reported-services.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
-import { hostTopic } from '../../../crdt/facts/host-fact.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
-  return (node.fact(hostTopic, host.node)?.value as HostFact | undefined) ?? null;
+  return node.fact(hostTopic, host.node)?.value ?? null;
 }
 
 export function instancesOf(
@@ -35,7 +34,7 @@ export function instancesOf(
   host: HostView,
 ): { instances: readonly InstanceFact[]; ageMs: number; atMs: number | null } {
   const entry = node.fact(instancesTopic, host.node);
-  const fact = entry?.value as Partial<InstancesFact> | undefined;
+  const fact = entry?.value;
   return { instances: fact?.instances ?? [], ageMs: entry?.ageMs ?? 0, atMs: fact?.atMs ?? null };
 }
 
@@ -184,7 +183,7 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
       const make = (): readonly InstanceRow[] =>
         rowsOfHost(node, host, { exclusive, filter, idle, turns });
       if (memory === undefined) return make();
-      const taken = node.fact('names', host.node)?.value;
+      const taken = node.fact(namesTopic, host.node)?.value;
       const parts = [host.name, host.liveness, services, holders, taken, guards, [...idle].join()];
       for (const [key, state] of turns) if (key.endsWith(` ${host.name}`)) parts.push(key, state);
       return memory.keep(instances, parts, make, areCacheable);
@@ -208,7 +207,7 @@ function idleServices(node: NodeApi): ReadonlySet<string> {
     .flatMap((host) =>
       instancesOf(node, host).instances.filter(({ state }) => state === 'running'),
     );
-  const isIdle = ({ idlePort }: InstanceFact): boolean => textIn(idlePort) !== null;
+  const isIdle = ({ idlePort }: InstanceFact): boolean => idlePort !== undefined;
   const idle = new Set(running.filter(isIdle).map(({ service }) => service));
   if (idle.size === 0) return idle;
   const open = new Set(running.filter((one) => !isIdle(one)).map(({ service }) => service));
@@ -271,7 +270,7 @@ function rowsOfHost(
       service: services.get(fact.service),
       held: exclusive.get(fact.service),
       closedPort: closed.get(fact.service) ?? null,
-      idlePort: idle.has(fact.service) ? textIn(fact.idlePort) : null,
+      idlePort: idle.has(fact.service) ? (fact.idlePort ?? null) : null,
       isGone,
       ageMs,
       atMs,
@@ -397,14 +396,11 @@ function withProtocols(
 
 /** Returns an error message for each service whose port is in use by another program on the host. */
 function closedPorts(node: NodeApi, host: HostView): ReadonlyMap<string, string> {
-  const fact = node.fact('names', host.node)?.value as { faults?: unknown } | null | undefined;
-  const faults = Array.isArray(fact?.faults) ? (fact.faults as readonly unknown[]) : [];
+  const { faults = [] } = node.fact(namesTopic, host.node)?.value ?? {};
   return new Map(
-    faults.flatMap((fault) => {
-      const { item, code, message } = (fault ?? {}) as Partial<Record<string, unknown>>;
-      if (code !== 'PORT_TAKEN' || typeof item !== 'string') return [];
-      return [[item.split('/')[0] ?? '', textIn(message) ?? 'one of its ports is in use']] as const;
-    }),
+    faults
+      .filter(({ code }) => code === 'PORT_TAKEN')
+      .map(({ item, message }) => [item.split('/')[0]!, message || 'one of its ports is in use']),
   );
 }
 
@@ -436,18 +432,18 @@ function instanceRow(
     epoch: null,
     since: fact.sinceMs > 0 ? isoOf(fact.sinceMs) : null,
     restarts: fact.restarts,
-    reason: textIn(fact.reason),
+    reason: fact.reason ?? null,
     ...(fact.reasonCode !== undefined && { reasonCode: fact.reasonCode }),
     ...(fact.reasonDetails !== undefined && { reasonDetails: fact.reasonDetails }),
-    ...(textIn(fact.engineSaid) === null ? {} : { engineSaid: fact.engineSaid }),
-    ...(textIn(fact.progress) === null ? {} : { progress: fact.progress }),
+    ...(fact.engineSaid === undefined ? {} : { engineSaid: fact.engineSaid }),
+    ...(fact.progress === undefined ? {} : { progress: fact.progress }),
     ageMs: Math.round(seen.ageMs),
     slot: fact.slot,
     containerId: fact.containerId,
     steadyMs: isRight && !seen.isGone ? Math.round(ranMs + seen.ageMs) : 0,
-    lastEnd: textIn(fact.lastEnd?.text) === null ? null : (fact.lastEnd ?? null),
-    healthAnswer: textIn(fact.healthAnswer),
-    ...(textIn(fact.healthOutput) === null ? {} : { healthOutput: fact.healthOutput }),
+    lastEnd: fact.lastEnd ?? null,
+    healthAnswer: fact.healthAnswer ?? null,
+    ...(fact.healthOutput === undefined ? {} : { healthOutput: fact.healthOutput }),
     isDue: fact.isDue === true,
     ...(fact.isLeaving === true ? { isLeaving: true as const } : {}),
     condition: 'unknown',
@@ -462,14 +458,6 @@ function instanceRow(
 function isDone(fact: InstanceFact, mayEnd: boolean): boolean {
   if (fact.isDone === true) return true;
   return mayEnd && fact.isDue !== true && fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
-}
-
-/**
- * Returns the value if it is a string, and otherwise null. The value was published by another host, which may run a
- * different release.
- */
-function textIn(value: unknown): string | null {
-  return typeof value === 'string' ? value : null;
 }
 
 type Shown = Pick<InstanceRow, 'state' | 'isDue' | 'epoch'>;

@@ -7,7 +7,7 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import type { HostDetails, HostRow, RescanAnswer } from './host-answers.ts';
+import type { HostDetails, HostRow } from './host-answers.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { yieldNote } from '../leases/yielded-hosts.ts';
@@ -59,8 +59,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
       const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
       if (host.id === node.self.host)
         return { host: host.name, inventory: await tools.rescanInventory() };
-      const call = callOf('host/rescan', {});
-      return (await runOn(context, host, call)) as RescanAnswer;
+      return await runOn(context, host, callOf('host/rescan', {}));
     }),
     handle(hostCommands['host set'], setHost),
     handle(hostCommands['host rename'], renameHost),

@@ -3,7 +3,6 @@ import { ClusterError } from '../../errors.ts';
 import type { LoadHistory } from '../../load/load-history.ts';
 import { stepMs } from '../../load/samples.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn, selfHost, nearestHost } from '../find-host.ts';
@@ -13,7 +12,6 @@ import type {
   HostLoadAnswer,
   InstanceLoad,
   LoadSeries,
-  ServiceLoadAnswer,
   UsageHistory,
   UsageName,
 } from './load-answers.ts';
@@ -25,8 +23,8 @@ import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
 import { metricsKey } from '../../load/metrics-service.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
-import { callOf } from '../call.ts';
+import { callOf, type TypedCall } from '../call.ts';
+import { instancesOf } from './host-rows.ts';
 
 export function loadOperations(tools: HostTools): readonly Operation[] {
   return [
@@ -39,12 +37,11 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
           await historyOf(context, tools, 'host', host.name, given.sinceMs),
         );
       if (host.id === node.self.host) return loadHere(tools.load(), host.name);
-      const call = callOf('host/load', {});
-      return (await runOn(context, host, call).catch((error: unknown) => {
+      return await runOn(context, host, callOf('host/load', {})).catch((error: unknown) => {
         if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
         const reason = `${host.name} runs an older release that does not record resource usage`;
         throw new ClusterError('CONFLICT', { reason, todo: 'upgrade Trellis on that host' }, error);
-      })) as HostLoadAnswer;
+      });
     }),
     handle(serviceCommands['service load'], async (context, given) => {
       const { service: typed } = given;
@@ -62,7 +59,7 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
       const here = isHome(node) ? instancesHere(tools.load(), node, service) : [];
       const call = callOf('service/load', { service });
       const { answers, unheard } = await askHosts(context, othersThatRun(node, service), call);
-      const there = (answers as readonly ServiceLoadAnswer[]).flatMap((one) => one.instances);
+      const there = answers.flatMap((one) => one.instances);
       const instances = [...here, ...there].toSorted((a, b) => (nameOf(a) < nameOf(b) ? -1 : 1));
       return { service, instances, unheard };
     }),
@@ -78,8 +75,11 @@ async function historyOf(
 ): Promise<UsageHistory> {
   const node = nodeOf(context);
   if (isHome(node)) return await tools.plugin(metricsKey).history(kind, name, sinceMs);
-  const call = { group: kind, command: 'load', params: { [kind]: name, sinceMs } };
-  return ((await runOn(context, nearestHost(node), call)) as { history: UsageHistory }).history;
+  const call: TypedCall<{ readonly history?: UsageHistory }> =
+    kind === 'host'
+      ? callOf('host/load', { host: name, sinceMs })
+      : callOf('service/load', { service: name, sinceMs });
+  return (await runOn(context, nearestHost(node), call)).history!;
 }
 
 function recordedLoad({ name: host, capacity }: HostView, history: UsageHistory): HostLoadAnswer {
@@ -125,10 +125,9 @@ function instancesHere(history: LoadHistory, node: NodeApi, service: string): In
 }
 
 function othersThatRun(node: NodeApi, service: string): ReturnType<NodeApi['hosts']> {
-  return otherHosts(node).filter(({ node: key }) => {
-    const instances = reportedInstances(node.fact(instancesTopic, key)?.value);
-    return instances.some((one) => one.service === service);
-  });
+  return otherHosts(node).filter((host) =>
+    instancesOf(node, host).instances.some((one) => one.service === service),
+  );
 }
 
 function nameOf({ instance, host }: InstanceLoad): string {

@@ -1,5 +1,4 @@
 /** How parked leases affect a host that goes away. They are not handed over, and they keep the voters from changing. */
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
@@ -75,9 +74,8 @@ function blockedVote(world: LeaseWorld, host: HostView): BlockedVote | null {
 
 /** The hosts that are already leaving cannot hand over their votes either. */
 function withoutLeavingHosts(world: LeaseWorld): LeaseWorld {
-  const staying = [...world.hosts].filter(([, { node }]) => {
-    const fact = world.node.fact(hostTopic, node)?.value as HostFact | undefined;
-    return fact?.isLeaving !== true;
-  });
+  const staying = [...world.hosts].filter(
+    ([, { node }]) => world.node.fact(hostTopic, node)?.value.isLeaving !== true,
+  );
   return { ...world, hosts: new Map(staying) };
 }

@@ -11,7 +11,6 @@ import type { Service } from '../../../crdt/objects.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { asClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { ImagesFound } from '../desired/apply-answers.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf } from '../member-access.ts';
@@ -180,9 +179,7 @@ async function fetchElsewhere(
   if (hosts.length > 0) reportStep(context, `asking other hosts for image ${image}`);
   const ask = async (host: HostView): Promise<HostView | null> => {
     try {
-      const params = { images: [image] };
-      const call = callOf('image/find', params);
-      const { found } = (await context.remote(host.id, call)) as ImagesFound;
+      const { found } = await context.remote(host.id, callOf('image/find', { images: [image] }));
       return found.length > 0 ? host : null;
     } catch (error) {
       context.log.info('image.not-asked', {
@@ -196,8 +193,7 @@ async function fetchElsewhere(
   if (host === undefined) return null;
   reportStep(context, `${host.name} is fetching image ${image} for the cluster`);
   try {
-    const call = callOf('image/fetch', { image });
-    return (await context.remote(host.id, call)) as ImageRow;
+    return await context.remote(host.id, callOf('image/fetch', { image }));
   } catch (error) {
     context.signal.throwIfAborted();
     context.progress(`${host.name}: ${asClusterError(error).message}`);

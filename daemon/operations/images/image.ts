@@ -33,7 +33,7 @@ export const imageOperations: readonly Operation[] = [
   handle(containerCommands['image keep'], async (context, { blobs }) => {
     for (const blob of blobs as Hash[]) {
       // The copy continues if the caller stops waiting, so that a repeated push finds it complete.
-      void Promise.allSettled([ensureBlob(context.blobs, blob, AbortSignal.timeout(3_600_000))]);
+      void Promise.allSettled([ensureBlob(context.blobs, blob, context.timers.timeout(3_600_000))]);
       await ensureBlob(context.blobs, blob, context.signal);
     }
     return { kept: blobs.length };

@@ -7,7 +7,6 @@ import type { HostView } from '../../../crdt/model.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedVolumes } from '../../plan/reported.ts';
 import type { VolumeRow, VolumesRemovedAnswer } from './image-answers.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn } from '../find-host.ts';
@@ -29,8 +28,7 @@ export const volumeOperations: readonly Operation[] = [
     const host = findVolumeHost(node, given.names, given.host);
     if (host.id === node.self.host) return await removeHere(context, host, given);
     const { names, dryRun } = given;
-    const call = callOf('volume/rm', { names, dryRun, host: host.id });
-    return (await runOn(context, host, call)) as VolumesRemovedAnswer;
+    return await runOn(context, host, callOf('volume/rm', { names, dryRun, host: host.id }));
   }),
 ];
 
@@ -39,7 +37,7 @@ export function volumeRows(node: NodeApi, only?: HostView): VolumeRow[] {
     .hosts()
     .filter((host) => host.liveness !== 'left' && (only === undefined || only.id === host.id))
     .flatMap((host) =>
-      reportedVolumes(node.fact(instancesTopic, host.node)?.value).map(
+      (node.fact(instancesTopic, host.node)?.value.volumes ?? []).map(
         ({ name, service, instance, path, isUsed }) => ({
           name,
           host: host.name,

@@ -9,7 +9,6 @@ import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { runOn, selfHost } from '../find-host.ts';
-import { until } from '../until.ts';
 import {
   holderOf,
   hostName,
@@ -21,6 +20,8 @@ import {
 } from './lease-view.ts';
 import type { OperationContext } from '../operation.ts';
 import { reportDetail, reportStep } from '../progress.ts';
+import type { TypedCall } from '../call.ts';
+import { waitAtMost } from '../until.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;
@@ -55,27 +56,11 @@ export function leasesOf(context: OperationContext): LeaseApi {
 export async function waitForGuard(context: OperationContext): Promise<void> {
   const leases = leasesOf(context);
   if (leases.status() !== null) return;
-  const { clock } = context;
-  const reportAtMs = clock.monotonicMs() + quietMs;
-  let isReported = false;
-  const look = (): true | null => {
-    if (leases.status() !== null) return true;
-    if (!isReported && clock.monotonicMs() >= reportAtMs) {
-      isReported = true;
-      reportStep(context, "waiting for this host's failover process");
-    }
-    return null;
-  };
-  const host = selfHost(nodeOf(context)).name;
-  const timedOut = (): ClusterError =>
-    new ClusterError('GUARD_UNREACHABLE', { host, reason: 'it has not reported its status' });
-  try {
-    await until(context, { timeoutMs: guardMsMax, check: look, timedOut });
-  } catch (error) {
-    // Do not fail here if the guard process is unreachable. The next request to it fails with a more specific
-    // connection error.
-    if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
-  }
+  const hasStatus = (): true | null => leases.status() !== null || null;
+  if (await waitAtMost(context, quietMs, hasStatus)) return;
+  reportStep(context, "waiting for this host's failover process");
+  // If the guard process stays unreachable, the next request to it fails with a specific connection error.
+  await waitAtMost(context, guardMsMax - quietMs, hasStatus);
 }
 
 /**
@@ -114,8 +99,7 @@ export async function tryCommand(
     reply === null ||
     (!reply.isOk && reply.code === 'GUARD_UNREACHABLE' && context.clock.monotonicMs() < endMs)
   ) {
-    await new Promise<void>((resolve) => context.clock.setTimer(askAgainMs, resolve));
-    context.signal.throwIfAborted();
+    await context.timers.sleep(askAgainMs, context.signal);
     reply = await sendCommand(context, what, endMs);
   }
   return reply;
@@ -201,7 +185,7 @@ export function argumentOf({ name, title }: LeaseSubject): string {
  */
 export async function onHolder<T>(
   context: OperationContext,
-  call: LeaseCall & { readonly operation: string; readonly params: object },
+  call: LeaseCall & { readonly forward: TypedCall<T> },
   subject: LeaseSubject,
   act: (world: LeaseWorld, holder: Holder) => Promise<T>,
 ): Promise<T> {
@@ -218,15 +202,7 @@ export async function onHolder<T>(
     });
   }
   reportDetail(context, `asking ${host}`);
-  return (await runOn(
-    context,
-    { id: holder.host, name: host },
-    {
-      group: 'lease',
-      command: call.operation,
-      params: { ...call.params, name: subject.name, here: true },
-    },
-  )) as T;
+  return await runOn(context, { id: holder.host, name: host }, call.forward);
 }
 
 /**
@@ -273,16 +249,15 @@ export async function withSteps<T>(
     const forMs = clock.monotonicMs() - sinceMs;
     if (forMs >= stillEveryMs)
       reportDetail(context, `${lastMessage} (${Math.round(forMs / 1_000)} s so far)`);
-    timer = clock.setTimer(stillEveryMs, repeat);
   };
   report();
   const unsubscribe = leasesOf(context).onChange(report);
-  let timer = clock.setTimer(stillEveryMs, repeat);
+  const stopRepeating = context.timers.every(stillEveryMs, repeat);
   try {
     return await act();
   } finally {
     unsubscribe();
-    timer.cancel();
+    stopRepeating();
   }
 }
 

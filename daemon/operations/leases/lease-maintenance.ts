@@ -128,7 +128,7 @@ async function undoYield(context: OperationContext, given: YieldParams): Promise
   const answer =
     host.id === node.self.host
       ? await endOwnYield(context, host)
-      : ((await runOn(context, host, call)) as YieldAnswer);
+      : await runOn(context, host, call);
   // A handover to the host is refused until its next report has arrived.
   await until(context, {
     timeoutMs: undefined,
@@ -164,8 +164,7 @@ async function setParked(
   const host = whereToPark(world, subject, given);
   if (host.id !== world.node.self.host && !given.here) {
     const name = subject === null ? {} : { name: subject.name };
-    const call = { group: 'lease', command: kind, params: { ...name, here: true } };
-    return (await runOn(context, host, call)) as ParkAnswer;
+    return await runOn(context, host, callOf(`lease/${kind}`, { ...name, here: true }));
   }
   const title = subject?.title ?? 'everything';
   await waitForGuard(context);
@@ -239,8 +238,7 @@ async function forceActive(
   if (target.id !== world.node.self.host) {
     const empty = given.empty ? { empty: true } : {};
     const params = { name, of: of ?? '', confirm: name, here: true, ...empty };
-    const call = callOf('lease/force-active', params);
-    return (await runOn(context, target, call)) as MoveAnswer;
+    return await runOn(context, target, callOf('lease/force-active', params));
   }
   const startedMs = context.clock.monotonicMs();
   context.progress('waiting for any existing lease to expire');

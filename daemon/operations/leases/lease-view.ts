@@ -5,7 +5,6 @@
  */
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { LeaseSettings } from '../../../crdt/objects.ts';
 import { hostNames } from '../../host-names.ts';
@@ -24,6 +23,7 @@ import { keptDataOf } from '../services/host-bound-services.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { isHome } from '../environments/access.ts';
 import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
+import type { LeaseFact } from '../../exclusive/facts.ts';
 
 /** A lease together with its display name and the objects that it covers. */
 export interface LeaseSubject {

@@ -88,7 +88,7 @@ async function show(
   const host = { id: holder.host, name: hostName(world, holder.host) };
   const call = callOf('lease/show', { name: subject.name, here: true });
   try {
-    return (await runOn(context, host, call)) as LeaseDetails;
+    return await runOn(context, host, call);
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     context.log.debug('lease.holder-not-asked', { holder: host.name, error: error.code });
@@ -117,8 +117,8 @@ async function switchOver(
   }
   if (given.dryRun) return switchPlan(asked, subject, given.to);
   const to = given.to === undefined ? {} : { to: given.to };
-  const call = { ...given, operation: 'switch', params: to };
-  return onHolder(context, call, subject, async (world, holder) => {
+  const forward = callOf('lease/switch', { ...to, name: subject.name, here: true });
+  return onHolder(context, { ...given, forward }, subject, async (world, holder) => {
     const target = given.to === undefined ? null : findHost(world.node, given.to);
     const from = hostName(world, holder.host);
     const { name, title } = subject;
@@ -164,7 +164,11 @@ function assertCanSwitch(
     throw new ClusterError('NO_CANDIDATE', { name, reason });
   }
   const host = target.name;
-  const row = requireCandidate(rows, subject, host);
+  const row = rows.find((one) => one.host === host);
+  if (row === undefined) {
+    const reason = 'it is not a candidate for this lease';
+    throw new ClusterError('LEASE_DENIED', { name, host, reason });
+  }
   const [first] = row.reasons;
   if (first === undefined || mayBeOutdated(row)) return;
   const reason = row.reasons.map(({ text }) => text).join(', ');
@@ -172,17 +176,6 @@ function assertCanSwitch(
   if (first.code === 'not-in-sync')
     throw new ClusterError('STALE_COPY', { name: subject.storage, host, reason });
   throw new ClusterError('LEASE_DENIED', { name, host, reason: [reason, ...advice].join('; ') });
-}
-
-function requireCandidate(
-  rows: readonly CandidateRow[],
-  { title }: LeaseSubject,
-  host: string,
-): CandidateRow {
-  const row = rows.find((one) => one.host === host);
-  if (row !== undefined) return row;
-  const reason = 'it is not a candidate for this lease';
-  throw new ClusterError('LEASE_DENIED', { name: title, host, reason });
 }
 
 /**
@@ -224,8 +217,8 @@ async function release(
           : 'there is no other candidate: the service will be down for at least 15 s',
     ]);
   }
-  const call = { ...given, operation: 'release', params: {} };
-  return onHolder(context, call, subject, async (world, holder) => {
+  const forward = callOf('lease/release', { name: subject.name, here: true });
+  return onHolder(context, { ...given, forward }, subject, async (world, holder) => {
     const startedMs = context.clock.monotonicMs();
     const reason = `released by ${context.caller.session?.operator ?? 'root'}`;
     const reply = await releaseOrHandOver(context, world, subject, reason);

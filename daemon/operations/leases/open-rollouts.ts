@@ -6,8 +6,8 @@ import { listed } from '../../../crdt/listed.ts';
 import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { activeRollouts } from '../services/rollout-progress.ts';
-import { until } from '../until.ts';
 import { reportStep } from '../progress.ts';
+import { waitAtMost } from '../until.ts';
 
 /** The move goes ahead after this time, because it may be the way out of a stalled rollout. */
 const rolloutWaitMsMax = 60_000;
@@ -16,7 +16,6 @@ export async function waitForRollouts(
   context: OperationContext,
   services: readonly string[],
 ): Promise<void> {
-  const { clock } = context;
   const updating = (): readonly string[] =>
     [...activeRollouts(nodeOf(context)).values()].flatMap(({ service, state, isHeld }) => {
       const isOpen = state === 'going' || (state === 'waiting' && isHeld !== true);
@@ -25,10 +24,5 @@ export async function waitForRollouts(
   const found = updating();
   if (found.length === 0) return;
   reportStep(context, `waiting up to a minute for the rollout of ${listed(found)}`);
-  const endMs = clock.monotonicMs() + rolloutWaitMsMax;
-  await until(context, {
-    timeoutMs: 2 * rolloutWaitMsMax,
-    check: () => (updating().length === 0 || clock.monotonicMs() >= endMs ? true : null),
-    timedOut: () => ({ what: 'the rollout', todo: 'try again' }),
-  });
+  await waitAtMost(context, rolloutWaitMsMax, () => updating().length === 0 || null);
 }

@@ -117,9 +117,8 @@ export async function rescue(
     const given = { name: subject.name, lost: lost.host.id, dryRun };
     if (copy.host === selfHost(leaseWorld(context, {}).node).id)
       return await promoteLocalReplica(context, subject, given);
-    const params = { ...given, here: true };
-    const call = callOf('lease/switch', params);
-    return (await runOn(context, { id: copy.host, name: copy.name }, call)) as MoveAnswer;
+    const call = callOf('lease/switch', { ...given, here: true });
+    return await runOn(context, { id: copy.host, name: copy.name }, call);
   };
   // Do a dry run first, so that nothing is stopped if the target host would refuse.
   await take(true);

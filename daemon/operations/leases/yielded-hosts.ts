@@ -1,6 +1,6 @@
 /** Describes the hosts on which `lease yield` is in effect: until when, and how to end it earlier. */
 import type { HostView } from '../../../crdt/model.ts';
-import { leaseTopic, readLeaseFact } from '../../exclusive/facts.ts';
+import { leaseTopic } from '../../exclusive/facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { isHome } from '../environments/access.ts';
 import { isoOf } from '../format-time.ts';
@@ -8,7 +8,7 @@ import type { HostNote } from '../hosts/host-answers.ts';
 
 /** Returns null unless the host is online and has yielded. */
 export function yieldNote(node: NodeApi, host: HostView): HostNote | null {
-  const untilMs = readLeaseFact(node.fact(leaseTopic, host.node)?.value)?.yieldsUntilWallMs;
+  const untilMs = node.fact(leaseTopic, host.node)?.value.yieldsUntilWallMs;
   if (untilMs === undefined || host.liveness !== 'alive') return null;
   const env = isHome(node) ? '' : ` --env ${node.env}`;
   return {

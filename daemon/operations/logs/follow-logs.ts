@@ -207,15 +207,6 @@ function ranMs(node: NodeApi, { host, fact }: LogSource): number {
 }
 
 /** Resolves after one polling interval, or as soon as the client disconnects. */
-export function nextPoll(context: OperationContext): Promise<void> {
-  const { clock, signal } = context;
-  return new Promise((resolve) => {
-    const timer = clock.setTimer(pollMs, done);
-    signal.addEventListener('abort', done);
-    function done(): void {
-      timer.cancel();
-      signal.removeEventListener('abort', done);
-      resolve();
-    }
-  });
+export function nextPoll({ timers, signal }: OperationContext): Promise<void> {
+  return timers.pause(pollMs, signal);
 }

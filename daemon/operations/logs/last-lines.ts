@@ -9,6 +9,7 @@ import { nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputChunk } from '../wire.ts';
 import { callOf } from '../call.ts';
+import { noInput } from '../wire-lines.ts';
 
 const linesMax = 10;
 const lineCharsMax = 400;
@@ -22,24 +23,22 @@ export async function lastLines(
   { host, instance, containerId }: Pick<InstanceRow, 'host' | 'instance' | 'containerId'>,
 ): Promise<string[]> {
   if (containerId === '') return [];
-  const limit = AbortSignal.timeout(waitMsMax);
   const pieces: Buffer[] = [];
   let bytes = 0;
-  const params = { instance, tail: linesMax };
   const io = {
     send: (message: unknown) => {
       const text = (message as Partial<OutputChunk>).bytes;
       const piece = Buffer.from(typeof text === 'string' ? text : '', 'base64');
       bytes += piece.length;
-      if (bytes <= bytesMax && !limit.aborted) pieces.push(piece);
+      if (bytes <= bytesMax) pieces.push(piece);
       return Promise.resolve();
     },
-    input: { async *[Symbol.asyncIterator]() {} },
+    input: noInput,
   };
-  const late = new Promise<void>((resolve) => limit.addEventListener('abort', () => resolve()));
   try {
-    const call = callOf('instance/logs', params);
-    await Promise.race([runOn(context, findHost(nodeOf(context), host), call, io), late]);
+    const call = callOf('instance/logs', { instance, tail: linesMax });
+    const reading = runOn(context, findHost(nodeOf(context), host), call, io);
+    await context.timers.within(waitMsMax, reading, () => null);
   } catch (error) {
     context.log.debug('last-lines.none', { instance, reason: reasonOf(error) });
   }

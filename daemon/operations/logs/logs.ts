@@ -41,6 +41,7 @@ import { containerCommands } from '../../cli/commands/containers.ts';
 import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 import { callOf } from '../call.ts';
+import { noInput } from '../wire-lines.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -380,7 +381,7 @@ async function serviceExec(
   if (one.host.id === node.self.host) return localExec(context, instance, options);
   const call = callOf('instance/exec', { instance, ...options });
   try {
-    return (await runOn(context, one.host, call, context.io ?? undefined)) as ExecAnswer;
+    return await runOn(context, one.host, call, context.io ?? undefined);
   } catch (error) {
     const isNew = options.user !== undefined || options.workdir !== undefined;
     if (!isNew || asClusterError(error).code !== 'USAGE') throw error;
@@ -467,10 +468,6 @@ async function sendChunk(
     await io.send({ ...from, stream: chunk.stream, bytes } satisfies OutputChunk);
   }
 }
-
-const noInput: AsyncIterable<unknown> = {
-  [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
-};
 
 const collectedMax = 10_000;
 

@@ -5,7 +5,7 @@ import { hostNames } from '../../host-names.ts';
 import type { EditSession } from '../../node-api.ts';
 import { createLoginRevocation, loginsToRevoke } from '../../trust/revocations.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
-import type { LoginRow, LoginsAnswer, LogoutAnswer } from './operator-answers.ts';
+import type { LoginRow, LogoutAnswer } from './operator-answers.ts';
 import type { UnheardHost } from '../unreachable-host.ts';
 import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
@@ -23,13 +23,9 @@ export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): rea
       const cluster = clusterOf(lifecycle);
       const here = rowsHere(cluster);
       if (context.caller.via === 'peer') return { logins: here, unheard: [] };
-      const call = callOf('operator/logins', {});
-      const { answers, unheard } = await askHosts(
-        context,
-        otherHosts(cluster.node, cluster.node.allHosts()),
-        call,
-      );
-      const there = (answers as readonly LoginsAnswer[]).flatMap(({ logins }) => logins);
+      const hosts = otherHosts(cluster.node, cluster.node.allHosts());
+      const { answers, unheard } = await askHosts(context, hosts, callOf('operator/logins', {}));
+      const there = answers.flatMap(({ logins }) => logins);
       const signed = rowsOfUnreachable(cluster, unheard, context.clock.wallMs());
       return { logins: [...here, ...there, ...signed], unheard };
     }),
@@ -87,14 +83,10 @@ async function revokeLogins(
   let notReached: readonly UnheardHost[] = [];
   if (context.caller.via !== 'peer') {
     const params = id === null ? { all: true } : { login: id };
-    const call = callOf('operator/logout', params);
-    const { answers, unheard } = await askHosts(
-      context,
-      otherHosts(cluster.node, cluster.node.allHosts()),
-      call,
-    );
+    const hosts = otherHosts(cluster.node, cluster.node.allHosts());
+    const { answers, unheard } = await askHosts(context, hosts, callOf('operator/logout', params));
     notReached = unheard;
-    for (const answer of answers as readonly LogoutAnswer[]) {
+    for (const answer of answers.filter((one) => 'ended' in one)) {
       for (const one of answer.ended) ended.set(one.session ?? one.login, one);
       refused += answer.refused;
     }

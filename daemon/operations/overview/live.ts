@@ -78,7 +78,13 @@ async function follow(
   const { io } = ioOf(context);
   const isDisplay = context.caller.display !== undefined;
   const topics = isDisplay ? displayTopics : (given.topics ?? liveTopics);
-  const wake = new Wake(context, shared.table);
+  let woken = Promise.withResolvers<void>();
+  const unfollow = shared.table.follow(() => woken.resolve());
+  // A send to a client that has stopped reading may never end, so the loop cannot be relied on to unsubscribe.
+  context.signal.addEventListener('abort', () => {
+    unfollow();
+    woken.resolve();
+  });
   try {
     const own =
       isDisplay || (given.service === undefined && host === undefined)
@@ -102,11 +108,13 @@ async function follow(
         sentAtMs = nowMs;
       }
       seen = rows.change;
-      await wake.within(own === null ? heartbeatMs : instancesPollMs);
+      const pauseMs = own === null ? heartbeatMs : instancesPollMs;
+      await context.timers.within(pauseMs, woken.promise, () => null);
+      woken = Promise.withResolvers();
     }
     return null;
   } finally {
-    wake.end();
+    unfollow();
   }
 }
 
@@ -139,43 +147,5 @@ class OwnInstances {
     const gone = [...(known?.keys() ?? [])].filter((id) => !now.has(id));
     if (known !== null && changed.length + gone.length === 0) return null;
     return { set: Object.fromEntries(changed), gone };
-  }
-}
-
-/** Waits until the streamed data changes, the call ends or a timeout expires. */
-class Wake {
-  readonly #context: OperationContext;
-  readonly #stop: () => void;
-  #wake: (() => void) | null = null;
-  #isDue = false;
-
-  constructor(context: OperationContext, table: LiveTable) {
-    this.#context = context;
-    this.#stop = table.follow(() => this.#now());
-    // Unsubscribe on abort even if the stream is blocked on a client that stopped reading, so that the client no longer
-    // counts toward the subscriber limit.
-    context.signal.addEventListener('abort', () => this.end());
-  }
-
-  async within(limitMs: number): Promise<void> {
-    if (!this.#isDue && !this.#context.signal.aborted) {
-      const timer = this.#context.clock.setTimer(limitMs, () => this.#now());
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
-      timer.cancel();
-    }
-    this.#isDue = false;
-  }
-
-  end(): void {
-    this.#stop();
-    this.#now();
-  }
-
-  #now(): void {
-    this.#isDue = true;
-    this.#wake?.();
-    this.#wake = null;
   }
 }

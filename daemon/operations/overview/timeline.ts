@@ -66,7 +66,7 @@ async function momentOf(
     ...eventsIn(node, span),
     ...editsIn(node, span),
     ...localExits(node, context.runtime, span),
-    ...(answers as readonly (readonly MomentRow[])[]).flat(),
+    ...answers.flat(),
     ...lastReportedExits(node, silent, span),
   ];
   const near = rows

@@ -5,7 +5,7 @@
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
-import { listedIn, objectKinds } from '../../../crdt/kinds/kinds.ts';
+import { listedIn, objectKinds, hasOwnEffect } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Placement, Plan, PlanInputs, PlanStep, Planned } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
@@ -192,12 +192,7 @@ function outcomeOf(
 
 function isWorthPlanning(inputs: PlanInputs): boolean {
   if (inputs.approval !== undefined) return true;
-  if (
-    inputs.roles.some(
-      ({ address, provider, sysctls }) => (address ?? provider ?? sysctls) !== undefined,
-    )
-  )
-    return true;
+  if (inputs.roles.some((role) => hasOwnEffect('role', role))) return true;
   return objectKinds.some((kind) => kind !== 'role' && listedIn(inputs, kind).length > 0);
 }
 

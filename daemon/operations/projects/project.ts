@@ -5,13 +5,12 @@
  */
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { claimsWith, hasImagePorts } from '../../../crdt/addresses/host-claims.ts';
-import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
-import { asClusterError, ClusterError } from '../../errors.ts';
+import { asClusterError } from '../../errors.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -22,12 +21,11 @@ import type { ProjectGround } from './project-answers.ts';
 import { regularMembers } from '../../exclusive/members.ts';
 import { handle } from '../handle.ts';
 import { nodeOf } from '../member-access.ts';
-import { until } from '../until.ts';
 import { filesOf } from '../desired/file.ts';
 import { hasOutdatedFiles } from '../data/earlier-copies.ts';
 import { inspectPathOn, withFiles } from '../data/inspect-path.ts';
 import { lackingParts, partsSchema } from '../hosts/host-parts.ts';
-import { instancesOf } from '../hosts/host-rows.ts';
+import { instancesOf, hostFactOf } from '../hosts/host-rows.ts';
 import { declaredPorts, imageChecks, imageUsers } from '../images/image-config.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -36,7 +34,7 @@ import { projectResources } from './project-resources.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
-import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { waitAtMost } from '../until.ts';
 
 /** How long to wait for a newly started guard process to report its capabilities. */
 const guardWaitMs = 5_000;
@@ -46,7 +44,8 @@ export const projectOperations: readonly Operation[] = [
     params: { uses: partsSchema.optional() },
     run: async (context, given) => {
       const node = nodeOf(context, given);
-      await waitForGuardStatus(context);
+      // Without the status of its guard process, this host is reported as unable to hold leases.
+      await waitAtMost(context, guardWaitMs, () => context.leases?.status() !== null || null);
       const faults = gateFaults(context, node);
       const storage = node.envView().storage.get(given.project);
       const hosts = regularMembers(node);
@@ -92,7 +91,7 @@ export const projectOperations: readonly Operation[] = [
           hasFiles: full.some(({ id }) => id === host.id),
           ...lastUseRow(node, host, { name: given.project, path }),
           ports: portsOn(node, host, declared),
-          ...lacksRow(lacking?.get(host.name)),
+          ...(lacking?.has(host.name) && { lacks: lacking.get(host.name)! }),
         })),
         ...(given.checks !== undefined && {
           checks: await imageChecks(context, given.checks),
@@ -121,7 +120,7 @@ function projectCountRow(
   host: HostView,
 ): Pick<ProjectGround['hosts'][number], 'projects'> {
   const self = node.hosts().find(({ id }) => id === node.self.host);
-  const { engine } = (node.fact(hostTopic, host.node)?.value ?? {}) as Partial<HostFact>;
+  const { engine } = hostFactOf(node, host) ?? {};
   const isAlike = host.processors?.[0] === self?.processors?.[0];
   if (host.isDrained || engine !== 'ok' || !isAlike) return {};
   const holders = node.leaseHolders();
@@ -129,12 +128,6 @@ function projectCountRow(
     holders.get(leaseNameOf(node.env, { kind: 'storage', id }))?.host ?? begin?.host;
   const own = [...node.envView().storage.values()].filter((one) => hostOf(one) === host.id);
   return { projects: own.length };
-}
-
-function lacksRow(
-  lacks: readonly string[] | undefined,
-): Pick<ProjectGround['hosts'][number], 'lacks'> {
-  return lacks === undefined ? {} : { lacks };
 }
 
 function holderRow(
@@ -189,21 +182,6 @@ async function volumesHere(context: OperationContext): Promise<readonly Unmanage
     context.progress(`could not list the volumes in this host's container engine: ${message}`);
     return null;
   }
-}
-
-/**
- * Waits briefly for the local guard process to report its status. If it does not, this host is reported as unable to
- * hold leases.
- */
-async function waitForGuardStatus(context: OperationContext): Promise<void> {
-  const { leases, clock } = context;
-  const deadlineMs = clock.monotonicMs() + guardWaitMs;
-  const isOver = (): boolean => leases?.status() !== null || clock.monotonicMs() >= deadlineMs;
-  await until(context, {
-    timeoutMs: 2 * guardWaitMs,
-    check: () => (isOver() ? true : null),
-    timedOut: () => new ClusterError('GUARD_UNREACHABLE', { reason: 'it is not responding' }),
-  });
 }
 
 /** Maps each host that cannot run exclusive services to the reason. Hosts that are not listed can run them. */

@@ -9,7 +9,6 @@ import type { Service, Storage } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { VolumeData, tiesToHost } from '../../plan/data/volume-data.ts';
-import { reportedVolumes } from '../../plan/reported.ts';
 import { isHostLocal } from '../../plan/data/storage-files.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
@@ -66,7 +65,7 @@ export function volumeTying(node: NodeApi, service: Service, host: HostId): stri
   const owner = node.hosts().find(({ id }) => id === host)?.node;
   const fact = owner === undefined ? null : node.fact(instancesTopic, owner);
   const storage = node.envView().storage.get(service.follows ?? '');
-  return reportedVolumes(fact?.value).find(
+  return (fact?.value.volumes ?? []).find(
     (one) =>
       one.service === service.name &&
       one.hasData === true &&

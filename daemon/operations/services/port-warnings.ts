@@ -4,11 +4,11 @@
  */
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
-import { until } from '../until.ts';
 import type { OperationContext } from '../operation.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { waitAtMost } from '../until.ts';
+import { namesTopic } from '../../../crdt/facts/names-fact.ts';
+import { instancesOf } from '../hosts/host-rows.ts';
 
 /** How long to wait for a host to report its ports before warning about it. */
 const reportTimeoutMs = 10_000;
@@ -20,20 +20,10 @@ export async function portWarnings(
   services: readonly string[] | null,
 ): Promise<readonly string[]> {
   const node = nodeOf(context);
-  const endMs = context.clock.monotonicMs() + reportTimeoutMs;
-  const found = await until(context, {
-    timeoutMs: 2 * reportTimeoutMs,
-    check: () => {
-      const { taken, awaited } = portReports(node, services);
-      const isOver = context.clock.monotonicMs() >= endMs;
-      return awaited.length === 0 || isOver ? [...taken, ...awaited] : null;
-    },
-    timedOut: () => ({
-      what: 'waiting for hosts to report their ports',
-      todo: 'the change was saved; check it with `trellis status`',
-    }),
-  });
-  return found.slice(0, warningsMax);
+  const isReported = (): true | null => portReports(node, services).awaited.length === 0 || null;
+  await waitAtMost(context, reportTimeoutMs, isReported);
+  const { taken, awaited } = portReports(node, services);
+  return [...taken, ...awaited].slice(0, warningsMax);
 }
 
 interface SharedPort {
@@ -52,12 +42,13 @@ function portReports(
   const awaited: string[] = [];
   const hosts = node.hosts().filter((host) => host.liveness === 'alive');
   for (const host of ports.length === 0 ? [] : hosts) {
-    const reported = readNames(node.fact('names', host.node)?.value);
+    const { faults = [], open } = node.fact(namesTopic, host.node)?.value ?? {};
+    const conflicts = faults.filter(({ code }) => code === 'PORT_TAKEN' || code === 'CONFLICT');
     const own = portsInNetworkOf(node, host);
     for (const { key, item } of ports) {
-      const fault = reported.faults.get(item);
-      if (fault !== undefined) taken.push(`${host.name}: ${fault}`);
-      else if (reported.open?.has(key) === false && !own.has(key))
+      const fault = conflicts.findLast((one) => one.item === item)?.message;
+      if (fault) taken.push(`${host.name}: ${fault}`);
+      else if (open?.includes(key) === false && !own.has(key))
         awaited.push(
           `${host.name} has not confirmed that it forwards port ${key} to ${item}: run \`trellis doctor --host ${host.name}\``,
         );
@@ -70,7 +61,7 @@ function portReports(
 function portsInNetworkOf(node: NodeApi, host: HostView): ReadonlySet<string> {
   const { services } = node.envView();
   return new Set(
-    reportedInstances(node.fact(instancesTopic, host.node)?.value).flatMap(({ service }) => {
+    instancesOf(node, host).instances.flatMap(({ service }) => {
       const { networkMode, ports = [] } = services.get(service) ?? {};
       return networkMode === 'host' ? ports.map((port) => `${port.protocol}/${port.host}`) : [];
     }),
@@ -85,7 +76,7 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
   const running = new Set(
     node
       .hosts()
-      .flatMap((host) => reportedInstances(node.fact(instancesTopic, host.node)?.value))
+      .flatMap((host) => instancesOf(node, host).instances)
       .flatMap(({ service, state }) => (state === 'running' ? [service] : [])),
   );
   return [...node.envView().services.values()]
@@ -98,28 +89,4 @@ function sharedPorts(node: NodeApi, services: readonly string[] | null): readonl
           : [],
       ),
     );
-}
-
-/**
- * Parses a host's report on its forwarded ports. `open` is null if the host runs an older release or lacks the
- * permission to forward ports.
- */
-function readNames(value: unknown): {
-  readonly faults: ReadonlyMap<string, string>;
-  readonly open: ReadonlySet<unknown> | null;
-} {
-  const { faults, open } = (value ?? {}) as { readonly faults?: unknown; readonly open?: unknown };
-  const all = Array.isArray(faults) ? (faults as readonly unknown[]) : [];
-  return {
-    faults: new Map(
-      all.flatMap((fault) => {
-        const { item, code, message } = (fault ?? {}) as Partial<Record<string, unknown>>;
-        const isTaken = code === 'PORT_TAKEN' || code === 'CONFLICT';
-        return isTaken && typeof item === 'string' && typeof message === 'string'
-          ? [[item, message] as const]
-          : [];
-      }),
-    ),
-    open: Array.isArray(open) ? new Set(open as readonly unknown[]) : null,
-  };
 }

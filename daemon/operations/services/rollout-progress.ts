@@ -2,8 +2,8 @@
  * Computes the progress of rollouts for each instance, and why one is stalled or was rolled back. The inputs are the
  * active plan and the status that hosts report. See `daemon/plan/rollout/rollout-steps.ts` for how rollout steps work.
  */
-import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
+import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { type TurnsFact, rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, UpdateSettings } from '../../../crdt/objects.ts';
@@ -18,7 +18,6 @@ import { imageOf, type RollbackTarget } from '../../plan/rollout/rollout-records
 import { slotKey } from '../../plan/failover/failover-input.ts';
 import { Goals, hasRejectedTarget, type Goal } from '../../plan/rollout/rollout-goals.ts';
 import { orderOf } from '../../plan/rollout/replacement.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { revisionOf } from '../../plan/rollout/revisions.ts';
 import { isServing } from '../../plan/rollout/slot-states.ts';
 import {
@@ -31,8 +30,6 @@ import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
-import { rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 
 /** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;
@@ -124,7 +121,7 @@ export function failsAsBefore(node: NodeApi, service: string, hostName: string):
   const inputs = node.committedPlan()?.inputs;
   const host = node.hosts().find(({ name }) => name === hostName);
   if (inputs === undefined || host === undefined) return false;
-  const own = reportedInstances(node.fact(instancesTopic, host.node)?.value).filter(
+  const own = (node.fact(instancesTopic, host.node)?.value.instances ?? []).filter(
     (one) => one.service === service,
   );
   const isAsBefore = ({ serviceId, revision, isDue }: InstanceFact): boolean =>
@@ -224,7 +221,7 @@ function slotOf(
   const host = around.hosts.get(id);
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
   const instances = isHeard
-    ? reportedInstances(around.node.fact(instancesTopic, host.node)?.value)
+    ? (around.node.fact(instancesTopic, host.node)?.value.instances ?? [])
     : [];
   const fact = instances.find(({ instance }) => instance === `${serviceName}-${slot}`);
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
@@ -353,7 +350,7 @@ function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): Hos
 }
 
 function stepsOf(node: NodeApi, host: HostView): TurnsFact | null {
-  return (node.fact(rolloutStepsTopic, host.node)?.value ?? null) as TurnsFact | null;
+  return node.fact(rolloutStepsTopic, host.node)?.value ?? null;
 }
 
 const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();

@@ -3,12 +3,12 @@
  * so `--wait` asks the hosts directly before it reports success.
  */
 import type { InstanceRow } from './service-answers.ts';
-import type { MomentRow } from '../overview/overview-answers.ts';
 import { askHosts } from '../ask-hosts.ts';
 import { nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import type { OperationContext } from '../operation.ts';
 import { callOf } from '../call.ts';
+import { isOnline } from '../../../crdt/model.ts';
 
 /** How long to wait for a busy host. If it does not respond or runs an older release, its last published status is used. */
 const waitMsMax = 10_000;
@@ -56,14 +56,14 @@ export class UnreportedExits {
     if (running.length === 0) return false;
     const node = nodeOf(this.#context);
     const names = new Set(running.map(({ host }) => host));
-    const hosts = node.hosts().filter(({ name, liveness }) => names.has(name) && isThere(liveness));
+    const hosts = node.hosts().filter((host) => names.has(host.name) && isOnline(host));
     const sinceMs = new Map(running.map((one) => [keyOf(one), this.#knownUntil(one)]));
     const span = { fromMs: Math.min(...sinceMs.values()), untilMs: Number.MAX_SAFE_INTEGER };
     const call = callOf('instance/ends', span);
     const { answers } = await askHosts(this.#context, hosts, call, waitMsMax);
     const heardMs = this.#context.clock.monotonicMs();
     let isAny = false;
-    for (const { at, host, instance = '' } of answers.flatMap(rowsIn)) {
+    for (const { at, host, instance = '' } of answers.flatMap((rows) => rows ?? [])) {
       const key = keyOf({ host: host ?? '', instance });
       const atWallMs = Date.parse(at);
       if (!(atWallMs > (sinceMs.get(key) ?? Number.POSITIVE_INFINITY))) continue;
@@ -85,22 +85,10 @@ export class UnreportedExits {
   }
 }
 
-function isThere(liveness: string): boolean {
-  return liveness === 'alive' || liveness === 'suspect';
-}
-
 function keyOf({ host, instance }: Pick<Running, 'host' | 'instance'>): string {
   return `${host} ${instance}`;
 }
 
 function startOf({ since }: Running): number {
   return Date.parse(since ?? '');
-}
-
-/**
- * Returns the rows in another host's response, or none if the response is not a list. That host may run a different
- * release.
- */
-function rowsIn(answer: unknown): readonly MomentRow[] {
-  return Array.isArray(answer) ? (answer as readonly MomentRow[]) : [];
 }

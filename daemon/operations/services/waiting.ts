@@ -6,7 +6,6 @@ import { withMore } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
 import { roundedSeconds } from '../format-time.ts';
 import type { ProgressCode } from '../wire.ts';
@@ -27,7 +26,6 @@ import { hasWarning, isServiceHealthy } from './health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -230,7 +228,7 @@ function describeBlocker(
   services: Wait['services'],
 ): string | null {
   const isOfOther = (host: HostView, subject: string): boolean =>
-    reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
+    instancesOf(node, host).instances.some(
       ({ instance, service }) =>
         subject === `${instance} on ${host.name}` && services?.includes(service) === false,
     );
@@ -266,7 +264,7 @@ function describeBlocker(
  * not block the wait.
  */
 function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
-  const lease = reportedInstances(node.fact(instancesTopic, host.node)?.value).find(
+  const lease = instancesOf(node, host).instances.find(
     ({ instance }) => subject === `${instance} on ${host.name}`,
   )?.lease;
   return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
@@ -371,7 +369,7 @@ function isTrying(
   unrelated: ReadonlySet<string>,
   right: ReadonlySet<string>,
 ): boolean {
-  return reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
+  return instancesOf(node, host).instances.some(
     ({ service, state }) =>
       (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
       (right.has(service) && state === 'failed'),

@@ -3,7 +3,6 @@
  * commands.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { LeaseFact } from '../../../crdt/facts/lease-fact.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { LeaseApi, YieldTerms } from '../../../daemon/exclusive/api.ts';
 import type {
@@ -14,6 +13,7 @@ import type {
 } from '../../../daemon/lease/guard-api.ts';
 import type { ChosenConfig } from '../../../daemon/lease/model.ts';
 import type { FakeNode } from './fake-node.ts';
+import type { LeaseFact } from '../../../daemon/exclusive/facts.ts';
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
