@@ -2,7 +2,7 @@
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { randomBytes } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 
 /** Reads a text file, or returns null if it does not exist. */
 export async function readText(path: string): Promise<string | null> {
@@ -75,6 +75,12 @@ export async function replaceFile(path: string, text: string): Promise<void> {
     await rm(temp, { force: true });
     throw error;
   }
+}
+
+export function replaceFileSync(path: string, content: string | Uint8Array): void {
+  mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+  writeFileSync(`${path}.tmp`, content, { mode: 0o600 });
+  renameSync(`${path}.tmp`, path);
 }
 
 /** Reads a JSON file. Returns null if it is missing or invalid, in which case the caller recomputes the data. */

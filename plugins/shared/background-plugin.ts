@@ -3,14 +3,17 @@ import type { Plugin } from '../api.ts';
 /** Creates a plugin for work that does not depend on the host's desired state. */
 export function backgroundPlugin(
   name: string,
-  work: { start?(): unknown; stop?(): unknown; purge?(): unknown } = {},
+  work: { start?(): unknown; onReconcile?(): void; stop?(): unknown; purge?(): unknown } = {},
 ): Plugin {
   return {
     name,
     async start() {
       await work.start?.();
       return {
-        reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+        reconcile: () => {
+          work.onReconcile?.();
+          return Promise.resolve({ changes: [], failures: [] });
+        },
         stop: async () => void (await work.stop?.()),
         purge: async () => void (await work.purge?.()),
       };

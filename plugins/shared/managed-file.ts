@@ -12,6 +12,8 @@ export interface Writable {
   readonly mode: number;
   readonly uid: number;
   readonly gid: number;
+  /** If set, a file whose owner cannot be changed is still written. */
+  readonly onOwnerError?: (error: unknown) => void;
 }
 
 type Sources = Pick<PluginContext, 'blobs' | 'secrets'>;
@@ -85,9 +87,10 @@ export async function writeInPlace(path: string, wanted: Writable): Promise<void
 }
 
 /** Writes first and truncates afterward, so that readers never see an empty file. */
-async function fillAndClose(file: FileHandle, { bytes, mode, uid, gid }: Writable): Promise<void> {
+async function fillAndClose(file: FileHandle, wanted: Writable): Promise<void> {
+  const { bytes, mode, uid, gid, onOwnerError } = wanted;
   try {
-    await file.chown(uid, gid);
+    await file.chown(uid, gid).catch(onOwnerError);
     await file.chmod(mode);
     for (let at = 0; at < bytes.length;)
       at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten;

@@ -60,7 +60,11 @@ export function readState<State>(definition: StateDefinition<State>, place: Stat
   }
   if (place.reportDamage === undefined) throw new Error(`${name} needs a way to report damage`);
   const copy = `${path}.damaged`;
-  if (detail !== null) renameSync(path, copy);
+  try {
+    if (detail !== null) renameSync(path, copy);
+  } catch (error) {
+    place.reportDamage(path, `${ifDamaged.report} (it could not be set aside: ${reasonOf(error)})`);
+  }
   if (existsSync(copy)) place.reportDamage(copy, ifDamaged.report);
   return state;
 }

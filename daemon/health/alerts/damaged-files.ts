@@ -14,7 +14,7 @@ export class DamagedFiles {
       .filter(([copy]) => existsSync(copy))
       .map(([copy, consequence]) => ({
         subject: copy,
-        text: `a damaged state file was moved to ${copy}: ${consequence}`,
+        text: `the state file ${copy} is damaged: ${consequence}`,
         todo: 'check the disk of that host, then delete the file',
       }));
   }

@@ -1,0 +1,74 @@
+import { expect, test } from 'vitest';
+import { backoff, Timers } from '../../../plugins/timers.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
+
+function setUp() {
+  const clock = new ManualClock();
+  return { clock, timers: new Timers(clock), calls: [] as number[] };
+}
+
+test('scheduled work ends when its owner stops', async () => {
+  const { clock, timers, calls } = setUp();
+  timers.every(10, () => calls.push(clock.nowMs));
+  timers.after(30, () => calls.push(-1));
+  await clock.advance(25);
+  timers.stop();
+  timers.after(1, () => calls.push(-2));
+  await clock.advance(100);
+  expect(calls).toEqual([10, 20]);
+  expect(clock.pending()).toEqual([]);
+});
+
+test.each(['stop', 'cancel'])(
+  'the steps of a loop do not overlap, and end after a %s during a step',
+  async (how) => {
+    const { clock, timers, calls } = setUp();
+    const cancel = timers.loop(10, async () => {
+      calls.push(clock.nowMs);
+      await timers.sleep(50);
+    });
+    await clock.advance(80);
+    if (how === 'stop') timers.stop();
+    else cancel();
+    await clock.advance(500);
+    expect(calls).toEqual([10, 70]);
+  },
+);
+
+test('timeouts still work during cleanup', async () => {
+  const { clock, timers } = setUp();
+  timers.stop();
+  const signal = timers.timeout(10);
+  const late = timers.within(10, new Promise(() => {}), () => 'late');
+  await clock.advance(9);
+  expect(signal.aborted).toBe(false);
+  await clock.advance(1);
+  expect(signal.reason.name).toBe('TimeoutError');
+  expect(await late).toBe('late');
+});
+
+test('an abort ends a pause, rejects a sleep, and leaves no timer', async () => {
+  const { clock, timers } = setUp();
+  const waits = Promise.allSettled([
+    timers.pause(10, timers.stopped),
+    timers.sleep(10, timers.stopped),
+  ]);
+  timers.stop();
+  expect((await waits).map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
+  expect(clock.pending()).toEqual([]);
+});
+
+test('poll returns the first result, even 0, or null after the timeout', async () => {
+  const { clock, timers } = setUp();
+  const results = Promise.all(
+    [20, 40].map((atMs) =>
+      timers.poll({ everyMs: 10, timeoutMs: 30 }, () => clock.nowMs >= atMs && 0),
+    ),
+  );
+  await clock.advance(100);
+  expect(await results).toEqual([0, null]);
+});
+
+test('backoff doubles up to its limit', () => {
+  expect([1, 2, 3, 5_000].map((failures) => backoff(failures, 5, 30))).toEqual([5, 10, 20, 30]);
+});
