@@ -1,17 +1,15 @@
 /** A host's part in block storage: it serves its pools, and attaches the volumes whose leases it holds. */
 import { existsSync, readdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, basename, dirname } from 'node:path';
 import { z } from 'zod';
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
-import { every } from '../../daemon/every.ts';
 import { resolveProfile } from '../../daemon/lease/profiles.ts';
 import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
 import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginContext } from '../api.ts';
-import { readJson } from '../shared/atomic-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import type { Eligibility, LeasedStorage } from '../storage-api.ts';
 import type { OpenCopy } from './attachment.ts';
@@ -29,16 +27,27 @@ import {
   type VolumeCopy,
 } from './records.ts';
 import { portalAddress, volumeStorage } from './status.ts';
-import { makeMountPoint, detach, type VolumeUse, VolumeUser } from './volume-user.ts';
+import { makeMountPoint, detach, type VolumeUse, VolumeUser, volumeState } from './volume-user.ts';
 import { rootVolumeFile } from '../../daemon/paths.ts';
 import { linkTargets } from '../../crdt/levels.ts';
+import { readState } from '../shared/state.ts';
+import type { Symptom } from '../../daemon/health/problem.ts';
+import type { Parsed } from '../../crdt/shapes.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */
 const takeoverMs = 6_000;
 
+/** A root volume cannot be attached again while its host runs. */
+const rootState = {
+  ...volumeState,
+  name: basename(rootVolumeFile),
+  ifDamaged: { refuse: 'reboot the host' },
+};
+
 export class BlockAgent implements LeasedStorage {
   readonly pools: PoolServer;
+  faults: readonly Symptom[] = [];
   readonly #context: HostContext;
   readonly #support: InitiatorSupport;
   readonly #runDir: string;
@@ -46,7 +55,6 @@ export class BlockAgent implements LeasedStorage {
   readonly #users = new Map<string, VolumeUser>();
   /** The volumes that are being detached, by volume ID. */
   readonly #ending = new Map<string, Promise<unknown>>();
-  readonly #stopStepping: () => void;
 
   constructor(context: HostContext, own: PluginContext) {
     this.#context = context;
@@ -55,21 +63,14 @@ export class BlockAgent implements LeasedStorage {
     this.#support = new InitiatorSupport(own);
     const schema = z.union([blockSchemas().request, z.object({ flush: z.string() })]);
     serveRequests(context.member.network, 'volumes', schema, (from, request) =>
-      this.#answer(from, request),
+      this.#answer(from, request as Parsed<typeof schema>),
     );
-    let isBusy = false;
-    this.#stopStepping = every(context.clock, 1_000, () => {
-      if (isBusy) return;
-      isBusy = true;
-      void this.#step()
-        .catch((error: unknown) => own.log.warn('block.step-failed', { reason: reasonOf(error) }))
-        .finally(() => (isBusy = false));
-    });
+    const warn = (error: unknown) => own.log.warn('block.step-failed', { reason: reasonOf(error) });
+    own.timers.loop(1_000, () => this.#step().catch(warn));
   }
 
   /** Leaves the volumes mounted, and the targets running. */
   stop(): void {
-    this.#stopStepping();
     for (const user of this.#users.values()) void user.stop();
   }
 
@@ -80,7 +81,7 @@ export class BlockAgent implements LeasedStorage {
   }
 
   async activate(id: ObjectId, epoch: number): Promise<void> {
-    const { leases, member } = this.#context;
+    const { leases, member, timers } = this.#context;
     const storage = this.#storage(id)!;
     const lease = leaseNameOf(member.node.env, { kind: 'storage', id });
     const confirmMs = resolveProfile(storage.lease?.profile ?? 'fast').exclusionMs + takeoverMs;
@@ -92,7 +93,7 @@ export class BlockAgent implements LeasedStorage {
         path: storage.path,
         confirmMs,
         assertHeld: async () => {
-          await leases.link.look(AbortSignal.timeout(requestMs));
+          await leases.link.look(timers.timeout(requestMs));
           if (leases.link.gates().get(lease)?.epoch !== epoch) throw new Error('the lease is lost');
         },
         whileStopped: (work) => leases.workload.whileStopped(lease, work),
@@ -111,7 +112,9 @@ export class BlockAgent implements LeasedStorage {
     for (const id of this.#users.keys()) if (!isHeld(id)) this.#end(id);
     // A lease may also have ended while the daemon was stopped.
     for (const id of existsSync(this.#runDir) ? readdirSync(this.#runDir) : []) {
-      const { owner } = (readJson(join(this.#runDir, id)) ?? {}) as { owner?: string };
+      const owner =
+        readState({ ...volumeState, name: id }, { stateDir: this.#runDir }).owner ||
+        volumeStorage(member.node).find(({ name }) => this.#volumes().get(name)?.id === id)?.id;
       if (/^\w+$/.test(id) && owner && !isHeld(owner) && !this.#ending.has(id))
         this.#detach(id, Promise.resolve());
     }
@@ -182,7 +185,13 @@ export class BlockAgent implements LeasedStorage {
     for (const { path } of this.#support.problem === null ? own : [])
       if (!existsSync(path) && (await makeMountPoint(path, linkTargets(node.envView()))))
         this.#context.requestReconcile();
-    this.#adoptRootVolume();
+    try {
+      this.#adoptRootVolume();
+      this.faults = [];
+    } catch (error) {
+      const text = `the root volume is not repaired or grown, because ${reasonOf(error)}`;
+      this.faults = [{ subject: rootVolumeFile, text, todo: 'then check `trellis pool ls`' }];
+    }
     this.ended();
     const status = await this.pools.step();
     const volumes = [...this.#users.values()].map((user) => user.report());
@@ -190,12 +199,13 @@ export class BlockAgent implements LeasedStorage {
   }
 
   #adoptRootVolume(): void {
-    const { owner, epoch } = (readJson(rootVolumeFile) ?? {}) as Partial<CopyRequest>;
+    if (!existsSync(rootVolumeFile)) return;
+    const { owner, epoch } = readState(rootState, { stateDir: dirname(rootVolumeFile) });
     const [name] = [...this.#volumes()].find(([, { machine }]) => owner && machine === owner) ?? [];
-    if (name === undefined || this.#users.has(owner!)) return;
+    if (name === undefined || this.#users.has(owner)) return;
     this.#start(name, 15_000, {
-      owner: owner!,
-      epoch: epoch!,
+      owner,
+      epoch,
       path: null,
       file: rootVolumeFile,
       confirmMs: 0,
@@ -223,6 +233,7 @@ export class BlockAgent implements LeasedStorage {
         volume: () =>
           (volume = [...this.#volumes().values()].find((one) => one.id === id) ?? volume),
         ask: (copy, request) => this.ask(copy, { ...request, owner, epoch }, addressOf),
+        timers: this.#context.timers,
         monotonicMs: () => this.#context.clock.monotonicMs(),
         allowedPaths: () => linkTargets(this.#context.member.node.envView()),
         ...use,
@@ -260,8 +271,8 @@ export class BlockAgent implements LeasedStorage {
     const { node, network } = this.#context.member;
     if (host === node.self.host) return schema.parse(await this.#answer(node.self.node, request));
     const peer = node.hosts().find(({ id }) => id === host)!.node;
-    const to = { node: peer, purpose: 'volumes', signal: AbortSignal.timeout(timeoutMs) } as const;
-    return await sendRequest(network, to, request, schema);
+    const signal = this.#context.timers.timeout(timeoutMs);
+    return await sendRequest(network, { node: peer, purpose: 'volumes', signal }, request, schema);
   }
 
   #storage(id: string): Storage | undefined {

@@ -1,7 +1,6 @@
 /** The use of one volume under one epoch: starting its array, reporting to its pool hosts, and adding copies back. */
 import { listed } from '../../crdt/listed.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
-import type { JsonStateFile } from '../shared/state-file.ts';
 import { chooseCopies } from './choose-copies.ts';
 import type { ArrayStatus, Portal, RaidArray } from './host/raid-array.ts';
 import type { CopyReply, CopyRequest, History, Volume, VolumeCopy } from './records.ts';
@@ -11,7 +10,7 @@ export type OpenCopy = CopyReply & Portal;
 export interface AttachmentParts {
   readonly array: Pick<RaidArray, keyof RaidArray>;
   /** Survives a restart of the daemon, but not of the host. Its generation is 0 until the array has been started. */
-  readonly history: Pick<JsonStateFile<History>, 'now' | 'save'>;
+  readonly history: { readonly now: History; save(next: History): Promise<void> };
   /** For how long writes wait for a lost copy. It is 0 without a lease, so that no copy is confirmed. */
   readonly confirmMs: number;
   volume(): Volume;

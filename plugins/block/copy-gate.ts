@@ -1,21 +1,5 @@
 /** The rules by which a pool host admits the user of a copy. They do no I/O, so the simulator runs them too. */
-import type { CopyReply, CopyRequest, History } from './records.ts';
-
-/** What a pool host stores next to a copy. */
-export interface CopyState extends History {
-  readonly id: string;
-  readonly volume: string;
-  readonly target: string;
-  readonly sizeBytes: number;
-  readonly createdMs: number;
-  readonly isFresh: boolean;
-  readonly owner: string;
-  /** The highest epoch that was admitted, with the initiator name and the password of its holder. */
-  readonly epoch: number;
-  readonly initiator: string;
-  readonly password: string;
-  readonly wasAttached: boolean;
-}
+import type { CopyReply, CopyRequest, CopyState } from './records.ts';
 
 export class CopyGate {
   /** Until then, the holder cannot have acknowledged a write without this copy. */

@@ -25,6 +25,7 @@ export default definePlugin({
     };
     return {
       services: { [volumeDriver]: driver },
+      background: { faults: () => agent?.faults ?? [] },
       startsBeforeDocker: true,
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: {

@@ -10,6 +10,7 @@ import { formatSize } from './format.ts';
 import type { Reservation } from './pool-server.ts';
 import { poolHost, type Volume, type VolumeCopy } from './records.ts';
 import { poolRows } from './status.ts';
+import { type TypedCall, callOf } from '../../daemon/operations/call.ts';
 
 export function newId(): string {
   return randomBytes(6).toString('hex');
@@ -62,12 +63,11 @@ export function pickPools(
 export async function onPoolHost(
   context: OperationContext,
   pool: string,
-  command: 'reserve' | 'delete-copy' | 'accept-copy',
-  params: object,
+  call: TypedCall<null>,
 ): Promise<void> {
   const node = nodeOf(context);
   const host = poolHost(node, pool) ?? refuse(`pool ${pool} has no host`, 'see `trellis pool ls`');
-  await runOn(context, host, { group: 'pool', command, params: { ...params, env: node.env } });
+  await runOn(context, host, { ...call, params: { ...(call.params as object), env: node.env } });
 }
 
 /** Asks the hosts of these copies to reserve the volume's size. If one refuses, new copies are released again. */
@@ -78,16 +78,10 @@ export async function reserve(
   how: Pick<Reservation, 'isFresh' | 'cloneOf' | 'isSourceInUse'> & { readonly isNew: boolean },
 ): Promise<void> {
   const { isNew, ...more } = how;
+  const wanted = { volume: name, volumeId, sizeBytes, ...more };
   const results = await Promise.allSettled(
     copies.map(({ id, pool }) =>
-      onPoolHost(context, pool, 'reserve', {
-        pool,
-        volume: name,
-        volumeId,
-        copy: id,
-        sizeBytes,
-        ...more,
-      }),
+      onPoolHost(context, pool, callOf('pool/reserve', { ...wanted, pool, copy: id })),
     ),
   );
   const reasons = results.flatMap((one) => {
@@ -98,7 +92,9 @@ export async function reserve(
   // A reservation that cannot be released now expires.
   if (isNew)
     await Promise.allSettled(
-      copies.map(({ id, pool }) => onPoolHost(context, pool, 'delete-copy', { copy: id })),
+      copies.map(({ id, pool }) =>
+        onPoolHost(context, pool, callOf('pool/delete-copy', { copy: id })),
+      ),
     );
   refuse(
     `cannot reserve ${formatSize(sizeBytes)} for volume ${name} (${reasons.join('; ')})`,

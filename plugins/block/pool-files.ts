@@ -1,16 +1,28 @@
 /** The copies in one pool. Each is a sparse file of the maximum size, so tgt never has to resize it, with its state beside it. */
 import { existsSync } from 'node:fs';
-import { open, readdir, readFile, rm } from 'node:fs/promises';
+import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { volumeBytes } from '../../crdt/kinds/storage.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import { diskSpaceAt } from '../shared/disk-usage.ts';
 import { runSlow } from '../shared/run-slow.ts';
-import type { CopyState } from './copy-gate.ts';
 import { volumesDir } from './host/prepare-pool.ts';
 import { headerBytes } from './host/targets.ts';
+import { type CopyState, blockSchemas } from './records.ts';
+import { defineState, readState } from '../shared/state.ts';
 
 const [superblockOffset, superblockBytes, superblockMagic] = [4_096, 4_096, 0xa9_2b_4e_fc];
+
+/** Without its epoch and history, a copy could be deleted as unused, opened by a previous holder, or taken as current. */
+const copyState = defineState({
+  name: 'COPY.json',
+  shape: blockSchemas().copy.nullable(),
+  empty: null,
+  ifDamaged: {
+    refuse:
+      'move it and its .img file out of the pool, and replace the copy with `trellis storage repair VOLUME`',
+  },
+});
 
 export class PoolFiles {
   readonly copies = new Map<string, CopyState>();
@@ -24,8 +36,8 @@ export class PoolFiles {
     const pool = new PoolFiles(volumesDir(poolPath));
     pool.assertMounted();
     for (const name of (await readdir(pool.#dir)).filter((one) => one.endsWith('.json'))) {
-      const state = JSON.parse(await readFile(join(pool.#dir, name), 'utf8')) as CopyState;
-      if (name !== `${state.id}.json`)
+      const state = readState({ ...copyState, name }, { stateDir: pool.#dir });
+      if (state === null || name !== `${state.id}.json`)
         throw new Error(`${join(pool.#dir, name)} describes another copy`);
       pool.copies.set(state.id, state);
     }

@@ -5,7 +5,7 @@ import type { HostContext } from '../../daemon/plugin.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { formatSize } from './format.ts';
-import { CopyGate, type CopyState } from './copy-gate.ts';
+import { CopyGate } from './copy-gate.ts';
 import type { Targets } from './host/targets.ts';
 import { PoolFiles } from './pool-files.ts';
 import {
@@ -17,6 +17,7 @@ import {
   freeStepBytes,
   type PoolRecord,
 } from './records.ts';
+import type { CopyState } from './records.ts';
 
 export interface Reservation {
   readonly pool: string;

@@ -59,6 +59,22 @@ function createSchemas() {
       /** Whether the copy has been in the array under the current epoch. */
       wasAttached: z.boolean(),
     }),
+    /** What a pool host stores next to a copy. */
+    copy: z.object({
+      id,
+      volume: z.string(),
+      target: z.string(),
+      sizeBytes,
+      createdMs: z.number(),
+      isFresh: z.boolean(),
+      ...history.shape,
+      owner: z.string(),
+      /** The highest epoch that was admitted, with the initiator name and the password of its holder. */
+      epoch: z.int(),
+      initiator: z.string(),
+      password: z.string(),
+      wasAttached: z.boolean(),
+    }),
     fact: z.object({
       v: z.unknown().optional(),
       pools: z.object({ name, freeBytes: z.number(), error: text }).array(),
@@ -89,6 +105,7 @@ export type Volume = Valid<'volumes'>;
 export type VolumeCopy = Volume['copies'][number];
 export type CopyRequest = Valid<'request'>;
 export type CopyReply = Valid<'reply'>;
+export type CopyState = Valid<'copy'>;
 export type History = Pick<CopyReply, 'generation' | 'attached'>;
 export type BlockFact = Valid<'fact'>;
 export type VolumeReport = BlockFact['volumes'][number];
@@ -104,7 +121,7 @@ export function parseRecord<Kind extends 'pools' | 'volumes'>(
   kind: Kind,
   text: string,
 ): Valid<Kind> | null {
-  return parseAs(blockSchemas()[kind], jsonOrNull(text));
+  return parseAs(blockSchemas()[kind], jsonOrNull(text)) as Valid<Kind> | null;
 }
 
 export const blockRecords = memoized(({ block = {} }: EnvView) => {

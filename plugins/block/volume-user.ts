@@ -2,16 +2,16 @@
 import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, realpath, rm, rmdir } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
-import { readJson } from '../shared/atomic-file.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { runSlow } from '../shared/run-slow.ts';
-import { JsonStateFile } from '../shared/state-file.ts';
 import { Attachment, type AttachmentParts } from './attachment.ts';
 import type { RaidArray } from './host/raid-array.ts';
-import type { History, VolumeReport } from './records.ts';
+import type { VolumeReport } from './records.ts';
 import { escapesThroughLink } from '../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
+import { z } from 'zod';
+import { defineState, StateFile } from '../shared/state.ts';
+import type { Timers } from '../timers.ts';
 
 export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly name: string;
@@ -22,12 +22,26 @@ export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly path: string | null;
   /** A file in the run directory, for the state that a restarted daemon needs. */
   readonly file: string;
+  readonly timers: Timers;
   allowedPaths(): readonly string[] | undefined;
   /** Stops the services while `work` runs. */
   whileStopped(work: () => Promise<void>): Promise<void>;
 }
 
-type Saved = History & Pick<VolumeUse, 'owner' | 'epoch'>;
+const savedShape = z.object({
+  owner: z.string(),
+  epoch: z.int(),
+  generation: z.int(),
+  attached: z.string().array(),
+});
+
+/** Without this file, the volume is attached again with the history that its pool hosts have. */
+export const volumeState = defineState({
+  name: 'VOLUME',
+  shape: savedShape,
+  empty: { owner: '', epoch: 0, generation: 0, attached: [] },
+  ifDamaged: 'recompute',
+});
 
 const stepMs = 1_000;
 
@@ -35,7 +49,7 @@ export class VolumeUser {
   readonly use: VolumeUse;
   /** Resolves when the volume is mounted. Rejects if it is stopped before that. */
   ready: Promise<void>;
-  readonly #saved: JsonStateFile<Saved>;
+  readonly #saved: StateFile<typeof volumeState.empty>;
   readonly #stopping = new AbortController();
   readonly #running: Promise<unknown>;
   #attachment: Attachment;
@@ -46,11 +60,11 @@ export class VolumeUser {
   /** `previous` resolves when an earlier use of the volume on this host has ended. */
   constructor(use: VolumeUse, previous: Promise<unknown>) {
     const { owner, epoch, file } = use;
-    const empty = { owner, epoch, generation: 0, attached: [] };
-    const found = readJson(file) as Saved | null;
-    const isOwn = found?.owner === owner && found.epoch === epoch;
+    // The history of an earlier use does not count.
+    const shape = savedShape.refine((saved) => saved.owner === owner && saved.epoch === epoch);
+    const own = { name: basename(file), shape, empty: { ...volumeState.empty, owner, epoch } };
     this.use = use;
-    this.#saved = new JsonStateFile<Saved>(file, empty, isOwn ? found : empty);
+    this.#saved = new StateFile({ ...volumeState, ...own }, { stateDir: dirname(file) });
     this.#attachment = new Attachment({ ...use, history: this.#saved });
     this.ready = previous.then(() => this.#attach());
     // Without a lease, no confirmation has to stay fresh.
@@ -103,7 +117,7 @@ export class VolumeUser {
         [this.#isMounted, this.#problem] = [true, ''];
       } catch (error) {
         this.#problem = reasonOf(error);
-        await pause(stepMs / 2);
+        await this.use.timers.pause(stepMs / 2);
       }
     }
   }
@@ -132,7 +146,7 @@ export class VolumeUser {
     while (!this.#stopping.signal.aborted) {
       if (this.#isMounted)
         await work().catch((error: unknown) => (this.#problem = reasonOf(error)));
-      await pause(everyMs, null, { signal: this.#stopping.signal });
+      await this.use.timers.pause(everyMs, this.#stopping.signal);
     }
   }
 }
@@ -177,15 +191,8 @@ async function mount(array: RaidArray, path: string, allowed?: readonly string[]
   await runSlow('sh', '-c', check, await realpath(array.device)).catch((error: unknown) => {
     throw new Error(`the file system check of ${array.device} failed: ${reasonOf(error)}`);
   });
-  await runSlow(
-    'mount',
-    '-t',
-    'ext4',
-    '-o',
-    'noatime,errors=remount-ro,_netdev',
-    array.device,
-    path,
-  );
+  const options = 'noatime,errors=remount-ro,_netdev';
+  await runSlow('mount', '-t', 'ext4', '-o', options, array.device, path);
   // Databases refuse to initialize a directory that is not empty.
   const found = `${path}/lost+found`;
   if (existsSync(found) && (await readdir(found)).length === 0) await rmdir(found);

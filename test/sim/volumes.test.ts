@@ -1,9 +1,9 @@
 /** Runs the real holder and pool rules on a model of md, with crashes, cut links, stalled daemons and stale holders. */
 import { expect, test } from 'vitest';
 import { Attachment, type OpenCopy } from '../../plugins/block/attachment.ts';
-import { CopyGate, type CopyState } from '../../plugins/block/copy-gate.ts';
+import { CopyGate } from '../../plugins/block/copy-gate.ts';
 import type { ArrayStatus } from '../../plugins/block/host/raid-array.ts';
-import type { History } from '../../plugins/block/records.ts';
+import type { History, CopyState } from '../../plugins/block/records.ts';
 import { testSize } from '../run/test-size.ts';
 import { SimRandom } from './sim-random.ts';
 

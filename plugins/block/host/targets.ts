@@ -1,10 +1,10 @@
 /** Exports copies as iSCSI targets, with a tgtd of Trellis's own. */
 import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
-import { launch } from '../../shared/launcher.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { iscsiPort } from '../schema.ts';
+import { runTool } from '../../shared/tools.ts';
 
 export const scsiVendor = 'Trellis';
 /** The space for md's superblock and bitmap at the start of a copy. */
@@ -113,7 +113,7 @@ export class Targets {
   }
 
   async #admin(mode: string, op: string, ...args: readonly string[]): Promise<string> {
-    const { code, stdout, stderr } = await launch(
+    const { code, stdout, stderr } = await runTool(
       'tgtadm',
       ['--lld=iscsi', `--mode=${mode}`, `--op=${op}`, ...args],
       { env: { TGT_IPC_SOCKET: this.#socket }, timeoutMs: 20_000, charsMax: 16 << 20 },

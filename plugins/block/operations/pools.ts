@@ -16,13 +16,13 @@ import { defaultPoolDirectory } from '../../storage-api.ts';
 import type { BlockAnswer, PoolRow } from '../answers.ts';
 import commands from '../commands.ts';
 import { formatSize } from '../format.ts';
-import { type PreparedPool, prepareDirectory, prepareDisk } from '../host/prepare-pool.ts';
+import { prepareDirectory, prepareDisk } from '../host/prepare-pool.ts';
 import { onPoolHost, pickPools, reserve } from '../offers.ts';
 import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { timeoutFactor } from '../../shared/timeout-factor.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { callOf, type CallParams } from '../../../daemon/operations/call.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 
@@ -106,8 +106,8 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
   const { pools } = blockRecords(node.envView());
   const { disk, path, own } = placeOf(node, host, given);
   const wantedBytes = given.size === undefined ? undefined : sizeOf(given.size);
-  const prepare = (more: object) =>
-    runOn(context, host, callOf('pool/prepare', { path, disk, ...more })) as Promise<PreparedPool>;
+  const prepare = (more: CallParams<'pool/prepare'>) =>
+    runOn(context, host, callOf('pool/prepare', { path, disk, ...more }));
   const found = await prepare({ dryRun: true });
   if (found.disk?.isEmpty === false && given.erase === undefined)
     refuse(
@@ -202,7 +202,7 @@ async function removePool(
     await save(context, `move volume ${name} out of pool ${pool}`, [after]);
     if (poolHost(node, pool)?.liveness === 'alive')
       for (const { id } of copies.filter((one) => one.pool === pool))
-        await onPoolHost(context, pool, 'delete-copy', { copy: id });
+        await onPoolHost(context, pool, callOf('pool/delete-copy', { copy: id }));
   }
   await save(context, `remove pool ${pool}`, [blockPut('pools', pool, null)]);
   return { plan: [`removed pool ${pool}; ${record.path} and its disk stay as they are`] };
@@ -229,6 +229,6 @@ async function discard(
   if (row.state === 'unused')
     await save(context, `discard volume ${name}`, [blockPut('volumes', name, null)]);
   for (const { id, pool, isOnline } of copies)
-    if (isOnline) await onPoolHost(context, pool, 'delete-copy', { copy: id });
+    if (isOnline) await onPoolHost(context, pool, callOf('pool/delete-copy', { copy: id }));
   return { plan: line('deleted') };
 }

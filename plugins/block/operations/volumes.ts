@@ -16,6 +16,7 @@ import { blockPut, blockRecords, freeStepBytes, type Volume } from '../records.t
 import { poolRows, userOf, volumeRow } from '../status.ts';
 import { findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { refuse } from '../../../daemon/errors.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 type StorageSpec = NonNullable<DesiredFile['storage']>[number];
@@ -186,7 +187,7 @@ async function acceptCopy(
   await save(context, `start volume ${name} from ${host.name}`, [
     blockPut('volumes', name, { ...volume, copies: [kept] }),
   ]);
-  await onPoolHost(context, kept.pool, 'accept-copy', { copy: kept.id }).catch(
+  await onPoolHost(context, kept.pool, callOf('pool/accept-copy', { copy: kept.id })).catch(
     async (error: unknown) => {
       await save(context, `keep the copies of volume ${name}`, [blockPut('volumes', name, volume)]);
       throw error;

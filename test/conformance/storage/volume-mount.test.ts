@@ -4,6 +4,8 @@ import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { detach, VolumeUser } from '../../../plugins/block/volume-user.ts';
 import { eventually } from '../../await.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 test('nothing can be written under a volume that has lost its copies, and it is not ready', async () => {
   const dir = mkdtempSync('/var/tmp/trellis-volume-');
@@ -21,6 +23,7 @@ test('nothing can be written under a volume that has lost its copies, and it is 
       array,
       path,
       file,
+      timers: new Timers(systemClock),
       allowedPaths: () => [],
       confirmMs: 1,
       volume: () => ({ id: 'v', sizeBytes: 1, copies: [{ id: 'c', pool: 'h1' }] }),

@@ -7,6 +7,18 @@ import { volumesDir } from '../../../plugins/block/host/prepare-pool.ts';
 import type { Targets } from '../../../plugins/block/host/targets.ts';
 import { PoolServer } from '../../../plugins/block/pool-server.ts';
 
+const unopened = {
+  volume: 'pg',
+  target: 'iqn',
+  isFresh: true,
+  generation: 0,
+  attached: [],
+  owner: '',
+  initiator: '',
+  password: '',
+  wasAttached: false,
+};
+
 test('after a crash, a pool deletes the reservations that no volume has claimed within ten minutes', async () => {
   using pool = mkdtempDisposableSync(join(tmpdir(), 'trellis-pool-'));
   const dir = volumesDir(pool.path);
@@ -15,7 +27,13 @@ test('after a crash, a pool deletes the reservations that no volume has claimed 
   const [claimed, written, abandoned, withoutFile] = [id('1'), id('2'), id('3'), id('4')];
   const sizeBytes = 2 ** 30;
   for (const copy of [claimed, written, abandoned, withoutFile]) {
-    const state = { id: copy, sizeBytes, createdMs: 0, epoch: copy === written ? 1 : 0 };
+    const state = {
+      ...unopened,
+      id: copy,
+      sizeBytes,
+      createdMs: 0,
+      epoch: copy === written ? 1 : 0,
+    };
     writeFileSync(join(dir, `${copy}.json`), JSON.stringify(state));
     if (copy !== withoutFile) writeFileSync(join(dir, `${copy}.img`), '');
   }
