@@ -10,6 +10,7 @@ import { callWithSecrets } from './operations/forward.ts';
 import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
@@ -76,17 +77,15 @@ export function testRepositoryPassword(
   context: OperationContext,
   { repository, password, mayRead }: PasswordRequest,
 ): Promise<PasswordTest> {
-  return callWithSecrets(
-    context,
-    'repository/test-password',
-    { name: repository, ...password },
-    mayRead,
-  );
+  const call = callOf('repository/test-password', { name: repository, ...password });
+  return callWithSecrets(context, call, mayRead);
 }
 
 export function addRepositoryKey(
   context: OperationContext,
   { repository, password, mayRead }: PasswordRequest,
 ): Promise<null> {
-  return callWithSecrets(context, 'repository/add-key', { name: repository, ...password }, mayRead);
+  if (!('secretValue' in password)) throw new Error('a new key needs the password itself');
+  const call = callOf('repository/add-key', { name: repository, ...password });
+  return callWithSecrets(context, call, mayRead);
 }

@@ -3,23 +3,23 @@
  * first vault host that can do so also delivers one to the command and the repositories. In a network partition, both
  * sides may deliver, which is harmless.
  */
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../daemon/errors.ts';
-import { every } from '../../daemon/every.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { backupsKey } from '../backups/service.ts';
 import { vaultKey } from '../secrets/service.ts';
-import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
-import { launch } from '../shared/launcher.ts';
+import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { BackupAnswer } from './answers.ts';
 import { dayMs, externalTargets, factSchema, factsOf, isDaily } from './status.ts';
 import { latestAttempt, ownCopies, repositoryPrefix, clusterBackupTopic } from './status.ts';
 import type { Attempt, BackupFact } from './status.ts';
 import { isOnline } from '../../crdt/model.ts';
+import { defineState, StateFile } from '../shared/state.ts';
+import { runTool } from '../shared/tools.ts';
 
 export const clusterBackupsKey: PluginKey<ClusterBackups> = 'cluster-backups';
 
@@ -28,6 +28,14 @@ const checkMs = 5_000;
 const retryMs = { min: 5_000, max: 3_600_000 };
 const stepMsMax = 600_000;
 const outputCharsMax = 64 << 10;
+
+/** Without the file, the next start of the daemon only repeats the backup. */
+const statusState = defineState({
+  name: 'status.json',
+  shape: factSchema,
+  empty: { v: 1, attempts: [], files: [] },
+  ifDamaged: 'recompute',
+});
 
 /** A failed backup is retried after as long as it has been failing, which doubles the delay. */
 export function isDue(attempt: Attempt | undefined, nowMs: number): boolean {
@@ -43,9 +51,8 @@ export class ClusterBackups {
   readonly #context: HostContext;
   /** It is outside the plugin's directory, so that `trellis leave` keeps the backups. */
   readonly #dir: string;
-  readonly #stateFile: string;
-  readonly #stopping = new AbortController();
-  #fact: BackupFact = { v: 1, attempts: [], files: [] };
+  readonly #stateFile: StateFile<BackupFact>;
+  #fact: BackupFact = statusState.empty;
   #stopListening: (() => void) | null = null;
   #stopTimer: (() => void) | null = null;
   #running: Promise<unknown> | null = null;
@@ -53,16 +60,16 @@ export class ClusterBackups {
   constructor(context: HostContext) {
     this.#context = context;
     this.#dir = join(context.store.stateDir, 'cluster-backups');
-    this.#stateFile = join(context.store.stateDir, 'plugins', clusterBackupTopic, 'status.json');
+    const stateDir = join(context.store.stateDir, 'plugins', clusterBackupTopic);
+    this.#stateFile = new StateFile(statusState, { stateDir });
   }
 
   start(): void {
-    const { member, clock } = this.#context;
-    const saved = existsSync(this.#stateFile) && factSchema.safeParse(readJson(this.#stateFile));
-    if (saved && saved.success)
-      member.node.publishFact(clusterBackupTopic, (this.#fact = saved.data));
+    const { member, timers } = this.#context;
+    this.#fact = this.#stateFile.now;
+    if (this.#fact !== statusState.empty) member.node.publishFact(clusterBackupTopic, this.#fact);
     const updateTimer = (): void => {
-      if (isDaily(member.node)) this.#stopTimer ??= every(clock, checkMs, () => this.#check());
+      if (isDaily(member.node)) this.#stopTimer ??= timers.every(checkMs, () => this.#check());
       else this.#stopTimer = this.#stopTimer?.() ?? null;
     };
     this.#stopListening = member.node.onChange(updateTimer);
@@ -71,8 +78,6 @@ export class ClusterBackups {
 
   stop(): void {
     this.#stopListening?.();
-    this.#stopTimer?.();
-    this.#stopping.abort(new Error('the daemon is stopping'));
   }
 
   async create(file: string, images: boolean, signal: AbortSignal): Promise<BackupAnswer> {
@@ -147,9 +152,9 @@ export class ClusterBackups {
     }
     const program = node.envView().backupCommand ?? '';
     const limits = { signal, timeoutMs: stepMsMax, charsMax: 16 << 20 };
-    const { code, stderr } = await launch(program, [file], limits);
+    const { code, stderr } = await runTool(program, [file], limits);
     // The output often has credentials, so it belongs in neither the status nor the log.
-    const output = join(dirname(this.#stateFile), 'command-output.txt');
+    const output = join(dirname(this.#stateFile.path), 'command-output.txt');
     if (code === 0) return rmSync(output, { force: true });
     await writeFileAtomic(output, stderr.slice(-outputCharsMax), 0o600);
     const how =
@@ -162,12 +167,12 @@ export class ClusterBackups {
   }
 
   async #attempt(target: string, act: (signal: AbortSignal) => Promise<void>): Promise<boolean> {
-    const stopping = this.#stopping.signal;
-    const reason = await act(AbortSignal.any([stopping, AbortSignal.timeout(stepMsMax)])).then(
+    const { timers } = this.#context;
+    const reason = await act(timers.timeout(stepMsMax, timers.stopped)).then(
       () => null,
       (error: unknown) => reasonOf(error).slice(0, 500),
     );
-    if (stopping.aborted) return false;
+    if (timers.stopped.aborted) return false;
     const triedMs = this.#context.clock.wallMs();
     const last = latestAttempt([this.#fact], target);
     const attempt =
@@ -190,9 +195,10 @@ export class ClusterBackups {
   async #save(fact: BackupFact): Promise<void> {
     this.#fact = fact;
     this.#context.member.node.publishFact(clusterBackupTopic, fact);
-    // Without the file, the next start of the daemon only repeats the backup.
-    await writeFileAtomic(this.#stateFile, JSON.stringify(fact)).catch((error: unknown) =>
-      this.#context.log.warn('cluster-backup.not-saved', { reason: reasonOf(error) }),
-    );
+    await this.#stateFile
+      .replace(fact)
+      .catch((error: unknown) =>
+        this.#context.log.warn('cluster-backup.not-saved', { reason: reasonOf(error) }),
+      );
   }
 }

@@ -11,7 +11,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { backupHostOf, primariesOf } from '../../storage/service.ts';
 import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
-import type { BackupList, BackupResult, CheckResult, ResumeResult } from '../answers.ts';
+import type { BackupList, BackupResult, ResumeResult } from '../answers.ts';
 import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
 import { ListingQueue } from './listing-queue.ts';
@@ -30,8 +30,7 @@ export function backupOperations(tools: HostTools): readonly Operation[] {
     handle(commands['backup ls'], (context, given) => list(context, tools, listings, given)),
     handle(commands['backup check'], async (context, { name, readData, here, env }) => {
       const task = await checkTask(context, env, name);
-      if (!here)
-        return await callWithSecrets<CheckResult>(context, 'backup/check', { name, readData });
+      if (!here) return await callWithSecrets(context, callOf('backup/check', { name, readData }));
       const agent = tools.plugin(agentKey);
       // A check that this host cannot even start must not be recorded as failed.
       if (!agent.canReach(task.repository))
@@ -88,10 +87,8 @@ async function run(
   );
   const host = given.here ? selfHost(node) : backupHostOf(node, task.storage!);
   if (host === null) throw refusal('is not active on any online host', 'see `trellis storage ls`');
-  if (task.kind === 'check' || host.id !== node.self.host) {
-    const call = callOf('backup/run', { storage: name, here: true });
-    return (await runOn(context, host, call)) as BackupResult;
-  }
+  if (task.kind === 'check' || host.id !== node.self.host)
+    return await runOn(context, host, callOf('backup/run', { storage: name, here: true }));
   reportStep(context, `backing up ${name} on ${host.name}`);
   const made = await tools.plugin(agentKey).backUp(task, optionsOf(context));
   const { isExclusive, isShared } = task.storage;
@@ -125,7 +122,7 @@ async function resume(
     );
   if (host.id !== node.self.host) {
     const params = { storage: name, dryRun: given.dryRun, here: true };
-    return (await runOn(context, host, callOf('backup/resume', params))) as ResumeResult;
+    return await runOn(context, host, callOf('backup/resume', params));
   }
   const pause = pauseOf(node, storage);
   if (pause === null)
@@ -151,7 +148,7 @@ async function list(
   const node = nodeOf(context, given);
   const { storage, repository } = given;
   const ask = (name: string): Promise<BackupList> =>
-    callWithSecrets(context, 'backup/ls', { storage, repository: name });
+    callWithSecrets(context, callOf('backup/ls', { storage, repository: name }));
   if (repository !== undefined) {
     const task = await checkTask(context, given.env, repository);
     if (!given.here) return await ask(repository);

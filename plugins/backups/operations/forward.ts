@@ -7,6 +7,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
+import type { TypedCall } from '../../../daemon/operations/call.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
   let last = '';
@@ -20,19 +21,17 @@ export function optionsOf(context: OperationContext): ResticOptions {
 /** Calls an operation with `here` on this host, and then on the others, until one has the secrets, directory and programs. */
 export async function callWithSecrets<Answer>(
   context: OperationContext,
-  operation: string,
-  params: object,
+  given: TypedCall<Answer>,
   isAllowed: (host: HostView) => boolean = () => true,
 ): Promise<Answer> {
   const node = nodeOf(context);
-  const [group = '', command = ''] = operation.split('/');
-  const call = { group, command, params: { ...params, here: true } };
+  const call = { ...given, params: { ...(given.params as object), here: true } };
   const first = nearestHost(node);
   const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== first.id);
   let best: unknown;
   for (const host of [first, ...others].filter(isAllowed)) {
     try {
-      return (await runOn(context, host, call)) as Answer;
+      return await runOn(context, host, call);
     } catch (error) {
       const problem = problemOf(error);
       const code = error instanceof ClusterError ? error.code : '';

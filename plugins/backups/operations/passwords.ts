@@ -38,7 +38,7 @@ async function test(
   if (secretValue === undefined && tools.plugin(secretSource).missing([stored]).length > 0)
     throw failure('secret', 'no online host has that password', 'run `trellis secret vault`');
   const password = secretValue ?? tools.plugin(secretSource).textOf(stored);
-  const timeout = AbortSignal.timeout(testMsMax);
+  const timeout = context.timers.timeout(testMsMax);
   const options = { ...optionsOf(context), signal: AbortSignal.any([context.signal, timeout]) };
   try {
     return await (await loadActions()).testPassword(restic.withPassword(password), options);

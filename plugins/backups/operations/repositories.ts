@@ -19,7 +19,7 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { agentKey, loadActions } from '../tasks/agent.ts';
-import type { InitResult, RepositoryRow, TaskStatus } from '../answers.ts';
+import type { RepositoryRow, TaskStatus } from '../answers.ts';
 import commands from '../commands.ts';
 import { resticCheck } from '../hooks.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
@@ -32,6 +32,7 @@ import {
 } from '../schema/kind.ts';
 import { hostKeyError, locationError } from '../schema/location.ts';
 import { taskStates } from '../tasks/status.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const specSchema = z
   .record(z.string(), z.unknown())
@@ -49,8 +50,7 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
       params: { spec: specSchema },
       run: async (context, { name, spec, here, env }) => {
         const node = nodeOf(context, { env });
-        if (!here)
-          return await callWithSecrets<InitResult>(context, 'repository/init', { name, spec });
+        if (!here) return await callWithSecrets(context, callOf('repository/init', { name, spec }));
         const agent = tools.plugin(agentKey);
         const restic = await (spec === undefined
           ? agent.open(name)
@@ -151,7 +151,7 @@ async function add(context: OperationContext, given: AddParams) {
   // Check the feature level and the permissions before anything is created.
   tryDocument(context, edit);
   const params = { name, spec: { ...known, ...spec } };
-  const repository = await callWithSecrets<InitResult>(context, 'repository/init', params);
+  const repository = await callWithSecrets(context, callOf('repository/init', params));
   return { ...(await editAndPlan(context, given, edit)), repository };
 }
 

@@ -5,10 +5,10 @@
  * exist here. It tests the PID by sending it SIGHUP. System hostnames are not unique, so each restic process runs in a
  * UTS namespace with a hostname of its own.
  */
-import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { hostname as systemHostname } from 'node:os';
+import { programOutput } from '../../shared/start-program.ts';
 
 /** restic refreshes the lock of a running process every five minutes. */
 const lockExpiryMs = 30 * 60_000;
@@ -24,10 +24,8 @@ function hostnamePrefix(hostId: string): string {
 
 /** Returns a hostname that no other restic process has had, or null if the daemon may not create a UTS namespace. */
 export async function uniqueHostname(hostId: string): Promise<string | null> {
-  canSetHostname ??= new Promise((resolve) => {
-    const [program = '', ...args] = withHostname('trellis', ['true']);
-    execFile(program, args, (error) => resolve(error === null));
-  });
+  const [program = '', ...args] = withHostname('trellis', ['true']);
+  canSetHostname ??= programOutput(program, args).then(({ code }) => code === 0);
   return (await canSetHostname) ? hostnamePrefix(hostId) + randomBytes(6).toString('hex') : null;
 }
 

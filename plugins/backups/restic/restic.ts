@@ -1,9 +1,7 @@
 /** Runs restic for one repository. Failures are ClusterErrors that say what to do next; see `errors.ts`. */
-import { spawn } from 'node:child_process';
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { setTimeout as pause } from 'node:timers/promises';
 import { readText } from '../../shared/atomic-file.ts';
 import { programPath } from '../../shared/install-package.ts';
 import type { InstallOptions } from '../../shared/installation.ts';
@@ -11,6 +9,7 @@ import { failure, problemIn, resticError } from './errors.ts';
 import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
 import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
+import { startProgram } from '../../shared/start-program.ts';
 
 export interface ResticOptions extends InstallOptions {
   /** Stops restic, and makes the call reject with the signal's reason. */
@@ -69,17 +68,12 @@ export class Restic {
     args: readonly string[],
     options: ResticOptions,
   ): Promise<Result> {
-    const { hostId, runDir } = this.#host;
+    const { runDir } = this.#host;
     await mkdir(runDir, { recursive: true, mode: 0o700 });
     const dir = await mkdtemp(join(runDir, 'restic-'));
     try {
       const setup = await prepare(this.#host, this.repository, dir, options);
-      const result = await runUnlocked(
-        hostId,
-        await withAlias(setup, runDir, options),
-        args,
-        options,
-      );
+      const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
       if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
       const ofSsh = setup.masker.mask((await readText(join(dir, sshLog))) ?? '');
       throw resticError(this.repository, args[0] ?? '', ofSsh + result.stderr);
@@ -104,13 +98,13 @@ async function withAlias(setup: Setup, runDir: string, { cwd }: ResticOptions): 
 
 /** Retries while the repository is locked, and removes stale locks in between. */
 async function runUnlocked(
-  hostId: string,
   setup: Setup,
   args: readonly string[],
   options: ResticOptions,
 ): Promise<Result> {
   const { signal, progress, lockWaitMs = lockWaitMsDefault } = options;
-  const endMs = performance.now() + lockWaitMs;
+  const { hostId, clock, timers } = setup.host;
+  const endMs = clock.monotonicMs() + lockWaitMs;
   const unlocked = new Set<string>();
   for (let attempt = 0; ;) {
     const result = await runOnce(setup, args, options);
@@ -121,10 +115,10 @@ async function runUnlocked(
       await runOnce({ ...setup, hostname }, ['unlock'], { signal });
       continue;
     }
-    if (attempt > 0 && performance.now() >= endMs) return result;
+    if (attempt > 0 && clock.monotonicMs() >= endMs) return result;
     if (attempt === 1) progress?.('waiting for another restic process to unlock the repository');
     // Random delays keep hosts that started together from blocking each other again.
-    await pause(Math.min(attempt++, 15) * 2_000 * Math.random(), undefined, { signal });
+    await timers.sleep(Math.min(attempt++, 15) * 2_000 * Math.random(), signal);
     await removeExpiredLocks(setup, signal);
   }
 }
@@ -134,7 +128,8 @@ async function removeExpiredLocks(setup: Setup, signal: AbortSignal): Promise<vo
     const { code, stdout } = await runOnce(setup, args, { signal });
     return code === 0 ? stdout : null;
   };
-  if (setup.hostname !== null || (await mayUnlockAsSystem(run, Date.now()))) await run(['unlock']);
+  if (setup.hostname !== null || (await mayUnlockAsSystem(run, setup.host.clock.wallMs())))
+    await run(['unlock']);
 }
 
 /** Whether a line of stderr reports an error that restic would retry for minutes in vain. */
@@ -155,15 +150,18 @@ async function runOnce(
   const command = [...tied, 'restic', ...setup.args, ...args];
   const [program = '', ...words] =
     setup.hostname === null ? command : withHostname(setup.hostname, command);
-  const startedMs = performance.now();
-  const child = spawn(program, words, { env: setup.env, cwd: cwd?.path ?? '/' });
-  const timeout = timeoutMs === undefined ? null : AbortSignal.timeout(timeoutMs);
+  const { clock, timers } = setup.host;
+  const startedMs = clock.monotonicMs();
+  const { child, ended } = startProgram(program, words, { env: setup.env, cwd: cwd?.path ?? '/' });
+  const timeout = timeoutMs === undefined ? null : timers.timeout(timeoutMs);
   let [stdout, stderr] = ['', ''];
-  let timer: NodeJS.Timeout | undefined;
+  let isStopping = false;
   // SIGINT lets restic remove its lock.
   const stop = (): void => {
-    if (timer === undefined) child.kill('SIGINT');
-    timer ??= setTimeout(() => child.kill('SIGKILL'), killAfterMs);
+    if (isStopping) return;
+    isStopping = true;
+    child.kill('SIGINT');
+    void timers.within(killAfterMs, ended, () => child.kill('SIGKILL'));
   };
   for (const one of [signal, timeout]) one?.addEventListener('abort', stop);
   const note = (error: Error): void => void (stderr = `${error.message}\n${stderr}`);
@@ -173,16 +171,14 @@ async function runOnce(
   createInterface(child.stdout).on('line', onLine ?? ((line) => (stdout += `${line}\n`)));
   createInterface(child.stderr).on('line', (line) => {
     // What restic prints after an interruption would hide the cause.
-    if (timer !== undefined) return;
+    if (isStopping) return;
     stderr = `${stderr}${line}\n`.slice(-stderrCharsMax);
-    if (isFinal(line, performance.now() - startedMs)) return stop();
+    if (isFinal(line, clock.monotonicMs() - startedMs)) return stop();
     const [, cause] = /returned error, retrying after \S+ (.*)/.exec(line) ?? [];
     if (cause !== undefined) progress?.(`retrying: ${setup.masker.mask(cause).slice(0, 200)}`);
   });
-  const [code, killedBy] = await new Promise<[number | null, string | null]>((resolve) =>
-    child.on('error', note).on('close', (...ended) => resolve(ended)),
-  );
-  clearTimeout(timer);
+  child.on('error', note);
+  const { code, signal: killedBy } = await ended;
   for (const one of [signal, timeout]) one?.removeEventListener('abort', stop);
   signal.throwIfAborted();
   if (timeout?.aborted === true)

@@ -11,8 +11,9 @@ import { failure } from './errors.ts';
 import { uniqueHostname } from './locks.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 import { parseLocation, type Location } from '../schema/location.ts';
+import type { PluginContext } from '../../api.ts';
 
-export interface ResticHost {
+export interface ResticHost extends Pick<PluginContext, 'clock' | 'timers'> {
   readonly hostId: string;
   readonly secrets: Pick<SecretSource, 'credential'>;
   /** A private directory in memory. */
@@ -22,6 +23,7 @@ export interface ResticHost {
 }
 
 export interface Setup {
+  readonly host: ResticHost;
   readonly args: readonly string[];
   readonly env: Readonly<Record<string, string>>;
   /** The hostname that restic writes into its locks, or null for the system's. */
@@ -81,6 +83,7 @@ export async function prepare(
   await mkdir(host.stateDir, { recursive: true, mode: 0o700 });
   const { AWS_DEFAULT_REGION: _region, ...hidden } = secrets;
   return {
+    host,
     args:
       location.kind === 'sftp' ? await sshArgs(host, repository, location, dir, credentials) : [],
     env: {
@@ -122,15 +125,8 @@ async function sshArgs(
   ];
   if (hostKey !== undefined) await writeFile(knownHosts, `* ${hostKey}\n`);
   // ssh rejects a key that is indented or has Windows line endings.
-  await writeFile(
-    join(dir, 'key'),
-    `${key
-      .trim()
-      .split('\n')
-      .map((line) => line.trim())
-      .join('\n')}\n`,
-    { mode: 0o600 },
-  );
+  const lines = key.split('\n').map((line) => line.trim());
+  await writeFile(join(dir, 'key'), `${lines.join('\n').trim()}\n`, { mode: 0o600 });
   await writeFile(join(dir, 'config'), `${config.join('\n')}\n`);
   const files = `-F '${join(dir, 'config')}' -E '${join(dir, sshLog)}'`;
   return ['-o', `sftp.command=ssh ${files} repository -s sftp`];

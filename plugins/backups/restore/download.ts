@@ -75,9 +75,10 @@ export async function download(
 
 /** Measures the directory, because `restic restore` reports no progress before version 0.16. */
 function reportProgress(context: OperationContext, directory: string, total: number): Disposable {
-  const { clock, log } = context;
+  const { clock, log, timers } = context;
   let isDone = false;
   const report = async (): Promise<void> => {
+    if (isDone) return;
     const startedMs = clock.monotonicMs();
     try {
       const bytes = Math.min(total, await bytesIn(directory));
@@ -87,13 +88,8 @@ function reportProgress(context: OperationContext, directory: string, total: num
     }
     // Measuring many files is slow, so spend at most 5% of the time on it.
     const waitMs = Math.max(progressIntervalMs, 20 * (clock.monotonicMs() - startedMs));
-    if (!isDone) timer = clock.setTimer(waitMs, () => void report());
+    timers.after(waitMs, () => void report());
   };
-  let timer = clock.setTimer(progressIntervalMs, () => void report());
-  return {
-    [Symbol.dispose]: () => {
-      isDone = true;
-      timer.cancel();
-    },
-  };
+  timers.after(progressIntervalMs, () => void report());
+  return { [Symbol.dispose]: () => void (isDone = true) };
 }

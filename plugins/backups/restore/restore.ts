@@ -14,7 +14,7 @@ import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { stopStartCommands, usersOf, type KeptData } from '../../storage/service.ts';
-import type { BackupList, BackupRow } from '../answers.ts';
+import type { BackupRow } from '../answers.ts';
 import { chooseBackup, formatTime } from './choose.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
 import { findTarget, newStorage, type Target } from './target.ts';
@@ -26,8 +26,6 @@ export async function restore(
 ): Promise<RestoreAnswer> {
   const node = nodeOf(context, given);
   const name = given.as ?? given.name;
-  const here = (group: string, command: string, params: object): Promise<unknown> =>
-    context.remote(node.self.host, { group, command, params });
   const known = node.envView().storage.get(name);
   const isNew = known === undefined;
   if (isNew && given.as === undefined)
@@ -38,8 +36,9 @@ export async function restore(
   const spec = isNew ? newStorage(node, name, given) : null;
   const storage = known ?? ({ ...spec, id: objectIds(context, node)('storage', name) } as Storage);
   const target = findTarget(node, storage, given.on);
-  const list = await here('backup', 'ls', { storage: given.name, repository: given.repository });
-  const backup = chooseBackup(list as BackupList, given.name, given.from);
+  const listing = callOf('backup/ls', { storage: given.name, repository: given.repository });
+  const list = await context.remote(node.self.host, listing);
+  const backup = chooseBackup(list, given.name, given.from);
   const { host } = target;
   const answer = { name, host: host.name, path: storage.path, backup, isNew };
   if (given.dryRun) {
@@ -59,15 +58,12 @@ export async function restore(
     const message = `create storage ${name} for backup ${backup.id}`;
     await editAndPlan(context, { wait: true, timeoutMs: 120_000 }, { message, puts });
   }
-  const params = {
-    name,
-    repository: backup.repository,
-    id: backup.id,
-    root: backup.root ?? undefined,
-  };
+  const { repository, id, root } = backup;
+  const params = { name, repository, id, root: root ?? undefined };
   const kept = await runOn(context, host, callOf('backup/download', params));
-  if (target.isInitial) await here('storage', 'begin', { name, on: host.id });
-  return { ...answer, ...undoOf(node, storage, host.name, kept as KeptData) };
+  if (target.isInitial)
+    await context.remote(node.self.host, callOf('storage/begin', { name, on: host.id }));
+  return { ...answer, ...undoOf(node, storage, host.name, kept) };
 }
 
 function planOf(

@@ -5,11 +5,9 @@
  */
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { every } from '../../../daemon/every.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';
@@ -76,7 +74,7 @@ export class BackupAgent implements Backups {
     this.#startedMs = this.#context.clock.monotonicMs();
     const wake = (): void => {
       if (tasksOf(this.#node).length > 0)
-        this.#stopTicks ??= every(this.#context.clock, tickMs, () => this.#tick());
+        this.#stopTicks ??= this.#context.timers.every(tickMs, () => this.#tick());
     };
     this.#unsubscribe = this.#node.onChange(wake);
     wake();
@@ -84,7 +82,6 @@ export class BackupAgent implements Backups {
 
   async stop(): Promise<void> {
     this.#unsubscribe();
-    this.#stopTicks?.();
     this.#stopping.abort(new ClusterError('CONFLICT', TaskRecords.interrupted));
     await Promise.allSettled([...this.#running.values()].map(({ done }) => done));
     await this.#records.flush();
@@ -105,14 +102,15 @@ export class BackupAgent implements Backups {
 
   async resticFor(repository: RepositorySpec): Promise<Restic> {
     const secrets = this.#context.find(secretSource)!;
+    const { clock, timers } = this.#context;
     const isAwaited = (name: string): boolean => {
       const secret = secrets.credential(name);
       return secret?.isNeeded === true && secret.text === null;
     };
     // The values arrive a moment after the plan that gives them to this host.
-    for (let ms = 0; ms < secretWaitMs && secretsOf(repository).some(isAwaited); ms += 100)
-      await pause(100, undefined, { signal: this.#stopping.signal });
-    const host = { ...this.#dirs, hostId: this.#node.self.host, secrets };
+    const polling = { everyMs: 100, timeoutMs: secretWaitMs, signal: this.#stopping.signal };
+    await timers.poll(polling, () => !secretsOf(repository).some(isAwaited));
+    const host = { ...this.#dirs, hostId: this.#node.self.host, secrets, clock, timers };
     return new (await import('../restic/restic.ts')).Restic(host, repository);
   }
 
@@ -278,7 +276,7 @@ export class BackupAgent implements Backups {
       task.kind === 'backup' ? backupHostOf(this.#node, task.storage)?.id : hosts[task.kind];
     if (host !== this.#node.self.host) return;
     // restic waits forever for a server that has stopped responding. The next run reuses what was uploaded.
-    const options = { signal: AbortSignal.timeout(runMsMax) };
+    const options = { signal: this.#context.timers.timeout(runMsMax) };
     const run =
       task.kind === 'check'
         ? this.check(task, checkPercent, options)

@@ -11,6 +11,10 @@ import { Restic } from '../../../plugins/backups/restic/restic.ts';
 import { eventually } from '../../await.ts';
 import { findRclone } from '../../testbed/backup-targets.ts';
 import { options, TestRepository } from './repository.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-s3-`);
 let rclone: ChildProcess;
@@ -39,7 +43,17 @@ function resticAt(url: string, id = 'KEYID', key = 'SECRET'): Restic {
     isNeeded: true,
   });
   const spec = { name: 's3', url: `s3:${url}`, passwordSecret: 'pw', credentialsSecret: 'keys' };
-  return new Restic({ hostId: 'h1', secrets: { credential }, runDir: dir, stateDir: dir }, spec);
+  return new Restic(
+    {
+      hostId: 'h1',
+      secrets: { credential },
+      runDir: dir,
+      stateDir: dir,
+      clock: systemClock,
+      timers,
+    },
+    spec,
+  );
 }
 
 async function resticServedBy(listener: RequestListener): Promise<Restic> {

@@ -5,6 +5,10 @@ import { join } from 'node:path';
 import { afterAll, beforeAll } from 'vitest';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
 import { resticReleases } from '../../testbed/restic-programs.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 export const options = { signal: new AbortController().signal };
 
@@ -29,6 +33,6 @@ export class TestRepository {
   on(hostId: string, text = 'password'): Restic {
     const secrets = { credential: (name: string) => ({ name, version: '', text, isNeeded: true }) };
     const [runDir, stateDir] = [join(this.dir, hostId, 'run'), join(this.dir, hostId, 'state')];
-    return new Restic({ hostId, secrets, runDir, stateDir }, this.spec);
+    return new Restic({ hostId, secrets, runDir, stateDir, clock: systemClock, timers }, this.spec);
   }
 }

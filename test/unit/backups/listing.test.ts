@@ -7,6 +7,10 @@ import { optionsOf } from '../../../plugins/backups/operations/forward.ts';
 import { ListingQueue } from '../../../plugins/backups/operations/listing-queue.ts';
 import { problemIn } from '../../../plugins/backups/restic/errors.ts';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 test('the listings of a repository run one at a time, and only a few may wait', async () => {
   const queue = new ListingQueue();
@@ -33,7 +37,7 @@ test("a viewer's call does not install restic", async () => {
   const secrets = {
     credential: (name: string) => ({ name, version: '', text: 'password', isNeeded: true }),
   };
-  const host = { hostId: 'h1', secrets, runDir: dir, stateDir: dir };
+  const host = { hostId: 'h1', secrets, runDir: dir, stateDir: dir, clock: systemClock, timers };
   const restic = new Restic(host, { name: 'nas', url: '/srv/nas', passwordSecret: 'pw' });
   const viewer = { isViewer: true, progress: expect.unreachable } as unknown as OperationContext;
   await expect(restic.run(['snapshots'], optionsOf(viewer))).rejects.toMatchObject({

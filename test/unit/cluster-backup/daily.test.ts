@@ -8,6 +8,9 @@ import hooks from '../../../plugins/cluster-backup/hooks.ts';
 import { commandPointer, dailyPointer } from '../../../plugins/cluster-backup/schema.ts';
 import { dayMs, clusterBackupTopic, type Attempt } from '../../../plugins/cluster-backup/status.ts';
 import { FakeNode, session } from '../operations/fake-node.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 const good = (target: string, day: number): Attempt => ({
   target,
@@ -77,7 +80,7 @@ test('the output of a failed backup.command goes only to a private file', async 
   node.edit(session, 'env/prod', { message: 'settings', puts }, () => undefined);
   const logged: unknown[] = [];
   const log = { warn: (...entry: unknown[]) => logged.push(entry) };
-  const context = { member: { node }, store: { stateDir }, clock: systemClock, log };
+  const context = { member: { node }, store: { stateDir }, clock: systemClock, timers, log };
   const backups = new ClusterBackups(context as unknown as HostContext);
   // The command does not read the archive.
   Object.assign(backups, { create: () => Promise.resolve() });
