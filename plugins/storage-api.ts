@@ -54,10 +54,10 @@ export interface StorageDriver {
   fitness(id: ObjectId): Eligibility;
   facts(): StorageFact;
   /**
-   * Returns whether the storage's path is still on the disk that it was on before. Checked before starting services
-   * that use the storage without a lease.
+   * Returns, by storage ID, whether each checked path is still on the disk that it was on before. Used before starting
+   * services that use the storage without a lease.
    */
-  groundOf(id: ObjectId): BackingDiskState;
+  diskStates(): Readonly<Record<string, BackingDiskState>>;
   grounds(): Readonly<Record<string, BackingDiskState>>;
   /**
    * Asks which data other hosts have, just before this host leaves the cluster and can no longer reach them. `purge`

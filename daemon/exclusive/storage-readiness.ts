@@ -16,20 +16,19 @@ import type { HostId, ObjectId } from '../../crdt/ids.ts';
  */
 export function applyStorageReadiness(
   view: DesiredView,
-  storage: Pick<StorageDriver, 'groundOf'> | null,
+  storage: Pick<StorageDriver, 'diskStates'> | null,
 ): DesiredView {
   if (view.storage === undefined || storage === null) return view;
-  const all = view.storage;
+  const [all, disks] = [view.storage, storage.diskStates()];
   const keep: string[] = [];
   const instances = view.instances.flatMap((given): readonly DesiredInstance[] => {
     const followed = storageOf(given, all);
-    const lacksDisk =
-      followed?.dataDisk === 'required' && storage.groundOf(followed.id) === 'wrong';
+    const lacksDisk = followed?.dataDisk === 'required' && disks[followed.id] === 'wrong';
     const instance = lacksDisk ? { ...given, awaitedDisk: followed.path } : given;
     if (followed === undefined || isUnderItsLease(instance)) return [instance];
     // The planner holds back all services but those that run on every host.
     if (isAwaitingRestore(followed)) return [];
-    switch (storage.groundOf(followed.id)) {
+    switch (disks[followed.id] ?? 'unknown') {
       case 'same':
         return [instance];
       // The storage is on a separate disk, so use `on-failure`: the engine then restarts the container after a crash

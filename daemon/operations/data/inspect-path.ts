@@ -26,9 +26,8 @@ export async function inspectPathOn(
   host: HostView,
   path: string,
 ): Promise<PathContents | null> {
-  const call = callOf('storage/look', { path });
   try {
-    return (await runOn(context, host, call)) as PathContents;
+    return await runOn(context, host, callOf('storage/look', { path }));
   } catch (error) {
     const { code, message } = asClusterError(error);
     context.log.info('storage.not-looked', { host: host.name, path, failure: code });

@@ -9,6 +9,7 @@ import type { Run } from '../../../daemon/cli/spec.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
+import type { CallParams } from '../../../daemon/operations/call.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -62,7 +63,7 @@ async function extract(archive: AsyncIterable<Buffer>, directory: string): Promi
 }
 
 async function* download({ client }: Run, params: Params): AsyncIterable<Buffer> {
-  const call = await client.open('storage/cat', params);
+  const call = await client.open('storage/cat', params as CallParams<'storage/cat'>);
   try {
     for await (const line of call.lines)
       if (line.type === 'data') yield Buffer.from((line.data as FileChunk).bytes, 'base64');

@@ -11,58 +11,50 @@ import type { ManagedStorage } from './managed.ts';
 import type { StorageStream } from './ports.ts';
 import { NoRoomError } from './disk-space.ts';
 import { bytesPart, firstRequest, jsonPart } from './wire.ts';
+import type { Timers } from '../../timers.ts';
 
 /** The maximum number of concurrent transfers. The limit is per storage, so that a large one does not delay the others. */
 const servedMax = 16;
 
-interface Found {
-  readonly desired: DesiredStorage;
-  readonly managed: ManagedStorage;
-}
+type Found = { readonly desired: DesiredStorage; readonly managed: ManagedStorage };
 
-export class CopyRequests {
-  readonly #find: (id: string) => Found | null;
-  readonly #serving = new Map<string, number>();
-
-  /** `find` looks up a storage on this host by ID. */
-  constructor(find: (id: string) => Found | null) {
-    this.#find = find;
-  }
-
-  async serve(from: HostId, stream: StorageStream): Promise<void> {
+/** Returns the handler for incoming streams. `find` looks up a storage on this host by ID. */
+export function copyRequestHandler(timers: Timers, find: (id: string) => Found | null) {
+  const transfers = new Map<string, number>();
+  return async (from: HostId, stream: StorageStream): Promise<void> => {
     const messages = stream.messages[Symbol.asyncIterator]();
     const request = await firstRequest(messages);
     const refuse = (code: string, why: string): Promise<void> =>
       stream.send(jsonPart({ isOk: false, code, why }));
     if (request === null) return await refuse('STORAGE_COPY_FAILED', 'invalid replication request');
-    const found = this.#find(request.id);
+    const found = find(request.id);
     if (found === null)
       return await refuse('STORAGE_NOT_ACTIVE', 'the storage does not exist on the primary host');
     if (found.desired.hosts?.includes(from) !== true)
       return await refuse('FORBIDDEN', 'this host is not allowed to replicate the storage');
     const count = (change: number): number => {
-      const serving = (this.#serving.get(request.id) ?? 0) + change;
-      this.#serving.set(request.id, serving);
+      const serving = (transfers.get(request.id) ?? 0) + change;
+      transfers.set(request.id, serving);
       return serving;
     };
     if (count(0) >= servedMax)
       return await refuse('STORAGE_COPY_FAILED', 'too many concurrent transfers');
     count(1);
-    const beat = setInterval(() => {
+    const stopKeepAlive = timers.every(keepAliveMs, () => {
       // Ignore errors here. The next awaited send detects a broken stream.
       stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
-    }, keepAliveMs);
+    });
+    const timed = withTimeouts(timers, stream);
     try {
-      if ('args' in request)
-        await found.managed.serve({ from, request, stream: withTimeouts(stream), messages });
-      else await found.managed.verifier.serve(request, withTimeouts(stream));
+      if ('args' in request) await found.managed.serve({ from, request, stream: timed, messages });
+      else await found.managed.verifier.serve(request, timed);
     } catch (error) {
       const code = error instanceof CopyError ? error.code : 'STORAGE_COPY_FAILED';
       const isLocal = error instanceof NoRoomError || !(error instanceof CopyError);
       await refuse(code, `${isLocal ? 'on the primary: ' : ''}${reasonOf(error)}`);
     } finally {
-      clearInterval(beat);
+      stopKeepAlive();
       count(-1);
     }
-  }
+  };
 }

@@ -5,6 +5,7 @@
 import { diskSpaceAt } from '../../shared/disk-usage.ts';
 import { CopyError } from './copy-error.ts';
 import { formatBytes } from '../../shared/sizes.ts';
+import type { Timers } from '../../timers.ts';
 
 /** How often free space is checked during a transfer. A fast disk writes a few hundred megabytes in this time. */
 const pollMs = 200;
@@ -30,6 +31,7 @@ export class NoRoomError extends CopyError {
  * rejects with NoRoomError.
  */
 export async function whileSpaceLasts<T>(
+  timers: Timers,
   path: string,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<T>,
@@ -43,7 +45,7 @@ export async function whileSpaceLasts<T>(
     );
   };
   // Ignore errors. If the path has disappeared, the transfer itself reports that.
-  const timer = setInterval(() => void check().catch(() => undefined), pollMs);
+  const stopChecks = timers.every(pollMs, () => void check().catch(() => undefined));
   try {
     const done = await work(AbortSignal.any([signal, full.signal]));
     full.signal.throwIfAborted();
@@ -52,6 +54,6 @@ export async function whileSpaceLasts<T>(
     full.signal.throwIfAborted();
     throw error;
   } finally {
-    clearInterval(timer);
+    stopChecks();
   }
 }

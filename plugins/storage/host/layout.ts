@@ -34,6 +34,7 @@ import {
   withKnownVersion,
   type StorageState,
 } from './state.ts';
+import { existsSync } from 'node:fs';
 
 /**
  * The information needed to decide whether it is an error that a primary's directory is missing, and to word that
@@ -452,6 +453,11 @@ export class Layout {
     return await rootsOf(this.path, []);
   }
 
+  /** Whether there is a state file that this release cannot read, so that the path may have any data. */
+  async hasUnknownState(): Promise<boolean> {
+    return (await this.#peek()) === null && existsSync(this.#stateFile);
+  }
+
   /** Whether the path has only a replica of another host's data. Rejects if that cannot be determined. */
   async isSpare(): Promise<boolean> {
     const state = await this.#load();
@@ -471,6 +477,8 @@ export class Layout {
         if (names.includes(basename(whole)))
           await this.asides.add(whole, `copy-${state?.epoch ?? 0}-${state?.version ?? 0}`);
     const subvolumes = await Subvolumes.find(this.path);
+    // Only the state says which snapshot is the replica, so keep them all.
+    if (subvolumes !== null && (await this.hasUnknownState())) return;
     if (subvolumes !== null && state !== null && !isCopySpare)
       await this.#setReplicaAside(subvolumes, state, `copy-${state.epoch}-${state.version}`);
     // Remove the state first, so that it never refers to a half-deleted replica.

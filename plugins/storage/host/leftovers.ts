@@ -16,6 +16,7 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
   for (const { path, id, sinceMs } of places) {
     const layout = new Layout(path, id);
     const state = await Layout.find(path, id);
+    const isUnknown = state === null && (await layout.hasUnknownState());
     const found = { storage: id, path, atMs: Math.round(sinceMs) };
     const versioned = state === null ? found : { ...found, versions: versionsOf(state) };
     // An unreadable directory counts as not empty.
@@ -27,7 +28,7 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
       if (state?.role === 'active' && (await Subvolumes.find(path)) === null)
         await layout.purge({ isSpare: false });
     }
-    if (state?.role === 'copy' || state?.role === 'adopting') replicas.push(versioned);
+    if (isUnknown || state?.role === 'copy' || state?.role === 'adopting') replicas.push(versioned);
   }
   return { ...(left.length > 0 && { left }), ...(replicas.length > 0 && { replicas }) };
 }

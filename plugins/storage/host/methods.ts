@@ -2,7 +2,6 @@
  * Chooses the replication method of one storage on this host. The first primary decides for new storage, `trellis
  * storage convert` changes it later, and standbys use their primary's method.
  */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { ReplicationMethod, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
@@ -204,7 +203,7 @@ export class Methods {
       if (others.some(({ fact, row }) => (row ?? fact).snapshotProblem !== undefined)) return false;
       const isComplete = others.every(({ row, ageMs }) => row !== undefined || ageMs > silentMs);
       if (isComplete || waitedMs >= reportsWaitMs) return true;
-      await delay(reportsPollMs, undefined, { signal: stopped });
+      await context.timers.sleep(reportsPollMs, stopped);
     }
   }
 }

@@ -17,6 +17,7 @@ import { Disks, type Disk } from './disks.ts';
 import { orNull, removeIfEmpty, workDirectory } from './files.ts';
 import { Layout } from './layout.ts';
 import type { MovedFiles, MoveOptions } from './running-storage.ts';
+import type { PathRegistry } from './path-registry.ts';
 
 export interface Move {
   readonly id: string;
@@ -68,17 +69,16 @@ export async function planMove(
 }
 
 type Section = (work: () => Promise<string>) => Promise<string>;
-type Registry = { addMoved(move: Move): Promise<void> };
 
 /** Runs one move at a time. */
 export class Mover {
-  readonly #paths: Registry;
-  readonly #clock: PluginContext['clock'];
+  readonly #registry: PathRegistry;
+  readonly #context: PluginContext;
   #isMoving = false;
 
-  constructor(paths: Registry, clock: PluginContext['clock']) {
-    this.#paths = paths;
-    this.#clock = clock;
+  constructor(registry: PathRegistry, context: PluginContext) {
+    this.#registry = registry;
+    this.#context = context;
   }
 
   /** `whileStopped` keeps the services from using the files, and `whileClosed` does the same for the plugin. */
@@ -91,8 +91,8 @@ export class Mover {
     if (options.dryRun) return { from, to };
     if (this.#isMoving) throw new Error('another move is in progress on this host');
     this.#isMoving = true;
-    const parts = { status: { progress: null }, stopped: options.signal };
-    const time = new Date(this.#clock.wallMs()).toISOString().replaceAll(/\W|\d+Z/g, '');
+    const parts = { context: this.#context, status: { progress: null }, stopped: options.signal };
+    const time = new Date(this.#context.clock.wallMs()).toISOString().replaceAll(/\W|\d+Z/g, '');
     try {
       await mkdir(copy, { recursive: true, mode: 0o700 });
       await assertFreeSpace(copy, await bytesIn(from));
@@ -102,7 +102,7 @@ export class Mover {
         options.onStep('copying the latest changes and verifying all files');
         await copyVerified(parts, from, copy);
         return await whileClosed(async () => {
-          await this.#paths.addMoved(move);
+          await this.#registry.addMoved(from, { id: move.id, path: to, disk: move.disk });
           return await switchToCopy(move, `before-move-${time}`);
         });
       });

@@ -8,7 +8,12 @@ import type { QuarantinedData } from './quarantine.ts';
 import type { Disk } from './disks.ts';
 import { writeDurably } from '../../shared/atomic-file.ts';
 import { Layout } from './layout.ts';
-import { readJson } from '../../shared/atomic-file.ts';
+import { z } from 'zod';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Parsed } from '../../../crdt/shapes.ts';
+import { defineState, readState } from '../../shared/state.ts';
+import type { StatePlace } from '../../api.ts';
 
 /** A path and the storage that owns it on this host. */
 interface Owned {
@@ -18,25 +23,30 @@ interface Owned {
   readonly id: string;
 }
 
-interface PathRecord extends Owned {
+const recordShape = z.object({
+  path: z.string(),
+  id: z.string(),
   /** The wall-clock time at which a leftover replica is cleaned up, or null while the path is in use. */
-  readonly dueMs: number | null;
+  dueMs: z.number().nullable(),
   /** The disk that the path was on when it was first checked, or when an operator accepted it. */
-  readonly disk?: Disk;
+  disk: z.object({ point: z.string(), id: z.string() }).optional(),
   /**
    * The sequence number of this host's last use of the path, which shows which host used it most recently (see
    * `uses.ts`). It is kept if the storage is renamed. Omitted if no service has used the path on this host.
    */
-  readonly use?: number;
-}
+  use: z.number().optional(),
+});
+type PathRecord = Parsed<typeof recordShape>;
 
-/** What is remembered about a path across daemon restarts. */
-interface KnownPath {
-  /** The disk that the path was on when it was last used. */
-  readonly disk?: Disk;
-  /** True if a service has used this storage at this path on this host. */
-  readonly isUsed: boolean;
-}
+const pathsState = defineState({
+  name: 'places.json',
+  shape: recordShape.array(),
+  empty: [],
+  ifDamaged: {
+    report:
+      'this host forgot which disk each storage was on, and no longer lists the data that it kept of removed storage; check that its data disks are mounted, and look for such data before you remove the host',
+  },
+});
 
 /** Quarantined data next to the path of a current or removed storage. */
 export interface OwnedQuarantinedData extends QuarantinedData {
@@ -61,10 +71,9 @@ export class PathRegistry {
   /** When the other hosts were last asked about each leftover replica, by path. */
   readonly #askedMs = new Map<string, number>();
 
-  constructor(file: string) {
-    this.#file = file;
-    // If the file is missing or damaged, the paths in use are recorded again.
-    this.#all = (readJson(file) ?? []) as readonly PathRecord[];
+  constructor(place: StatePlace) {
+    this.#file = join(place.stateDir, pathsState.name);
+    this.#all = readState(pathsState, place);
     this.#written = JSON.stringify(this.#all);
   }
 
@@ -79,32 +88,28 @@ export class PathRegistry {
     );
   }
 
+  diskOf(path: string): Disk | undefined {
+    return this.#at(path)?.disk;
+  }
+
   /**
-   * Returns the disk that a path was last on, and whether this storage has used it. A previous storage's use does not
-   * count, because users may have deleted its files.
+   * Whether a service has used this storage at this path. A previous storage's use does not count, because users may
+   * have deleted its files. Null if the record may have been in a damaged file that no operator has deleted yet.
    */
-  ground(path: string, id: string): KnownPath {
-    const { disk, use = 0, id: before } = this.#at(path) ?? {};
-    return { ...(disk === undefined ? {} : { disk }), isUsed: use > 0 && before === id };
+  wasUsed(path: string, id: string): boolean | null {
+    const record = this.#at(path);
+    if (record === undefined && existsSync(`${this.#file}.damaged`)) return null;
+    return record?.id === id && (record.use ?? 0) > 0;
   }
 
   useOf(path: string): number {
     return this.#at(path)?.use ?? 0;
   }
 
-  async setUse(path: string, use: number): Promise<void> {
-    await this.#change(path, { use });
-  }
-
   /** Records the path to which a storage's files are being moved, which takes over the use counter of `from`. */
   async addMoved(from: string, to: Owned & { readonly disk: Disk }): Promise<void> {
     const others = this.#all.filter(({ path }) => path !== to.path);
     await this.#write([{ ...to, dueMs: null, use: this.useOf(from) }, ...others]);
-  }
-
-  /** Records that an operator has accepted the path's current disk. */
-  async setDisk(path: string, disk: Disk): Promise<void> {
-    await this.#change(path, { disk });
   }
 
   /**
@@ -182,7 +187,7 @@ export class PathRegistry {
     return this.#all.find((place) => place.path === path);
   }
 
-  async #change(path: string, changes: Partial<PathRecord>): Promise<void> {
+  async update(path: string, changes: Pick<PathRecord, 'disk' | 'use'>): Promise<void> {
     await this.#write(this.#all.map((one) => (one.path === path ? { ...one, ...changes } : one)));
   }
 

@@ -5,7 +5,6 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type {
@@ -23,7 +22,7 @@ import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import { SnapshotSupport } from './btrfs/support.ts';
 import { failureOf, partsOf } from './desired-storage.ts';
-import { CopyRequests } from './copy-requests.ts';
+import { copyRequestHandler } from './copy-requests.ts';
 import { ReplicationScheduler } from './replication-scheduler.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { StoragePaths } from './storage-paths.ts';
@@ -67,16 +66,16 @@ export function storagePlugin(ports: StoragePorts): Plugin<RunningStorage> {
     name: storageDriver,
     start: async (context) => {
       const relay = await writeRelay(join(context.stateDir, 'bin'));
-      const file = join(context.stateDir, 'places.json');
       const reserved = [...ports.reserved, defaultPoolDirectory];
-      const grounds = new StoragePaths({ file, context, ports: { ...ports, reserved } });
+      const paths = new StoragePaths(context, { ...ports, reserved });
       const pipes = join(context.stateDir, 'pipes');
       await rm(pipes, { recursive: true, force: true });
       await mkdir(pipes, { mode: 0o700 });
-      const support = await SnapshotSupport.start(context, ports.mountProblem);
+      const support = new SnapshotSupport(context, ports.mountProblem);
+      await support.start();
       const changes = new Changes(() => context.clock.monotonicMs());
       const parts = { context, ports, relay, pipes, changes, hostProblem: () => support.problem };
-      const running = new Storage(parts, grounds, support);
+      const running = new Storage(parts, paths, support);
       running.begin();
       return running;
     },
@@ -111,40 +110,39 @@ class Storage implements RunningStorage {
   #view: DesiredView | null = null;
   readonly #mover: Mover;
   #isPublishDue = false;
-  #timer: NodeJS.Timeout | null = null;
-  #publishTimer: NodeJS.Timeout | null = null;
   #published = '';
   /** The paths whose replicas another host also had when this host was about to leave the cluster. */
   #spare: ReadonlySet<string> | null = null;
 
-  constructor(options: HostParts, grounds: StoragePaths, support: SnapshotSupport) {
+  constructor(options: HostParts, paths: StoragePaths, support: SnapshotSupport) {
     this.#context = options.context;
     this.#ports = options.ports;
     this.#parts = options;
-    this.#paths = grounds;
+    this.#paths = paths;
     this.#support = support;
-    this.#mover = new Mover(grounds, options.context.clock);
+    this.#mover = new Mover(paths.registry, options.context);
     this.#scheduler = new ReplicationScheduler(options, this.#tool, () => this.#publishSoon());
   }
 
   begin(): void {
     void this.#serialized(() => this.#scanLeftovers());
-    const requests = new CopyRequests((id) => {
+    const { timers } = this.#context;
+    const serve = copyRequestHandler(timers, (id) => {
       const [desired, managed] = [this.#desired.get(id), this.#managed.get(id)];
       return desired === undefined || managed === undefined ? null : { desired, managed };
     });
     this.#ports.serve(async (from, stream) => {
       // Just after a restart, a refusal would abort a handover, although the storage only has to be opened.
       await this.#firstReconcile;
-      await requests.serve(from, stream);
+      await serve(from, stream);
     });
-    this.#timer = setTimeout(() => void this.#round(), pollIntervalMs);
+    timers.after(pollIntervalMs, () => void this.#round());
     // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
-    this.#publishTimer = setInterval(() => {
+    timers.every(publishEveryMs, () => {
       this.#publish();
       for (const [id, managed] of this.#managed) this.#follow(id, managed);
       this.#scheduler.verifyNext([...this.#managed.values()]);
-    }, publishEveryMs);
+    });
   }
 
   async reconcile(view: DesiredView): Promise<ReconcileOutcome> {
@@ -207,11 +205,8 @@ class Storage implements RunningStorage {
     view: DesiredView,
   ): Promise<boolean> {
     const done = managed.reconcile(desired, partsOf(desired, view.instances));
-    const isLate = await Promise.race([
-      done.then(() => false),
-      delay(reconcileWaitMs, true, { ref: false }),
-    ]);
-    if (!isLate) return await done;
+    const hasChanged = await this.#context.timers.within(reconcileWaitMs, done, () => null);
+    if (hasChanged !== null) return hasChanged;
     done.then(
       () => this.#publish(),
       (error: unknown) => this.#context.requestReconcile(reasonOf(error)),
@@ -344,13 +339,14 @@ class Storage implements RunningStorage {
 
   /** Waits for a storage to appear, because its lease can arrive before the desired state. Rejects on a timeout. */
   async #expected(id: string): Promise<ManagedStorage> {
-    const untilMs = this.#context.clock.monotonicMs() + expectedWaitMs;
+    const { clock, timers } = this.#context;
+    const untilMs = clock.monotonicMs() + expectedWaitMs;
     for (;;) {
       const managed = await this.#ready(id);
       if (managed !== undefined) return managed;
-      if (this.#timer === null || this.#context.clock.monotonicMs() > untilMs)
+      if (timers.stopped.aborted || clock.monotonicMs() > untilMs)
         throw new Error('this host has not opened the storage yet');
-      await delay(expectedPollMs);
+      await timers.pause(expectedPollMs);
     }
   }
 
@@ -376,18 +372,18 @@ class Storage implements RunningStorage {
       ...this.#paths.rowOf(id),
     }));
     storage.push(...this.#lost.values());
-    const asides = this.#paths.asides();
+    const { asides, leftovers } = this.#paths;
     return {
       v: 1,
       storage,
       ...(this.#support.problem === null ? {} : { snapshotProblem: this.#support.problem }),
       ...(asides.length === 0 ? {} : { asides }),
-      ...this.#paths.leftovers(),
+      ...leftovers,
     };
   }
 
-  groundOf(id: ObjectId): BackingDiskState {
-    return this.#paths.all()[id] ?? 'unknown';
+  diskStates(): Readonly<Record<string, BackingDiskState>> {
+    return this.#paths.all();
   }
 
   grounds(): Readonly<Record<string, BackingDiskState>> {
@@ -395,10 +391,6 @@ class Storage implements RunningStorage {
   }
 
   async stop(): Promise<void> {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    if (this.#publishTimer !== null) clearInterval(this.#publishTimer);
-    this.#timer = this.#publishTimer = null;
-    this.#support.stop();
     this.#reconciled.resolve();
     await Promise.all([...this.#managed.values()].map((managed) => managed.stop()));
   }
@@ -428,7 +420,7 @@ class Storage implements RunningStorage {
         });
       }),
     );
-    await Promise.race([Promise.all(snapshots), delay(updateWaitMs, null, { ref: false })]);
+    await this.#context.timers.within(updateWaitMs, Promise.all(snapshots), () => null);
     this.#publishSoon();
   }
 
@@ -507,7 +499,8 @@ class Storage implements RunningStorage {
   }
 
   async removeAside(path: string, name: string): Promise<boolean> {
-    const isRemoved = await this.#paths.removeAside(path, name);
+    const isRemoved = await this.#paths.registry.removeAside(path, name);
+    await this.#paths.scanQuarantine();
     this.#publish();
     return isRemoved;
   }
@@ -520,7 +513,7 @@ class Storage implements RunningStorage {
   async purge(): Promise<void> {
     const spare = this.#spare ?? (await this.#paths.sparePaths());
     await this.stop();
-    await this.#paths.purge(spare);
+    await this.#paths.registry.purge(spare);
     this.#managed.clear();
   }
 
@@ -553,9 +546,8 @@ class Storage implements RunningStorage {
     } catch (error) {
       this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
     }
-    if (this.#timer === null) return;
     const tookMs = this.#context.clock.monotonicMs() - startedMs;
-    this.#timer = setTimeout(() => void this.#round(), Math.max(0, pollIntervalMs - tookMs));
+    this.#context.timers.after(Math.max(0, pollIntervalMs - tookMs), () => void this.#round());
   }
 
   async #poll(id: string, managed: ManagedStorage): Promise<void> {
@@ -579,10 +571,10 @@ class Storage implements RunningStorage {
   #publishSoon(): void {
     if (this.#isPublishDue) return;
     this.#isPublishDue = true;
-    setTimeout(() => {
+    this.#context.timers.after(publishDelayMs, () => {
       this.#isPublishDue = false;
-      if (this.#timer !== null) this.#publish();
-    }, publishDelayMs).unref();
+      this.#publish();
+    });
   }
 
   #follow(id: string, managed: ManagedStorage): void {

@@ -1,10 +1,10 @@
 /** Reads the files of quarantined data. No path may leave its directory, so symbolic links are never followed. */
-import { spawn } from 'node:child_process';
 import { constants, type Stats } from 'node:fs';
 import { lstat, open, opendir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { FileEntry } from '../operations/storage-answers.ts';
 import { orNull } from './files.ts';
+import { startProgram } from '../../shared/start-program.ts';
 
 const entriesMax = 10_000;
 const errorCharsMax = 500;
@@ -41,16 +41,11 @@ export async function* archiveIn(root: string, path: string): AsyncIterable<Buff
   const { full, stats } = await resolveInside(root, path);
   const [from, member] = stats.isDirectory() ? [full, '.'] : [dirname(full), `./${basename(full)}`];
   const options = ['--create', '--sparse', '--numeric-owner', '--no-unquote', '--file=-'];
-  const tar = spawn('tar', [...options, member], { cwd: from, stdio: ['ignore', 'pipe', 'pipe'] });
-  let errors = '';
-  tar.stderr.on('data', (chunk: Buffer) => {
-    errors = (errors + chunk.toString()).slice(0, errorCharsMax);
-  });
-  tar.on('error', (error) => (errors = error.message));
-  const closed = new Promise((resolve) => tar.on('close', resolve));
+  const { child: tar, ended } = startProgram('tar', [...options, member], { cwd: from });
   try {
     yield* tar.stdout;
-    if ((await closed) !== 0) throw new Error(`tar failed: ${errors.trim()}`);
+    const { code, stderr } = await ended;
+    if (code !== 0) throw new Error(`tar failed: ${stderr.slice(0, errorCharsMax).trim()}`);
   } finally {
     tar.kill('SIGKILL');
   }

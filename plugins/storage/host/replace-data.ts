@@ -48,7 +48,9 @@ export async function replaceData(
     await chown(directory, uid, gid);
     await chmod(directory, mode);
     const signal = AbortSignal.any([replacement.signal, stopped]);
-    await whileSpaceLasts(directory, signal, (full) => replacement.fill(directory, full));
+    await whileSpaceLasts(parts.context.timers, directory, signal, (full) =>
+      replacement.fill(directory, full),
+    );
     await syncFileSystem(directory);
     signal.throwIfAborted();
     replacement.beforeSwap();

@@ -6,6 +6,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { CopyTool } from './rsync/copy-tool.ts';
 import type { ManagedStorage } from './managed.ts';
 import type { HostParts } from './replicator.ts';
+import { backoff } from '../../timers.ts';
 
 const failureWaitMsMin = 1_000;
 const failureWaitMsMax = 30_000;
@@ -19,7 +20,7 @@ export class ReplicationScheduler {
   /** The earliest time of the next attempt, by storage ID. */
   readonly #retryAtMs = new Map<
     string,
-    { atMs: number; waitMs: number; wasAway: boolean; source: HostId | undefined }
+    { atMs: number; failures: number; wasAway: boolean; source: HostId | undefined }
   >();
   readonly #following = new Set<string>();
 
@@ -47,8 +48,9 @@ export class ReplicationScheduler {
     void managed.follow(isEager).then((hasCopied) => {
       this.#following.delete(id);
       const hasFailed = managed.row().reason !== null;
-      const waitMs = Math.min(failureWaitMsMax, (retry?.waitMs ?? failureWaitMsMin / 2) * 2);
-      if (hasFailed) this.#retryAtMs.set(id, { atMs: nowMs + waitMs, waitMs, wasAway, source });
+      const failures = (retry?.failures ?? 0) + 1;
+      const atMs = nowMs + backoff(failures, failureWaitMsMin, failureWaitMsMax);
+      if (hasFailed) this.#retryAtMs.set(id, { atMs, failures, wasAway, source });
       else this.#retryAtMs.delete(id);
       if (hasCopied || hasFailed) this.#onNews();
       // Request the next snapshot right away, since the data is probably still changing. The primary holds the request

@@ -9,6 +9,7 @@ import {
   type StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import type { Roots } from './roots.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 const roles = ['none', 'active', 'copy', 'promoting', 'adopting'] as const;
 
@@ -173,23 +174,18 @@ export function copied(
 
 /** Parses a saved state. Returns null if this release does not understand its format. */
 export function parseState(text: string): StorageState | null {
-  try {
-    const raw = JSON.parse(text) as Partial<StorageState> | null;
-    const isNumber = (value: unknown): boolean => Number.isSafeInteger(value);
-    const isValid =
-      raw?.v === 1 &&
-      typeof raw.id === 'string' &&
-      roles.some((role) => role === raw.role) &&
-      typeof raw.fingerprint === 'string' &&
-      (raw.from === null || [raw.from?.epoch, raw.from?.version].every(isNumber)) &&
-      [raw.epoch, raw.version, raw.knownEpoch, raw.knownVersion].every(isNumber);
-    if (!isValid) return null;
-    // Earlier releases do not record `boot`. Their replicas are on disk, but a primary may have lost writes unnoticed.
-    const { boot = raw.from === null ? null : '' } = raw;
-    const { past, ...state } = raw as StorageState;
-    return { ...state, ...(Array.isArray(past) && { past }), boot };
-  } catch {
-    // Invalid JSON is treated as an unknown state, so the content is not trusted.
-    return null;
-  }
+  const raw = jsonOrNull(text) as Partial<StorageState> | null;
+  const isNumber = (value: unknown): boolean => Number.isSafeInteger(value);
+  const isValid =
+    raw?.v === 1 &&
+    typeof raw.id === 'string' &&
+    roles.some((role) => role === raw.role) &&
+    typeof raw.fingerprint === 'string' &&
+    (raw.from === null || [raw.from?.epoch, raw.from?.version].every(isNumber)) &&
+    [raw.epoch, raw.version, raw.knownEpoch, raw.knownVersion].every(isNumber);
+  if (!isValid) return null;
+  // Earlier releases do not record `boot`. Their replicas are on disk, but a primary may have lost writes unnoticed.
+  const { boot = raw.from === null ? null : '' } = raw;
+  const { past, ...state } = raw as StorageState;
+  return { ...state, ...(Array.isArray(past) && { past }), boot };
 }

@@ -3,7 +3,7 @@
  * These checks decide whether anything may be created, replicated or started at a path.
  */
 import { mkdir } from 'node:fs/promises';
-import type { StorageFact, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage, DesiredView, PluginContext, ItemFailure } from '../../api.ts';
 import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
@@ -30,6 +30,8 @@ import { reasonOf } from '../../shared/reason.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
 import { findLeftovers, isReplicaElsewhere, type Leftovers } from './leftovers.ts';
 import { failureOf } from './desired-storage.ts';
+import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
+import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */
@@ -49,38 +51,30 @@ interface PathCheck {
 /** The fields of a storage's published status that describe the files at its path. */
 export type FilesRow = Pick<StorageFactRow, 'use' | 'hasFiles' | 'diskProblem'>;
 
-/** The maximum number of quarantined directories in this host's published status. The newest are listed. */
-const asidesMax = 256;
-/** The maximum number of paths of removed storage in this host's published status. */
-const leftMax = 256;
-
-export interface StoragePathsOptions {
-  readonly file: string;
-  readonly context: PluginContext;
-  readonly ports: StoragePorts;
-}
-
 export class StoragePaths {
-  readonly #options: StoragePathsOptions;
-  readonly #places: PathRegistry;
+  readonly registry: PathRegistry;
+  /** The newest quarantined data, as of the last `scanQuarantine`. */
+  asides: readonly ReportedQuarantine[] = [];
+  /** The files and replicas of storage that this host no longer has, as of the last `scanLeftovers`. */
+  leftovers: Leftovers = {};
+  readonly #context: PluginContext;
+  readonly #ports: StoragePorts;
   #checks: ReadonlyMap<string, PathCheck> = new Map();
   /** The IDs of the storage whose path has been usable at some point since the daemon started. */
   readonly #wasRight = new Set<string>();
   #used: ReadonlySet<string> = new Set();
   readonly #rows = new Map<string, FilesRow>();
-  #asides: NonNullable<StorageFact['asides']> = [];
-  #leftovers: Leftovers = {};
   /** Cached sizes of quarantined data, which never changes. Null while a size is being measured. */
   readonly #bytes = new Map<string, number | null>();
 
-  constructor(options: StoragePathsOptions) {
-    this.#options = options;
-    this.#places = new PathRegistry(options.file);
+  constructor(context: PluginContext, ports: StoragePorts) {
+    this.#context = context;
+    this.#ports = ports;
+    this.registry = new PathRegistry(context);
   }
 
   /** Checks all storage paths before anything is done with them. */
   async look(wanted: readonly DesiredStorage[]): Promise<void> {
-    const { context } = this.#options;
     this.#checks = await this.#survey(wanted);
     for (const [id, { problem }] of this.#checks) if (problem === null) this.#wasRight.add(id);
     const found = wanted.flatMap(({ id }) => {
@@ -90,11 +84,11 @@ export class StoragePaths {
     const ids = new Set(found.map(({ id }) => id as string));
     const lost = new Set(wanted.map(({ id }) => id as string).filter((id) => !ids.has(id)));
     try {
-      await this.#places.use(found, lost, context.clock.wallMs());
+      await this.registry.use(found, lost, this.#context.clock.wallMs());
     } catch (error) {
       // Only log the error, because a full disk must not block the storage. The write is retried, and at worst an
       // unused replica is not cleaned up.
-      context.log.warn('storage.places-unwritten', { reason: String(error) });
+      this.#context.log.warn('storage.places-unwritten', { reason: String(error) });
     }
   }
 
@@ -109,18 +103,18 @@ export class StoragePaths {
   /** Checks whether each path may be used and whether its disk is still mounted. Returns the results by storage ID. */
   async #survey(wanted: readonly DesiredStorage[]): Promise<ReadonlyMap<string, PathCheck>> {
     const disks = await Disks.look();
-    const spots = new Map<string, PathCheck>();
-    for (const one of wanted) spots.set(one.id, await this.#check(one, disks));
-    for (const [id, problem] of await this.#findOverlaps(wanted, spots)) {
-      const spot = spots.get(id);
-      if (spot?.problem === null) spots.set(id, { ...spot, problem });
+    const checks = new Map<string, PathCheck>();
+    for (const one of wanted) checks.set(one.id, await this.#check(one, disks));
+    for (const [id, problem] of await this.#findOverlaps(wanted, checks)) {
+      const check = checks.get(id);
+      if (check?.problem === null) checks.set(id, { ...check, problem });
     }
-    return spots;
+    return checks;
   }
 
   async #check(one: DesiredStorage, disks: Disks): Promise<PathCheck> {
-    const { id, path, driver, dataDisk } = one;
-    const { reserved } = this.#options.ports;
+    const { path, driver, dataDisk } = one;
+    const { reserved } = this.#ports;
     const wrong = storagePathProblem(path, reserved);
     if (wrong !== null) return { path, disk: null, problem: wrong };
     try {
@@ -129,9 +123,9 @@ export class StoragePaths {
         path,
         async (real) => (usesSnapshots = (await Subvolumes.find(real)) !== null),
       );
-      const before = this.#places.ground(place.path, id);
-      const isGone = !place.isThere && ((await this.#isMissed(one, place.path)) ?? before.isUsed);
-      const allowed = this.#options.context.allowedPaths?.();
+      const before = this.registry.diskOf(place.path);
+      const isGone = !place.isThere && (await this.#isMissed(one, place.path));
+      const allowed = this.#context.allowedPaths?.();
       const isEscape =
         place.path !== path && (await escapesThroughLink(path, resolveLinks, allowed));
       const diskProblem = dataDisk === undefined ? null : place.diskProblem;
@@ -140,7 +134,7 @@ export class StoragePaths {
         (isEscape
           ? `resolves to the system directory ${place.path} through a symbolic link`
           : null) ??
-        (before.disk === undefined ? null : disks.differenceFrom(before.disk, place.disk)) ??
+        (before === undefined ? null : disks.differenceFrom(before, place.disk)) ??
         (dataDisk === 'required' && diskProblem !== null
           ? `${diskProblem}: mount a data disk there, or remove \`dataDisk: required\``
           : null);
@@ -156,10 +150,14 @@ export class StoragePaths {
     }
   }
 
-  /** Whether data would be lost if the path is missing. If null, that is assumed whenever a service has used the path. */
-  async #isMissed(one: DesiredStorage, path: string): Promise<boolean | null> {
-    const elsewhere = epochElsewhere(one, this.#options.context.self.hostId);
-    return one.driver === 'local' ? null : await new Layout(path, one.id).hasOriginal(elsewhere);
+  /** Whether data would be lost if the path is missing. Without a saved state, that is assumed whenever a service has used the path. */
+  async #isMissed(one: DesiredStorage, path: string): Promise<boolean> {
+    const elsewhere = epochElsewhere(one, this.#context.self.hostId);
+    const isPrimary =
+      one.driver === 'local' ? null : await new Layout(path, one.id).hasOriginal(elsewhere);
+    return (
+      isPrimary ?? this.registry.wasUsed(path, one.id) ?? this.#ports.usedElsewhere(one.id) > 0
+    );
   }
 
   /**
@@ -168,11 +166,11 @@ export class StoragePaths {
    */
   async #findOverlaps(
     wanted: readonly DesiredStorage[],
-    spots: ReadonlyMap<string, PathCheck>,
+    checks: ReadonlyMap<string, PathCheck>,
   ): Promise<ReadonlyMap<string, string>> {
     const ranked = await Promise.all(
       wanted.map(async (one) => {
-        const path = spots.get(one.id)?.path ?? one.path;
+        const path = checks.get(one.id)?.path ?? one.path;
         const before = this.#checks.get(one.id);
         const wasHere = before?.problem === null && before.path === path;
         return { one, path, isHere: wasHere || (await Layout.find(path, one.id)) !== null };
@@ -240,21 +238,20 @@ export class StoragePaths {
 
   /** Unless the use is exclusive, each instance has its own files, and all hosts are equally current. */
   async #noteUse(one: DesiredStorage, path: string, isExclusive: boolean): Promise<void> {
-    const { ports, context } = this.#options;
-    const saved = this.#places.useOf(path);
-    const own = Math.max(saved, one.begin?.host === context.self.hostId ? one.begin.use : 0);
-    const others = ports.usedElsewhere(one.id);
+    const saved = this.registry.useOf(path);
+    const own = Math.max(saved, one.begin?.host === this.#context.self.hostId ? one.begin.use : 0);
+    const others = this.#ports.usedElsewhere(one.id);
     const isCurrent = isExclusive ? own > others || this.#used.has(one.id) : own > 0;
     const next = isExclusive ? others + 1 : Math.max(1, others);
     const use = isCurrent ? own : next;
-    if (use !== saved) await this.#places.setUse(path, use);
+    if (use !== saved) await this.registry.update(path, { use });
   }
 
   /** Rechecks whether a storage has files. `hasCopy` is true if there is a replica next to the path. */
   async lookAt(id: string, hasCopy: boolean): Promise<void> {
     const check = this.#checks.get(id);
     if (check?.problem !== null) return;
-    const use = this.#places.useOf(check.path);
+    const use = this.registry.useOf(check.path);
     this.#rows.set(id, { hasFiles: hasCopy || (await hasEntries(check.path)), use });
   }
 
@@ -265,7 +262,7 @@ export class StoragePaths {
 
   /** Records the wall-clock time at which the last service stopped using a storage that this host no longer has. */
   async rest(id: string, endedMs: number): Promise<void> {
-    const place = this.#places.former.find((one) => one.id === id);
+    const place = this.registry.former.find((one) => one.id === id);
     if (place !== undefined) await new Layout(place.path, id).rest(endedMs);
   }
 
@@ -279,7 +276,7 @@ export class StoragePaths {
     try {
       await new Layout(path, id).miss();
     } catch (error) {
-      this.#options.context.log.warn('storage.not-missed', { storage: id, reason: String(error) });
+      this.#context.log.warn('storage.not-missed', { storage: id, reason: String(error) });
     }
   }
 
@@ -287,74 +284,49 @@ export class StoragePaths {
   async accept(id: string): Promise<boolean> {
     const check = this.#checks.get(id);
     if (check?.disk == null) return false;
-    await this.#places.setDisk(check.path, check.disk);
+    await this.registry.update(check.path, { disk: check.disk });
     await mkdir(check.path, { recursive: true, mode: 0o700 });
     return true;
   }
 
   planMove(one: DesiredStorage, to: string): Promise<Move> {
     const used = [...this.#checks.values()].map(({ path }) => path);
-    return planMove(one, to, [...this.#options.ports.reserved, ...used]);
-  }
-
-  async addMoved({ id, from, to, disk }: Move): Promise<void> {
-    await this.#places.addMoved(from.path, { id, path: to.path, disk });
+    return planMove(one, to, [...this.#ports.reserved, ...used]);
   }
 
   // ---- Leftover data ----
 
   async clear(): Promise<void> {
-    const { context, ports } = this.#options;
     try {
-      await this.#places.clear(context.clock.wallMs(), (place) =>
-        isReplicaElsewhere(place, () => ports.askOthers()),
+      await this.registry.clear(this.#context.clock.wallMs(), (place) =>
+        isReplicaElsewhere(place, () => this.#ports.askOthers()),
       );
       await this.scanQuarantine();
     } catch (error) {
-      context.log.warn('storage.not-cleared', { reason: String(error) });
+      this.#context.log.warn('storage.not-cleared', { reason: String(error) });
     }
   }
 
   /** Asks the other hosts now, and returns the paths whose replicas may be deleted. */
   async sparePaths(): Promise<ReadonlySet<string>> {
     let facts: Promise<readonly StorageFact[]> | undefined;
-    const askOnce = () => (facts ??= this.#options.ports.askOthers());
+    const askOnce = () => (facts ??= this.#ports.askOthers());
     const spare = new Set<string>();
-    for (const place of this.#places.all)
+    for (const place of this.registry.all)
       if (await isReplicaElsewhere(place, askOnce)) spare.add(place.path);
     return spare;
   }
 
-  async purge(spare: ReadonlySet<string>): Promise<void> {
-    await this.#places.purge(spare);
-  }
-
-  /** Returns the files and replicas of storage that this host no longer has. */
-  leftovers(): Leftovers {
-    return this.#leftovers;
-  }
-
   async scanLeftovers(): Promise<void> {
-    this.#leftovers = await findLeftovers(this.#places.former.slice(0, leftMax));
-  }
-
-  asides(): NonNullable<StorageFact['asides']> {
-    return this.#asides;
+    this.leftovers = await findLeftovers(this.registry.former.slice(0, keptDataMax));
   }
 
   async scanQuarantine(): Promise<void> {
-    const found = (await this.#places.asides()).slice(0, asidesMax);
-    this.#asides = found.map((quarantined) => {
+    const found = (await this.registry.asides()).slice(0, keptDataMax);
+    this.asides = found.map((quarantined) => {
       const { of, name, atMs } = quarantined;
       return { storage: of.id, path: of.path, name, atMs, bytes: this.#sizeOf(quarantined) };
     });
-  }
-
-  /** Deletes quarantined data. Returns false if there is none with this name. */
-  async removeAside(path: string, name: string): Promise<boolean> {
-    const isRemoved = await this.#places.removeAside(path, name);
-    await this.scanQuarantine();
-    return isRemoved;
   }
 
   /** Returns the size of quarantined data, or null until the background measurement has finished. */
@@ -369,7 +341,7 @@ export class StoragePaths {
         await this.scanQuarantine();
       })
       .catch((error: unknown) =>
-        this.#options.context.log.warn('storage.aside-uncounted', { path, reason: String(error) }),
+        this.#context.log.warn('storage.aside-uncounted', { path, reason: String(error) }),
       );
     return null;
   }

@@ -1,5 +1,6 @@
 /** Adds timeouts to a stream whose peer may disappear without closing it. */
 import type { StorageStream } from './ports.ts';
+import type { Timers } from '../../timers.ts';
 
 /** The primary sends a keep-alive message at least this often, even while it is only preparing. */
 export const keepAliveMs = 5_000;
@@ -8,24 +9,20 @@ const silenceMsMax = 20_000;
 
 /** Wraps a stream so that sending or receiving rejects and aborts it after `silenceMs`. `signal` aborts it earlier. */
 export function withTimeouts(
+  timers: Timers,
   stream: StorageStream,
-  silenceMs = silenceMsMax,
   signal?: AbortSignal,
+  silenceMs = silenceMsMax,
 ): StorageStream {
   if (signal?.aborted === true) stream.abort('canceled');
   signal?.addEventListener('abort', () => stream.abort('canceled'), { once: true });
+  const silent = Symbol('silent');
   const within = async <T>(work: Promise<T>): Promise<T> => {
-    const { promise: late, reject } = Promise.withResolvers<never>();
-    const timer = setTimeout(() => {
-      const why = `the other host did not respond for ${silenceMs} ms`;
-      reject(new Error(why));
-      stream.abort(why);
-    }, silenceMs);
-    try {
-      return await Promise.race([work, late]);
-    } finally {
-      clearTimeout(timer);
-    }
+    const result = await timers.within(silenceMs, work, (): typeof silent => silent);
+    if (result !== silent) return result;
+    const why = `the other host did not respond for ${silenceMs} ms`;
+    stream.abort(why);
+    throw new Error(why);
   };
   return {
     send: (message) => within(stream.send(message)),

@@ -1,5 +1,4 @@
 /** Lets a primary make sure that a standby gets its last writes before it releases its lease without a successor. */
-import { setTimeout as delay } from 'node:timers/promises';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { StoragePorts } from './ports.ts';
 import type { StorageParts } from './replicator.ts';
@@ -31,7 +30,7 @@ export async function waitForReplicas(parts: Parts): Promise<readonly HostId[]> 
   const deadlineMs = context.clock.monotonicMs() + waitMsMax;
   const isAnyBehind = (): boolean => !status.standbyVersions(onlineFacts(parts)).every(hasAll);
   while (isAnyBehind() && context.clock.monotonicMs() < deadlineMs) {
-    await delay(pollMs);
+    await context.timers.pause(pollMs);
     // The storage was removed in the meantime, so no standby will ask for more.
     if (stopped.aborted) return [];
   }

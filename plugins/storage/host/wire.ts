@@ -11,59 +11,66 @@
  */
 import type { ReplicationMethod } from '../../../crdt/facts/storage-fact.ts';
 import { CopyError, copyFailed } from './copy-error.ts';
+import { z } from 'zod';
+import { jsonOrNull } from '../../../crdt/json.ts';
+import { flagOrFalse, optional, orNull, parseAs, type Parsed } from '../../../crdt/shapes.ts';
+import { textAs, textOrEmpty, textOrNull } from '../../../crdt/shapes.ts';
 
-export interface CopyRequest {
-  readonly v: 1;
-  readonly id: string;
+const copyRequest = z.object({
+  v: z.literal(1),
+  id: z.string(),
   /** The lease epoch of the primary to replicate from. A primary with a different epoch rejects the request. */
-  readonly epoch: number;
+  epoch: z.int(),
   /** Requests a consistent copy even if services are writing. They are paused briefly to make it. */
-  readonly isSnapshot: boolean;
-  /** Requests every write up to now. With rsync, this is only for the final transfer, when the services have stopped. */
-  readonly isLast: boolean;
+  isSnapshot: z.boolean(),
+  /**
+   * Requests every write up to now. With rsync, this is only for the final transfer, when the services have stopped.
+   * Earlier releases do not send it.
+   */
+  isLast: flagOrFalse,
   /** The version number of the standby's replica, or 0 if it has no replica from this lease epoch. */
-  readonly have: number;
+  have: z.int(),
   /** The arguments with which the local rsync would start the remote one. */
-  readonly args: readonly string[];
+  args: z.string().max(256).array().max(16),
   /** The snapshots that the standby has. If present, requests a btrfs send stream; otherwise requests rsync. */
-  readonly snapshots?: readonly string[];
-}
+  snapshots: z.string().array().optional(),
+});
 
 /** Asks for the checksums of the version that a standby has. Only for a primary whose status has `verification`. */
-export interface VerifyRequest {
-  readonly v: 1;
-  readonly kind: 'verify';
-  readonly id: string;
-  readonly epoch: number;
-  readonly version: number;
-  readonly method: ReplicationMethod;
+const verifyRequest = z.object({
+  v: z.literal(1),
+  kind: z.literal('verify'),
+  id: z.string(),
+  epoch: z.int(),
+  version: z.int(),
+  method: textAs<ReplicationMethod>(),
   /** The name of the replica's snapshot. Ignored with rsync. */
-  readonly snapshot: string;
-}
+  snapshot: z.string(),
+});
 
 /** The snapshot whose send stream follows. */
-export interface SnapshotOffer {
-  readonly name: string;
+const snapshotOffer = z.object({
+  name: z.string(),
   /** The parent snapshot of an incremental stream, or null for a full copy. */
-  readonly parent: string | null;
+  parent: textOrNull,
   /** The time since the snapshot last included all writes, or null if newer snapshots exist. */
-  readonly ageMs: number | null;
-}
+  ageMs: orNull(z.number().min(0)),
+});
 
-export type CopyAnswer =
-  /**
-   * `wallMs` is the server's wall-clock time. A response to a snapshot request has no `snapshot` if there is nothing
-   * newer.
-   */
-  | { readonly isOk: true; readonly wallMs: number; readonly snapshot?: SnapshotOffer }
-  | { readonly isOk: false; readonly code: string; readonly why: string };
+const copyAnswer = z.union([
+  // `wallMs` is the server's wall-clock time. A response to a snapshot request has no `snapshot` if there is nothing newer.
+  z.object({ isOk: z.literal(true), wallMs: z.number(), snapshot: optional(snapshotOffer) }),
+  z.object({ isOk: z.literal(false), code: textOrEmpty, why: textOrEmpty }),
+]);
 
-export interface CopyEnd {
-  readonly exit: number;
-  /** The version that was copied, or null if the data changed during the transfer. */
-  readonly version: number | null;
-  readonly why: string;
-}
+/** `version` is the version that was copied, or null if the data changed during the transfer. */
+const copyEnd = z.object({ exit: z.int(), version: z.int().nullable(), why: textOrEmpty });
+
+export type CopyRequest = Parsed<typeof copyRequest>;
+export type VerifyRequest = Parsed<typeof verifyRequest>;
+export type SnapshotOffer = Parsed<typeof snapshotOffer>;
+export type CopyAnswer = Parsed<typeof copyAnswer>;
+export type CopyEnd = Parsed<typeof copyEnd>;
 
 export type Part =
   | { readonly kind: 'bytes'; readonly bytes: Uint8Array }
@@ -97,38 +104,8 @@ export function readPart(message: Uint8Array): Part | null {
   const bytes = message.subarray(1);
   if (message[0] === 0) return { kind: 'bytes', bytes };
   if (message[0] !== 1 || bytes.length > jsonBytesMax) return null;
-  try {
-    return { kind: 'json', value: JSON.parse(new TextDecoder().decode(bytes)) as unknown };
-  } catch {
-    // The peer sent invalid JSON. The caller aborts the transfer with an error.
-    return null;
-  }
-}
-
-export function readRequest(value: unknown): CopyRequest | null {
-  const raw = value as Partial<CopyRequest> | null;
-  const isValid =
-    raw?.v === 1 &&
-    typeof raw.id === 'string' &&
-    Number.isSafeInteger(raw.epoch) &&
-    Number.isSafeInteger(raw.have) &&
-    typeof raw.isSnapshot === 'boolean' &&
-    Array.isArray(raw.args) &&
-    raw.args.length <= 16 &&
-    raw.args.every((one) => typeof one === 'string' && one.length <= 256) &&
-    (raw.snapshots === undefined || Array.isArray(raw.snapshots));
-  // Earlier releases do not send `isLast`, and false is the safer default.
-  return isValid ? { ...(raw as CopyRequest), isLast: raw.isLast === true } : null;
-}
-
-function readVerifyRequest(value: unknown): VerifyRequest | null {
-  const raw = value as Partial<VerifyRequest> | null;
-  const isValid =
-    raw?.v === 1 &&
-    raw.kind === 'verify' &&
-    [raw.id, raw.method, raw.snapshot].every((text) => typeof text === 'string') &&
-    [raw.epoch, raw.version].every(Number.isSafeInteger);
-  return isValid ? (raw as VerifyRequest) : null;
+  const value = jsonOrNull(new TextDecoder().decode(bytes));
+  return value === null ? null : { kind: 'json', value };
 }
 
 /** Reads the first message of a stream. Returns null if it is not a valid request. */
@@ -138,33 +115,12 @@ export async function firstRequest(
   const first = await messages.next();
   if (first.done === true) return null;
   const part = readPart(first.value);
-  return part?.kind === 'json' ? (readVerifyRequest(part.value) ?? readRequest(part.value)) : null;
+  if (part?.kind !== 'json') return null;
+  return parseAs(verifyRequest, part.value) ?? parseAs(copyRequest, part.value);
 }
 
-export function readAnswer(value: unknown): CopyAnswer | null {
-  const raw = value as Record<string, unknown> | null;
-  if (raw?.['isOk'] === true) {
-    if (!Number.isFinite(raw['wallMs'])) return null;
-    const answer = { isOk: true, wallMs: Number(raw['wallMs']) } as const;
-    const { name, parent, ageMs } = (raw['snapshot'] ?? {}) as Record<string, unknown>;
-    if (typeof name !== 'string') return answer;
-    const snapshot = {
-      name,
-      parent: typeof parent === 'string' ? parent : null,
-      ageMs: typeof ageMs === 'number' && ageMs >= 0 ? ageMs : null,
-    };
-    return { ...answer, snapshot };
-  }
-  if (raw?.['isOk'] !== false) return null;
-  return { isOk: false, code: String(raw['code']), why: String(raw['why']) };
-}
-
-export function readEnd(value: unknown): CopyEnd | null {
-  const raw = value as Partial<CopyEnd> | null;
-  const hasVersion = raw?.version === null || Number.isSafeInteger(raw?.version);
-  if (!Number.isSafeInteger(raw?.exit) || !hasVersion) return null;
-  return { exit: Number(raw?.exit), version: raw?.version ?? null, why: String(raw?.why) };
-}
+export const readAnswer = (value: unknown): CopyAnswer | null => parseAs(copyAnswer, value);
+export const readEnd = (value: unknown): CopyEnd | null => parseAs(copyEnd, value);
 
 /**
  * Validates the peer's rsync arguments and returns those to run, or null to reject them. Only sender mode and the

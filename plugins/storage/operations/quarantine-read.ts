@@ -9,8 +9,9 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { archiveIn, listFiles, readFileIn } from '../host/quarantined-files.ts';
 import { quarantineCommands as commands } from '../quarantine/commands.ts';
 import { findReadable, type QuarantineParams } from './find-quarantined.ts';
-import type { FileChunk, FilesAnswer, ReadAnswer } from './storage-answers.ts';
+import type { FileChunk } from './storage-answers.ts';
 import { storageRows } from './storage-rows.ts';
+import { callOf, type TypedCall } from '../../../daemon/operations/call.ts';
 
 type Given = QuarantineParams & { readonly path: string };
 
@@ -34,40 +35,49 @@ export const quarantineReadOperations: readonly Operation[] = [
   handle(commands['storage files'], {
     privilege,
     run: (context, given) =>
-      onItsHost<FilesAnswer>(context, 'files', given, async (directory, host) => ({
-        host,
-        ...(await listFiles(directory, given.path)),
-      })),
+      onItsHost(
+        context,
+        given,
+        callOf('storage/files', { ...given, here: true }),
+        async (dir, host) => ({
+          host,
+          ...(await listFiles(dir, given.path)),
+        }),
+      ),
   }),
   handle(commands['storage cat'], {
     privilege,
     run: (context, given) =>
-      onItsHost<ReadAnswer>(context, 'cat', given, async (directory, host) => {
-        let bytes = 0;
-        for await (const chunk of (given.tar ? archiveIn : readFileIn)(directory, given.path)) {
-          context.signal.throwIfAborted();
-          await context.io?.send({ bytes: chunk.toString('base64') } satisfies FileChunk);
-          bytes += chunk.length;
-        }
-        return { host, bytes };
-      }),
+      onItsHost(
+        context,
+        given,
+        callOf('storage/cat', { ...given, here: true }),
+        async (dir, host) => {
+          let bytes = 0;
+          for await (const chunk of (given.tar ? archiveIn : readFileIn)(dir, given.path)) {
+            context.signal.throwIfAborted();
+            await context.io?.send({ bytes: chunk.toString('base64') } satisfies FileChunk);
+            bytes += chunk.length;
+          }
+          return { host, bytes };
+        },
+      ),
   }),
 ];
 
 /** Runs `read` if this host has the quarantined data, and otherwise forwards the call to the host that has it. */
 async function onItsHost<Answer>(
   context: OperationContext,
-  command: 'files' | 'cat',
   given: Given,
+  call: TypedCall<Answer>,
   read: (directory: string, host: string) => Promise<Answer>,
 ): Promise<Answer> {
   const { host, directory } = findReadable(context, given);
   if (host.id !== nodeOf(context, given).self.host) {
-    const call = { group: 'storage', command, params: { ...given, here: true } };
-    const io = command === 'cat' ? (context.io ?? undefined) : undefined;
-    return (await runOn(context, host, call, io).catch((error: unknown) => {
+    const io = call.command === 'cat' ? (context.io ?? undefined) : undefined;
+    return await runOn(context, host, call, io).catch((error: unknown) => {
       throw explainOldRelease(error, host.name, directory);
-    })) as Answer;
+    });
   }
   try {
     return await read(directory, host.name);

@@ -41,7 +41,7 @@ export async function listSnapshots(
   const call = callOf('storage/snapshots', params);
   const { answers, unheard } = await askHosts(context, others, call, answerWaitMs);
   const merged = new Map<string, SnapshotRow>();
-  for (const row of [...own, ...(answers as SnapshotsAnswer[]).flatMap((one) => one.snapshots)]) {
+  for (const row of [...own, ...answers.flatMap((one) => one.snapshots)]) {
     const { reason = 'replication', hosts = [] } = merged.get(row.id) ?? {};
     merged.set(row.id, {
       ...row,

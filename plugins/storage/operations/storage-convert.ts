@@ -48,7 +48,7 @@ export function convertOperation(tools: HostTools): Operation {
     const work = async (): Promise<ConvertAnswer> =>
       primary.id === node.self.host
         ? { ...answer, isChanged: true, ...(await convert(context, tools, storage, to)) }
-        : ((await runOn(context, primary, call)) as ConvertAnswer);
+        : await runOn(context, primary, call);
     if (given.here) return await work();
     const converted = await withRestart(context, { storage, host: primary }, work);
     await waitForStandbys(context, node, storage, to);
@@ -136,14 +136,9 @@ async function convert(
     const { progress } = plugin.facts().storage.find((row) => row.id === id) ?? {};
     if (progress !== undefined && progress !== shown) context.progress(progress);
     shown = progress;
-    timer = context.clock.setTimer(progressIntervalMs, report);
   };
-  let timer = context.clock.setTimer(0, report);
-  try {
-    await withPluginError(`convert ${name}`, plugin.convert(id, to));
-  } finally {
-    timer.cancel();
-  }
+  const stopReports = context.timers.every(progressIntervalMs, report, 0);
+  await withPluginError(`convert ${name}`, plugin.convert(id, to)).finally(stopReports);
   const aside = asides().find((one) => !before.includes(one));
   return aside === undefined ? {} : { aside };
 }

@@ -27,10 +27,8 @@ export function moveOperation(tools: HostTools): Operation {
     const storage = findStorage(node, name);
     assertMovable(node, storage);
     const host = given.here ? selfHost(node) : hostOf(node, storage, given.host);
-    if (host.id !== node.self.host) {
-      const call = callOf('storage/move', { name, to, dryRun, here: true });
-      return (await runOn(context, host, call)) as StorageMoveAnswer;
-    }
+    if (host.id !== node.self.host)
+      return await runOn(context, host, callOf('storage/move', { name, to, dryRun, here: true }));
     const real = await resolveLinks(to);
     if (
       context.isAdmin !== true &&

@@ -19,6 +19,7 @@ import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = StorageParams<'storage restore'>;
 
@@ -67,10 +68,8 @@ async function runAction(
       : `permanently delete ${formatQuarantined(quarantined)} from ${host.name}; ${copies ?? 'this data may exist nowhere else'}`;
     return { ...answer, plan: [line] };
   }
-  if (host.id !== node.self.host) {
-    const call = { group: 'storage', command, params: { ...answer, here: true } };
-    return (await runOn(context, host, call)) as DiscardAnswer;
-  }
+  if (host.id !== node.self.host)
+    return await runOn(context, host, callOf(`storage/${command}`, { ...answer, here: true }));
   context.progress(`${isRestore ? 'restoring' : 'deleting'} ${quarantined.name}`);
   if (isRestore) await restore(tools, quarantined);
   else await tools.plugin(storageKey).removeAside(quarantined.path, quarantined.name);

@@ -71,10 +71,8 @@ async function take(
   const { name, label } = given;
   const primary = primaryFor(context, storage, given.here);
   if (given.dryRun) return { name, plan: [`take a snapshot of ${name} on ${primary.name}`] };
-  if (primary.id !== nodeOf(context).self.host) {
-    const call = callOf('storage/snapshot', { name, label, here: true });
-    return (await runOn(context, primary, call)) as SnapshotAnswer;
-  }
+  if (primary.id !== nodeOf(context).self.host)
+    return await runOn(context, primary, callOf('storage/snapshot', { name, label, here: true }));
   const taking = tools.plugin(storageKey).takeSnapshot(storage.id, label ?? '');
   const taken = await withPluginError(`take a snapshot of ${name}`, taking);
   return { name, snapshot: snapshotRow({ ...taken, reason: 'manual' }, primary.name) };
@@ -101,8 +99,7 @@ async function remove(
     return { name, snapshot, plan: [`permanently delete ${describe(snapshot)} of ${name}`] };
   const removeOn = async (host: HostView): Promise<void> => {
     if (host.id === node.self.host) return await removeHere(context, tools, storage, snapshot.id);
-    const params = { name, rm: snapshot.id, here: true };
-    await runOn(context, host, callOf('storage/snapshot', params));
+    await runOn(context, host, callOf('storage/snapshot', { name, rm: snapshot.id, here: true }));
   };
   // Delete the snapshot on the primary first, because the primary could otherwise send it to a standby again.
   assertAnswered(primary, unreachable);
@@ -178,7 +175,7 @@ async function rollBack(
   if (primary.id !== node.self.host) {
     const params = { name, to: snapshot.id, here: true };
     const done = await runOn(context, primary, callOf('storage/rollback', params));
-    return { ...(done as RollbackAnswer), snapshot };
+    return { ...done, snapshot };
   }
   context.progress(`stopping the services of ${name} and rolling back`);
   const target = localSnapshot(tools, storage, snapshot.id);

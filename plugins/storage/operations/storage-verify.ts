@@ -103,7 +103,7 @@ async function verifyOn(
   host: HostView,
 ): Promise<VerifiedReplica> {
   const call = callOf('storage/verify', { name, here: true });
-  const [replica] = ((await runOn(context, host, call)) as VerifyAnswer).replicas;
+  const [replica] = (await runOn(context, host, call)).replicas;
   if (replica === undefined) throw new Error(`${host.name} returned no result`);
   return replica;
 }

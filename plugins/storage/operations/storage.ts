@@ -90,7 +90,7 @@ async function initialize(
   if (storage.driver === 'iscsi') {
     const params = { name: storage.name, host: host.name, dryRun: given.dryRun, env: node.env };
     const call = callOf('pool/accept', params);
-    return { hash: null, changed: 0, ...((await context.remote(node.self.host, call)) as object) };
+    return { hash: null, changed: 0, ...(await context.remote(node.self.host, call)) };
   }
   assertMayInitialize(node, storage, host);
   const actions = initializationPlan(node, storage, host);

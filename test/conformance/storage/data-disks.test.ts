@@ -65,7 +65,7 @@ describe.each(['local', 'sync'] as const)('%s storage on the root file system', 
     a.settings = { driver, dataDisk: 'required' };
     await rig.hold(a, 1);
     expect(a.failures[0]?.message).toContain('is on the root file system: mount a data disk');
-    expect([a.running?.groundOf(storageId), existsSync(a.path)]).toEqual(['wrong', false]);
+    expect([a.running?.diskStates()[storageId], existsSync(a.path)]).toEqual(['wrong', false]);
     mountDisk('aaaa/disk');
     await until(() => expect(a.reconciles).toBeGreaterThan(0));
     await rig.hold(a, 1);

@@ -18,6 +18,10 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { whileSpaceLasts } from '../../../plugins/storage/host/disk-space.ts';
 import { get, put, storageId, StorageRig, until, type RigHost } from './two-hosts.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 let rig: StorageRig;
 let mounted: string[];
@@ -99,7 +103,9 @@ describe('replication without enough disk space', () => {
         signal.addEventListener('abort', () => reject(signal.reason as Error));
         writeFileSync(join(disk, 'of somebody else'), Buffer.alloc(31 << 20, 1));
       });
-    await expect(whileSpaceLasts(disk, new AbortController().signal, work)).rejects.toMatchObject({
+    await expect(
+      whileSpaceLasts(timers, disk, new AbortController().signal, work),
+    ).rejects.toMatchObject({
       code: 'DISK_FULL',
     });
   });

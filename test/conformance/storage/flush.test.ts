@@ -8,6 +8,10 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { Flush } from '../../../plugins/storage/host/rsync/flush.ts';
 import { scanFlushed } from '../../../plugins/storage/host/rsync/scan.ts';
 import { MappedWriter } from './mapped.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 let dir: string;
 let file: string;
@@ -75,9 +79,9 @@ test('treats files that change during a flush as unsettled until they are idle',
     if (isWriting) await writer.write('b');
     return flushedMs;
   };
-  expect(await scanFlushed(dir, busy)).toMatchObject({ isSettled: false });
+  expect(await scanFlushed(dir, timers, busy)).toMatchObject({ isSettled: false });
   isWriting = false;
-  expect(await scanFlushed(dir, busy)).toMatchObject({ isSettled: true });
+  expect(await scanFlushed(dir, timers, busy)).toMatchObject({ isSettled: true });
 });
 
 test('follows a directory that is a symlink', async () => {

@@ -17,6 +17,8 @@ import { storagePlugin } from '../../../plugins/storage/host/plugin.ts';
 import type { RunningStorage } from '../../../plugins/storage/host/running-storage.ts';
 import type { StoragePorts, StorageStream } from '../../../plugins/storage/host/ports.ts';
 import { eventually } from '../../await.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 export const storageId = 'ab'.repeat(16) as ObjectId;
 
@@ -116,7 +118,15 @@ export class RigHost {
   }
 
   async start(): Promise<void> {
-    this.running = await storagePlugin(this.#ports()).start(this.#context());
+    const context = this.#context();
+    const running = await storagePlugin(this.#ports()).start(context);
+    const stop = running.stop.bind(running);
+    // Like the daemon, stop the plugin's timers together with the plugin.
+    running.stop = () => {
+      context.timers.stop();
+      return stop();
+    };
+    this.running = running;
   }
 
   async restart(): Promise<void> {
@@ -235,7 +245,9 @@ export class RigHost {
       log: { debug: quiet, info: quiet, warn: quiet, error: quiet },
       stateDir: this.#stateDir,
       requestReconcile: () => void this.reconciles++,
-      publish: (value) => {
+      timers: new Timers(systemClock),
+      reportDamage: quiet,
+      publish: (_topic, value) => {
         this.fact = value as StorageFact;
       },
       blobs: {

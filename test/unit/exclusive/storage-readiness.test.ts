@@ -24,7 +24,9 @@ const view = {
 
 /** Summarizes the instances that the engine is told to run and those that are left alone. */
 function on(ground: BackingDiskState): string {
-  const now = applyStorageReadiness(view, { groundOf: () => ground });
+  const now = applyStorageReadiness(view, {
+    diskStates: () => ({ [view.storage![0]!.id]: ground }),
+  });
   const reported = now.instances.map(
     (one) => `${one.instance} ${one.isEnabled ? one.restart : 'stopped'}`,
   );

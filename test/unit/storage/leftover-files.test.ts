@@ -4,7 +4,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { StoragePaths } from '../../../plugins/storage/host/storage-paths.ts';
-import type { StoragePathsOptions } from '../../../plugins/storage/host/storage-paths.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'trellis-left-'));
 afterEach(() => rmSync(directory, { recursive: true, force: true }));
@@ -18,12 +17,15 @@ test('reports files under an unused storage path until they are deleted', async 
   for (const name of ['former', 'used']) writeFileSync(join(directory, name, 'page'), 'x');
   const file = join(directory, 'places.json');
   writeFileSync(file, JSON.stringify(places));
-  const grounds = new StoragePaths({ file } as StoragePathsOptions);
-  await grounds.scanLeftovers();
-  expect(grounds.leftovers().left).toMatchObject([
+  const paths = new StoragePaths(
+    { stateDir: directory, reportDamage: () => {} } as never,
+    {} as never,
+  );
+  await paths.scanLeftovers();
+  expect(paths.leftovers.left).toMatchObject([
     { storage: 'former', path: join(directory, 'former') },
   ]);
   rmSync(join(directory, 'former'), { recursive: true });
-  await grounds.scanLeftovers();
-  expect(grounds.leftovers()).toEqual({});
+  await paths.scanLeftovers();
+  expect(paths.leftovers).toEqual({});
 });

@@ -16,6 +16,10 @@ import {
   scanAtRest,
   scanTree,
 } from '../../../plugins/storage/host/rsync/scan.ts';
+import { systemClock } from '../../../daemon/clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
+
+const timers = new Timers(systemClock);
 
 let dir: string;
 
@@ -33,14 +37,14 @@ test('treats a file that was just written as unsettled, and an idle one as settl
     },
     { withinMs: 10_000, everyMs: 1 },
   );
-  const rested = await scanAtRest(dir);
+  const rested = await scanAtRest(dir, timers);
   expect(rested.isSettled).toBe(true);
   expect((await scanTree(dir)).fingerprint).toBe(rested.fingerprint);
 });
 
 test('detects every write after a settled scan, even if the size is unchanged', async () => {
   writeFileSync(join(dir, 'row'), '1');
-  const before = await scanAtRest(dir);
+  const before = await scanAtRest(dir, timers);
   writeFileSync(join(dir, 'row'), '2');
   expect((await scanTree(dir)).fingerprint).not.toBe(before.fingerprint);
 });

@@ -1,7 +1,7 @@
 /** Runs `btrfs` and the other programs that snapshot replication needs. */
 import { lstat } from 'node:fs/promises';
-import { launch } from '../../../shared/launcher.ts';
 import { orNull } from '../files.ts';
+import { runTool } from '../../../shared/tools.ts';
 
 /** The default command timeout. Commands that process all of a storage's data have none. */
 const commandTimeoutMs = 600_000;
@@ -24,8 +24,8 @@ export async function run(
 ): Promise<string> {
   const limits = { timeoutMs: commandTimeoutMs, charsMax: outputCharsMax, ...options };
   const { code, stdout, stderr } = await (lock === undefined
-    ? launch(program, args, limits)
-    : launch('flock', ['--no-fork', lock, program, ...args], limits));
+    ? runTool(program, args, limits)
+    : runTool('flock', ['--no-fork', lock, program, ...args], limits));
   options.signal?.throwIfAborted();
   if (code === 0) return stdout;
   const lines = stderr.split('\n').filter((line) => line !== '' && !line.startsWith('Chroot to'));
@@ -39,8 +39,8 @@ export function runScript(script: string, args: readonly string[]): Promise<stri
 }
 
 /** Flushes the file system that contains `path` to disk. */
-export async function syncFileSystem(path: string): Promise<void> {
-  await run(['sync', '-f', path]);
+export async function syncFileSystem(path: string, timeoutMs = commandTimeoutMs): Promise<void> {
+  await run(['sync', '-f', path], { timeoutMs });
 }
 
 /** Takes a btrfs snapshot, which is on disk when this resolves. */

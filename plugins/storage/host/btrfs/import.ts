@@ -8,7 +8,7 @@ import { isSubvolume, noTimeoutMs, run, syncFileSystem } from './commands.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { bytesIn } from '../../../shared/disk-usage.ts';
 
-interface Parts extends Pick<StorageParts, 'stopped'> {
+interface Parts extends Pick<StorageParts, 'context' | 'stopped'> {
   readonly status: { progress: string | null };
 }
 
@@ -26,24 +26,14 @@ export async function prepareImport(source: string, subvolumes: Subvolumes): Pro
 /** Copies the files once while services are still writing, so that little is left to copy once they are stopped. */
 export async function copyFirstPass(parts: Parts, source: string, target: string): Promise<void> {
   parts.status.progress = `copying ${formatBytes(await bytesIn(source))} of files`;
-  await whileSpaceLasts(target, parts.stopped, (signal) =>
-    run(['sh', '-c', tolerateChanges, 'sh', ...rsyncArguments(source, target)], {
-      signal,
-      timeoutMs: noTimeoutMs,
-    }),
-  );
+  await runCopy(parts, ['sh', '-c', tolerateChanges, 'sh'], source, target);
 }
 
 /** Makes `target` identical to `source`, verifies it by checksum, and flushes it to disk. */
 export async function copyVerified(parts: Parts, source: string, target: string): Promise<void> {
-  const { status, stopped } = parts;
+  const { status } = parts;
   const rsync = (options: readonly string[]): Promise<string> =>
-    whileSpaceLasts(target, stopped, (signal) =>
-      run(['rsync', ...options, ...rsyncArguments(source, target)], {
-        signal,
-        timeoutMs: noTimeoutMs,
-      }),
-    );
+    runCopy(parts, ['rsync', ...options], source, target);
   const compare = (): Promise<string> => rsync(['--checksum', '--dry-run', '--out-format=%n']);
   status.progress = 'copying files';
   await rsync([]);
@@ -58,6 +48,9 @@ export async function copyVerified(parts: Parts, source: string, target: string)
   await syncFileSystem(target);
 }
 
-function rsyncArguments(source: string, target: string): readonly string[] {
-  return [...localOptions, `${source}/`, `${target}/`];
+function runCopy(parts: Parts, rsync: string[], source: string, target: string): Promise<string> {
+  const command = [...rsync, ...localOptions, `${source}/`, `${target}/`];
+  return whileSpaceLasts(parts.context.timers, target, parts.stopped, (signal) =>
+    run(command, { signal, timeoutMs: noTimeoutMs }),
+  );
 }

@@ -228,7 +228,7 @@ export class SnapshotPrimary {
   /** Retries after each new snapshot and finished transfer. False if `holdMs` passes or the standby disconnects first. */
   async #waitFor(attempt: () => boolean, ended: AbortSignal): Promise<boolean> {
     const { snapshotWaitMs = holdMs } = this.#parts.ports;
-    const signal = AbortSignal.any([ended, AbortSignal.timeout(snapshotWaitMs)]);
+    const signal = this.#parts.context.timers.timeout(snapshotWaitMs, ended);
     try {
       while (!attempt()) await once(this.#events, 'change', { signal });
       return true;

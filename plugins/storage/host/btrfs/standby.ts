@@ -56,12 +56,12 @@ export class SnapshotStandby {
 
   /** Receives one snapshot, and returns whether the primary had no newer one. */
   async #pullNext(active: Active, kind: PullKind, signal: AbortSignal): Promise<boolean> {
-    const { status, ports } = this.#parts;
+    const { status, ports, context } = this.#parts;
     const { id, role, epoch, version } = status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     const isLast = kind !== 'routine';
     const request = { id, epoch: active.epoch, isSnapshot: true, isLast, have, args: [] };
-    const stream = withTimeouts(await ports.open(active.host, signal), undefined, signal);
+    const stream = withTimeouts(context.timers, await ports.open(active.host, signal), signal);
     try {
       const messages = stream.messages[Symbol.asyncIterator]();
       this.isWaiting = !isLast;
@@ -101,11 +101,11 @@ export class SnapshotStandby {
     chunks: AsyncIterable<Uint8Array>,
     stop: AbortSignal,
   ): Promise<void> {
-    const { status, pipes } = this.#parts;
+    const { status, pipes, context } = this.#parts;
     if (parent === null) await this.#subvolumes.reserve(status.newestBytes);
     const into = await this.#subvolumes.begin(name);
     try {
-      await whileSpaceLasts(into, stop, (signal) =>
+      await whileSpaceLasts(context.timers, into, stop, (signal) =>
         receiveSnapshot({ into, pipes, signal }, chunks),
       );
       if (!(await isSubvolume(`${into}/files`)))

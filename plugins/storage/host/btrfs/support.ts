@@ -22,23 +22,17 @@ export class SnapshotSupport {
   problem: string | null = null;
   readonly #context: PluginContext;
   readonly #mountProblem: string | null;
-  #timer: NodeJS.Timeout | null = null;
   #checkedMs = 0;
   #lastFailure = '';
 
-  private constructor(context: PluginContext, mountProblem: string | null) {
+  constructor(context: PluginContext, mountProblem: string | null) {
     this.#context = context;
     this.#mountProblem = mountProblem;
   }
 
-  static async start(
-    context: PluginContext,
-    mountProblem: string | null,
-  ): Promise<SnapshotSupport> {
-    const support = new SnapshotSupport(context, mountProblem);
-    await support.check();
-    if (mountProblem === null) support.#schedule();
-    return support;
+  async start(): Promise<void> {
+    await this.check();
+    if (this.#mountProblem === null) this.#context.timers.loop(growIntervalMs, () => this.#tick());
   }
 
   async check(): Promise<void> {
@@ -47,15 +41,6 @@ export class SnapshotSupport {
     this.problem = this.#mountProblem ?? (await btrfsProblem());
     if (before !== null && this.problem === null)
       this.#context.requestReconcile('this host now supports snapshots');
-  }
-
-  stop(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
-  }
-
-  #schedule(): void {
-    this.#timer = setTimeout(() => void this.#tick(), growIntervalMs);
   }
 
   async #tick(): Promise<void> {
@@ -69,7 +54,6 @@ export class SnapshotSupport {
       if (reason !== this.#lastFailure) log.warn('storage.pool-not-grown', { reason });
       this.#lastFailure = reason;
     }
-    if (this.#timer !== null) this.#schedule();
   }
 }
 

@@ -3,12 +3,10 @@
  * starts a "remote shell" to reach the other side, which here is a short script that connects its pipes to this
  * process.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
 import type { Duplex } from 'node:stream';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CopyError, copyFailed } from '../copy-error.ts';
-import { withTimeouts } from '../stream-timeouts.ts';
 import type { StorageStream } from '../ports.ts';
 import {
   bytesPart,
@@ -21,6 +19,8 @@ import {
   type CopyEnd,
   type CopyRequest,
 } from '../wire.ts';
+import { killedExit, missingExit, plainEnv } from '../programs.ts';
+import { startProgram, type StartedProgram } from '../../../shared/start-program.ts';
 
 /** The relay script's file descriptors for data from and to the other host. */
 const relayIn = 3;
@@ -90,6 +90,7 @@ export async function pull(options: {
   readonly to: string;
   /** A directory whose unchanged files are hard-linked instead of fetched, or copied if it must stay unchanged. */
   readonly basis: Basis | null;
+  /** Opens a stream that has timeouts. */
   readonly open: () => Promise<StorageStream>;
   readonly request: Omit<CopyRequest, 'v' | 'args'>;
   /**
@@ -102,15 +103,12 @@ export async function pull(options: {
   const { relay, to, basis, signal } = options;
   // Use blocking I/O, because the relay is a shell script that cannot handle temporarily full pipes.
   const fixed = [...localOptions, ...senderOptions, '--blocking-io'];
-  const child = spawn(
-    'rsync',
-    [...fixed, ...basisOptions(basis), '-e', relay, 'active:/', `${to}/`],
-    {
-      stdio: ['ignore', 'ignore', 'pipe', 'pipe', 'pipe'],
-      signal,
-      env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
-    },
-  );
+  const args = [...fixed, ...basisOptions(basis), '-e', relay, 'active:/', `${to}/`];
+  const { child } = startProgram('rsync', args, {
+    stdio: ['ignore', 'ignore', 'pipe', 'pipe', 'pipe'],
+    signal,
+    env: plainEnv(),
+  });
   const ended = exitOf(child);
   const errors = collectText(child.stderr);
   try {
@@ -127,14 +125,14 @@ export async function pull(options: {
 }
 
 async function runTransfer(
-  child: ChildProcess,
+  child: StartedProgram['child'],
   ended: Promise<number>,
   options: Parameters<typeof pull>[0],
 ): Promise<CopyEnd> {
   const [incoming, outgoing] = [child.stdio[relayIn], child.stdio[relayOut]] as [Duplex, Duplex];
   const chunks = outgoing[Symbol.asyncIterator]() as AsyncIterator<Buffer>;
   const { args, rest } = await readArgs(chunks);
-  const stream = withTimeouts(await options.open());
+  const stream = await options.open();
   // Stop waiting for the other host if the local rsync fails.
   void ended.then((exit) => {
     // These exit codes mean that the pass completed, and the primary's final message has the details.
@@ -202,19 +200,12 @@ export async function serve(
 ): Promise<{ exit: number; why: string }> {
   const args = senderArgs(request.args, path);
   if (args === null) return { exit: 1, why: "the standby's rsync sent unsupported arguments" };
-  const child = spawn('rsync', [...args], {
-    stdio: ['pipe', 'pipe', 'pipe'],
-    signal: stream.ended,
-    env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
-  });
+  const { child } = startProgram('rsync', args, { signal: stream.ended, env: plainEnv() });
   const ended = exitOf(child);
   const errors = collectText(child.stderr);
-  const [input, output] = [child.stdin, child.stdout];
-  input.on('error', () => undefined);
-  const fed = feed(messages, input);
   // Stop rsync if the stream fails. The stream's `ended` signal reports that too.
-  fed.catch(() => child.kill('SIGKILL'));
-  for await (const chunk of output) await stream.send(bytesPart(chunk as Buffer));
+  feed(messages, child.stdin).catch(() => child.kill('SIGKILL'));
+  for await (const chunk of child.stdout) await stream.send(bytesPart(chunk as Buffer));
   const exit = await ended;
   return { exit, why: exit === 0 ? '' : errors() || describeRsyncExit(exit) };
 }
@@ -266,25 +257,26 @@ function write(out: NodeJS.WritableStream, bytes: Uint8Array): Promise<void> {
   });
 }
 
-function exitOf(child: ChildProcess): Promise<number> {
+/** Does not wait for the pipes to close, because the relay keeps them open until this process closes its ends. */
+function exitOf(child: StartedProgram['child']): Promise<number> {
   return new Promise((resolve) => {
     // A failed spawn or an abort is reported as an error, and a killed process has a null exit code.
-    child.on('error', () => resolve(127));
-    child.on('exit', (code) => resolve(code ?? 137));
+    child.on('error', () => resolve(missingExit));
+    child.on('exit', (code) => resolve(code ?? killedExit));
   });
 }
 
-function collectText(stream: NodeJS.ReadableStream | null): () => string {
+/** Keeps the start of the error output, which names the cause. */
+function collectText(stream: NodeJS.ReadableStream): () => string {
   let text = '';
-  stream?.on('data', (chunk: Buffer) => {
-    if (text.length < errorCharsMax) text += chunk.toString();
+  stream.on('data', (chunk: string) => {
+    if (text.length < errorCharsMax) text += chunk;
   });
   return () => text.trim().slice(0, errorCharsMax);
 }
 
-/** Describes an rsync exit code. 127 is the shell's code for "command not found". */
 export function describeRsyncExit(exit: number | null): string {
-  return exit === 127
+  return exit === missingExit
     ? 'rsync is not installed on one of the hosts; run `trellis doctor` there for install instructions'
     : `rsync exited with code ${exit}`;
 }

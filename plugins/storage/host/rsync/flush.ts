@@ -6,21 +6,19 @@
  * A file system that never flushes (tmpfs) updates the timestamp only once, so mapped files there are only copied when
  * their timestamps change.
  */
-import { execFile } from 'node:child_process';
 import { constants } from 'node:fs';
 import { open } from 'node:fs/promises';
-import { promisify } from 'node:util';
 import { stampStepMs } from './scan.ts';
 import { orNull } from '../files.ts';
+import { programOutput } from '../../../shared/start-program.ts';
+import { plainEnv } from '../programs.ts';
+import { noTimeoutMs, syncFileSystem } from '../btrfs/commands.ts';
 
 /** The maximum number of changed files to flush individually. With more, flushing the whole file system is faster. */
 const filesMax = 32;
 const namesBytesMax = filesMax * 4_096;
 /** Limits concurrent flushes, so that a slow disk does not block the daemon's other file operations. */
 const parallelMax = 2;
-
-const run = promisify(execFile);
-const env = { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' };
 
 export class Flush {
   readonly #root: string;
@@ -38,7 +36,7 @@ export class Flush {
   async run(): Promise<number> {
     const beganMs = Date.now() - stampStepMs;
     const paths = await this.#changed(beganMs);
-    if (paths === null || paths.length > filesMax) await run('sync', ['-f', this.#root], { env });
+    if (paths === null || paths.length > filesMax) await syncFileSystem(this.#root, noTimeoutMs);
     else
       for (let from = 0; from < paths.length; from += parallelMax)
         await Promise.all(paths.slice(from, from + parallelMax).map(writeBack));
@@ -55,13 +53,9 @@ export class Flush {
     const tests = ['-type', 'f', '-newerct', newer];
     // The trailing slash makes `find` follow the root if it is a symbolic link.
     const args = [`${this.#root}/`, '-ignore_readdir_race', ...tests, '-print0'];
-    try {
-      const options = { encoding: 'buffer', maxBuffer: namesBytesMax, env } as const;
-      return pathsOf((await run('find', args, options)).stdout);
-    } catch {
-      // There are too many files, or some are unreadable. Fall back to `sync`, which reports any real problem.
-      return null;
-    }
+    const found = await programOutput('find', args, { bytesMax: namesBytesMax, env: plainEnv() });
+    // If there are too many files, or some are unreadable, fall back to `sync`, which reports any real problem.
+    return found.code === 0 ? pathsOf(found.stdout) : null;
   }
 }
 

@@ -41,6 +41,7 @@ export class RsyncPrimary {
       from: layout.path,
       to: layout.snapshot,
       bytes: () => status.bytes,
+      timers: context.timers,
       monotonicMs: () => context.clock.monotonicMs(),
       pause: (maxMs) => ports.pause(status.desired.id, maxMs),
       flush: () => this.#flushed(),
@@ -57,14 +58,15 @@ export class RsyncPrimary {
    * could change again without a new timestamp, so the next scan assigns another version in any case.
    */
   async look(
-    scan: (root: string) => Promise<Scan> = scanTree,
+    scan: typeof scanAtRest = (root) => scanTree(root),
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
     // Only the primary may assign version numbers. Otherwise an old replica would look like a new one.
     if (this.#status.state.role !== 'active')
       throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
-    const beganMs = this.#parts.context.clock.monotonicMs();
+    const { clock, timers } = this.#parts.context;
+    const beganMs = clock.monotonicMs();
     await this.recognition.look();
-    const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path);
+    const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path, timers);
     this.#busy = busy;
     this.#status.bytes = bytes;
     this.#status.isLost = false;
@@ -121,8 +123,8 @@ export class RsyncPrimary {
     messages: AsyncIterator<Uint8Array>,
   ): Promise<void> {
     let wallMs: number | null = null;
-    const scan = async (root: string): Promise<Scan> => {
-      const found = await scanFlushed(root, () => this.#flushed());
+    const scan: typeof scanAtRest = async (root, timers) => {
+      const found = await scanFlushed(root, timers, () => this.#flushed());
       wallMs = found.flushedMs;
       return found;
     };

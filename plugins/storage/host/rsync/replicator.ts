@@ -2,8 +2,6 @@
  * Replicates a plain directory with rsync. This is the fallback for hosts without btrfs, and the method for storage
  * that predates snapshots.
  */
-import { execFile } from 'node:child_process';
-import { promisify } from 'node:util';
 import { reasonOf } from '../../../shared/reason.ts';
 import type { DirectoryIdentity } from '../directory-identity.ts';
 import type { PullKind, IncomingRequest, Replicator, StorageParts } from '../replicator.ts';
@@ -11,6 +9,7 @@ import { intervalMsOf, type Active } from '../storage-status.ts';
 import { RsyncPrimary } from './primary.ts';
 import { scanAtRest } from './scan.ts';
 import { RsyncStandby } from './standby.ts';
+import { noTimeoutMs, syncFileSystem } from '../btrfs/commands.ts';
 
 /**
  * The longest delay between scans. Large trees are scanned less often, but not so rarely that their replicas count as
@@ -103,7 +102,7 @@ export class RsyncReplicator implements Replicator {
   async #writeBack(epoch: number): Promise<void> {
     const { status, layout, context, alone, stopped } = this.#parts;
     try {
-      await promisify(execFile)('sync', ['-f', layout.copy]);
+      await syncFileSystem(layout.copy, noTimeoutMs);
       await alone(async () => {
         const { role, epoch: now } = status.state;
         // Do nothing if a newer replica has replaced the flushed one in the meantime.

@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, utimes } from 'node:fs/promises';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { orNull } from '../files.ts';
+import type { Timers } from '../../../timers.ts';
 
 /** The maximum number of entries per storage. With more, scanning once a second would be too expensive. */
 const entriesMax = 200_000;
@@ -71,23 +71,24 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
 }
 
 /** Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again. */
-export async function scanAtRest(root: string): Promise<Scan> {
+export async function scanAtRest(root: string, timers: Timers): Promise<Scan> {
   const scan = await scanTree(root);
   if (scan.isSettled) return scan;
-  await sleep(stampStepMs + 1);
+  await timers.pause(stampStepMs + 1);
   return await scanTree(root);
 }
 
 /** Like `scanAtRest`, but flushes first so that memory-mapped writes are covered too. */
 export async function scanFlushed(
   root: string,
+  timers: Timers,
   flush: () => Promise<number>,
 ): Promise<Scan & { readonly flushedMs: number }> {
   for (let isLast = false; ; isLast = true) {
     const flushedMs = await flush();
     const scan = await scanTree(root, flushedMs);
     if (scan.isSettled || isLast) return { ...scan, flushedMs };
-    await sleep(stampStepMs + 1);
+    await timers.pause(stampStepMs + 1);
   }
 }
 

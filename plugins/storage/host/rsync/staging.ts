@@ -3,14 +3,14 @@
  * run, and once more while they are paused, which only covers the latest writes. All standbys replicate from it at
  * their own speed, so the services pause only once and only for a local copy.
  */
-import { spawn } from 'node:child_process';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { CopyError, copyFailed } from '../copy-error.ts';
 import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts';
 import { isRetryable, localOptions } from './copy.ts';
 import { invalidateRecentFiles } from './scan.ts';
+import { killedExit, missingExit, startGroup } from '../programs.ts';
+import type { Timers } from '../../../timers.ts';
 
 /** The initial limit for pausing services. It doubles after a pause turns out to be too short, as on a busy host. */
 const pauseMsMin = 500;
@@ -22,8 +22,6 @@ export const stampMsMax = 1_000;
  * pauses them, does not allow more frequent pauses.
  */
 export const freshMs = 2_100;
-/** The exit code of an rsync pass that was killed for taking too long. */
-const tooLateExit = 137;
 /** The timeout for the pass while services are running. It is long because the first copy may be large. */
 const openPassMsMax = 3_600_000;
 
@@ -33,6 +31,7 @@ export interface StagingOptions {
   readonly to: string;
   /** Returns the last measured size of the data. */
   readonly bytes: () => number;
+  readonly timers: Timers;
   readonly monotonicMs: () => number;
   /** See `StoragePorts.pause`. */
   readonly pause: (maxMs: number) => Promise<(() => Promise<boolean>) | null>;
@@ -107,7 +106,7 @@ export class StagingCopy {
   }
 
   async #make(): Promise<void> {
-    const { to } = this.#options;
+    const { to, timers } = this.#options;
     while (this.#readers > 0) await new Promise<void>((resolve) => this.#whenFree.push(resolve));
     this.#version = null;
     // Discard a copy left by an earlier process, which may have stopped in the middle of a pass.
@@ -119,7 +118,7 @@ export class StagingCopy {
     this.#isTrusted = true;
     try {
       await assertFreeSpace(to, 0);
-      await whileSpaceLasts(to, this.#stop.signal, (signal) => this.#copy(signal));
+      await whileSpaceLasts(timers, to, this.#stop.signal, (signal) => this.#copy(signal));
     } catch (error) {
       // Free the space, which the services need more than a partial copy does.
       if (error instanceof NoRoomError) await this.#remove();
@@ -154,8 +153,8 @@ export class StagingCopy {
   async #whilePaused(
     pass: (version: number, pause: { wallMs: number; leftMs: number }) => Promise<number>,
   ): Promise<number> {
-    const { monotonicMs, pause, count, flush } = this.#options;
-    await sleep(Math.max(0, this.#pauseAgainMs - monotonicMs()));
+    const { monotonicMs, pause, count, flush, timers } = this.#options;
+    await timers.pause(Math.max(0, this.#pauseAgainMs - monotonicMs()));
     // Flush now, so that little is left to flush during the pause.
     await flush();
     const pauseMs = this.#pauseMs;
@@ -171,7 +170,7 @@ export class StagingCopy {
     const pausedWallMs = Date.now();
     let version = 0;
     let isComplete = false;
-    let exit = tooLateExit;
+    let exit = killedExit;
     try {
       version = await count();
       await flush();
@@ -186,7 +185,7 @@ export class StagingCopy {
     this.#pauseMs = Math.min(pauseMsMax, Math.max(pauseMsMin, Math.ceil(nextMs)));
     this.#takenMs = monotonicMs();
     if (isComplete) return version;
-    const isLate = exit === 0 || exit === tooLateExit;
+    const isLate = exit === 0 || exit === killedExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
     const why = isLate
       ? `cannot copy the changes within the ${pauseMs} ms for which the services may be paused`
@@ -194,34 +193,14 @@ export class StagingCopy {
     throw copyFailed(why);
   }
 
-  /** Runs one rsync pass and returns its exit code, or `tooLateExit` on a timeout. */
+  /** Runs one rsync pass and returns its exit code, or `killedExit` on a timeout. None of its processes writes afterward. */
   async #pass(maxMs: number, signal: AbortSignal): Promise<number> {
-    const { from, to } = this.#options;
-    const limit = AbortSignal.any([AbortSignal.timeout(maxMs), signal]);
-    const exit = await runRsync([...localOptions, `${from}/`, `${to}/`], limit);
+    const { from, to, timers } = this.#options;
+    const args = [...localOptions, `${from}/`, `${to}/`];
+    const { ended, kill } = startGroup('rsync', args, 'ignore', signal);
+    await timers.within(maxMs, ended, kill);
+    const exit = await ended;
     signal.throwIfAborted();
-    return exit;
+    return exit.code ?? (exit.signal === null ? missingExit : killedExit);
   }
-}
-
-/** Runs rsync. When this resolves, none of its processes are still writing. */
-function runRsync(args: readonly string[], signal: AbortSignal): Promise<number> {
-  const child = spawn('rsync', [...args], {
-    stdio: 'ignore',
-    // Use a separate process group, so that all of rsync's processes can be killed together.
-    detached: true,
-    env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
-  });
-  const kill = (): void => {
-    if (child.pid !== undefined && child.exitCode === null) process.kill(-child.pid, 'SIGKILL');
-  };
-  if (signal.aborted) kill();
-  signal.addEventListener('abort', kill, { once: true });
-  return new Promise((resolve) => {
-    child.on('error', () => resolve(127));
-    child.on('exit', (code) => {
-      signal.removeEventListener('abort', kill);
-      resolve(code ?? tooLateExit);
-    });
-  });
 }

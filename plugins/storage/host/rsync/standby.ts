@@ -13,6 +13,7 @@ import type { CopyRequest } from '../wire.ts';
 import { pull } from './copy.ts';
 import { invalidateRecentFiles, scanTree } from './scan.ts';
 import { freshMs, stampMsMax } from './staging.ts';
+import { withTimeouts } from '../stream-timeouts.ts';
 
 /**
  * How many times rsync tries to copy the live data before the standby asks the primary to pause its services and make a
@@ -47,7 +48,8 @@ export class RsyncStandby {
     try {
       await mkdir(this.#layout.next, { recursive: true, mode: 0o700 });
       await this.#checkFreeSpace();
-      const { version, atMs } = await whileSpaceLasts(this.#layout.next, stop, (signal) =>
+      const { timers } = this.#parts.context;
+      const { version, atMs } = await whileSpaceLasts(timers, this.#layout.next, stop, (signal) =>
         this.#passes(active, isLast, signal),
       );
       this.#wasDiskFull = false;
@@ -118,16 +120,17 @@ export class RsyncStandby {
     kind: Pick<CopyRequest, 'isSnapshot' | 'isLast'>,
     signal: AbortSignal,
   ): Promise<number | null> {
+    const { context, ports, relay } = this.#parts;
     const { role, epoch, version } = this.#status.state;
     const have = role === 'copy' && epoch === active.epoch ? version : 0;
     let beganWallMs: number | null = null;
     let copied: number | null = null;
     try {
       const end = await pull({
-        relay: this.#parts.relay,
+        relay,
         to: this.#layout.next,
         basis: await this.#layout.basis(this.#status.state),
-        open: () => this.#parts.ports.open(active.host, signal),
+        open: async () => withTimeouts(context.timers, await ports.open(active.host, signal)),
         request: { id: this.#status.desired.id, epoch: active.epoch, ...kind, have },
         onBegin: (wallMs) => (beganWallMs = wallMs),
         signal,

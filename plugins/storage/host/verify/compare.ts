@@ -92,12 +92,12 @@ function manifestWriter(
 }
 
 async function fetchManifest(
-  { ports }: StorageParts,
+  { context, ports }: StorageParts,
   request: VerifyRequest,
   sink: (chunk: Buffer) => Promise<void>,
   { active, signal }: CompareOptions,
 ): Promise<CopyEnd> {
-  const stream = withTimeouts(await ports.open(active.host, signal), undefined, signal);
+  const stream = withTimeouts(context.timers, await ports.open(active.host, signal), signal);
   try {
     const messages = stream.messages[Symbol.asyncIterator]();
     await stream.send(jsonPart(request));

@@ -6,8 +6,8 @@
  * - `m TYPE MODE UID GID ./PATH//LINK` for each entry. A path never contains `//`.
  * - `t SIZE MTIME ./PATH` for each file, taken after its checksum.
  */
-import { spawn } from 'node:child_process';
 import { dirname } from 'node:path';
+import { killedExit, startGroup } from '../programs.ts';
 
 const manifestScript = `cd "$1" || exit 2
 find . -ignore_readdir_race -type f -exec sha256sum -z {} +
@@ -100,32 +100,16 @@ async function runAtLowPriority(
   sink: Sink,
   signal: AbortSignal,
 ): Promise<ScriptResult> {
-  signal.throwIfAborted();
-  const child = spawn('nice', [...lowPriority, 'sh', '-c', script, 'sh', ...args], {
-    stdio: ['ignore', 'pipe', 'pipe'],
-    // Use a separate process group, so that the script can be killed together with its programs.
-    detached: true,
-    env: { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' },
-  });
-  let errors = '';
-  child.stderr.on('data', (chunk: Buffer) => {
-    errors = (errors + chunk.toString()).slice(0, errorCharsMax);
-  });
-  child.on('error', (error) => (errors = error.message));
-  const closed = new Promise<number | null>((resolve) => child.on('close', resolve));
-  const kill = (): void => {
-    const isRunning = child.exitCode === null && child.signalCode === null;
-    if (child.pid !== undefined && isRunning) process.kill(-child.pid, 'SIGKILL');
-  };
-  signal.addEventListener('abort', kill, { once: true });
+  const words = [...lowPriority, 'sh', '-c', script, 'sh', ...args];
+  const { child, ended, kill } = startGroup('nice', words, 'pipe', signal);
   try {
     for await (const chunk of child.stdout) await sink(chunk as Buffer);
-    const exit = (await closed) ?? 137;
+    const { code, stderr } = await ended;
     signal.throwIfAborted();
+    const [exit, errors] = [code ?? killedExit, stderr.slice(0, errorCharsMax)];
     return { exit, why: errors.trim().replaceAll('\n', '; ') || `exit code ${exit}` };
   } finally {
-    signal.removeEventListener('abort', kill);
     kill();
-    await closed;
+    await ended;
   }
 }

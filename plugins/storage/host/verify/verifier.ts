@@ -2,8 +2,7 @@
  * Verifies this host's replica of one storage, weekly and on request. A replica that differs is quarantined, because the
  * primary may be the damaged side. The host then has no replica until replication has copied all data again.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-import type { Verification } from '../../../../crdt/facts/storage-fact.ts';
+import { type Verification, verificationShape } from '../../../../crdt/facts/storage-fact.ts';
 import { oneAtATime } from '../../../shared/one-at-a-time.ts';
 import { reasonOf } from '../../../shared/reason.ts';
 import { SnapshotReplicator } from '../btrfs/replicator.ts';
@@ -13,7 +12,12 @@ import type { Active } from '../storage-status.ts';
 import type { VerifyRequest } from '../wire.ts';
 import { compareReplica, type Comparison } from './compare.ts';
 import { serveManifest } from './primary.ts';
-import { readVerifyRecord, writeVerifyRecord, type VerifyRecord } from './record.ts';
+import { z } from 'zod';
+import { join } from 'node:path';
+import type { Parsed } from '../../../../crdt/shapes.ts';
+import { defineState, readState } from '../../../shared/state.ts';
+import { writeDurably } from '../../../shared/atomic-file.ts';
+import { workDirectory } from '../files.ts';
 
 const hourMs = 3_600_000;
 const firstDelayMs = 24 * hourMs;
@@ -25,6 +29,23 @@ const fileCharsMax = 200;
 const pollMs = 200;
 /** How long a request waits for a repair whose transfers fail. Replication keeps trying afterward. */
 const failingMsMax = 60_000;
+
+const recordShape = verificationShape.extend({
+  /** The wall-clock time of the next verification. */
+  dueMs: z.number(),
+  /** The number of attempts that have failed in a row. */
+  failures: z.int().optional(),
+});
+type Stored = Parsed<typeof recordShape>;
+type VerifyRecord = { readonly [Field in keyof Stored]?: Stored[Field] | undefined };
+
+/** Stored next to the storage's state. It may belong to an earlier storage at the path. */
+const verifyState = defineState({
+  name: 'verify.json',
+  shape: z.object({ id: z.string(), record: recordShape }).nullable(),
+  empty: null,
+  ifDamaged: 'recompute',
+});
 
 export interface VerifyOptions {
   readonly signal: AbortSignal;
@@ -53,7 +74,8 @@ export class Verifier {
   constructor(parts: StorageParts, replicator: () => Replicator) {
     this.#parts = parts;
     this.#replicator = replicator;
-    this.#record = readVerifyRecord(parts.layout.path, parts.status.desired.id);
+    const stored = readState(verifyState, { stateDir: workDirectory(parts.layout.path) });
+    this.#record = stored?.id === parts.status.desired.id ? stored.record : null;
   }
 
   row(): Verification {
@@ -141,7 +163,7 @@ export class Verifier {
       failingMs = status.fault === null ? 0 : failingMs + pollMs;
       if (failingMs > failingMsMax) throw new Error(`${status.fault}`);
       onProgress(`copying the replica again: ${status.fault ?? status.progress ?? 'in progress'}`);
-      await delay(pollMs, null, { signal });
+      await this.#parts.context.timers.sleep(pollMs, signal);
     }
   }
 
@@ -158,7 +180,7 @@ export class Verifier {
       if (!isSame || status.state.role === 'active' || replicator !== this.#replicator())
         moved.abort(new Error('the storage has moved or was converted'));
     };
-    const timer = setInterval(cancelIfMoved, pollMs);
+    const stopWatching = context.timers.every(pollMs, cancelIfMoved);
     try {
       const found = await compareReplica(this.#parts, replicator, { ...options, active, signal });
       await alone(async () => {
@@ -170,7 +192,7 @@ export class Verifier {
       });
       return found;
     } finally {
-      clearInterval(timer);
+      stopWatching();
     }
   }
 
@@ -209,11 +231,12 @@ export class Verifier {
   }
 
   /** Never rejects. If the record cannot be written, the verification is repeated after a restart. */
-  async #save(changes: Partial<VerifyRecord>, waitMs: number): Promise<void> {
+  async #save(changes: VerifyRecord, waitMs: number): Promise<void> {
     const { status, layout, context } = this.#parts;
     this.#record = { ...this.#record, ...changes, dueMs: context.clock.wallMs() + waitMs };
     try {
-      await writeVerifyRecord(layout.path, status.desired.id, this.#record);
+      const text = JSON.stringify({ v: 1, id: status.desired.id, record: this.#record });
+      await writeDurably(join(workDirectory(layout.path), verifyState.name), `${text}\n`);
     } catch (error) {
       context.log.warn('storage.verification-not-saved', { reason: reasonOf(error) });
     }

@@ -1,0 +1,31 @@
+/** Starts the programs that read or copy a storage's files. */
+import { startProgram } from '../../shared/start-program.ts';
+
+/** The exit codes that a shell reports for a missing and for a killed program. */
+export const [missingExit, killedExit] = [127, 137];
+
+/** Keeps the daemon's variables and locale from changing what a program does or prints. */
+export function plainEnv(): Record<string, string> {
+  return { PATH: process.env['PATH'] ?? '', LC_ALL: 'C' };
+}
+
+/** Starts a program in its own process group, so that `kill` and the signal also stop its children. */
+export function startGroup(
+  program: string,
+  args: readonly string[],
+  output: 'pipe' | 'ignore',
+  signal: AbortSignal,
+) {
+  signal.throwIfAborted();
+  const { child, ended } = startProgram(program, args, {
+    stdio: ['ignore', output, output],
+    detached: true,
+    env: plainEnv(),
+  });
+  const kill = (): void => {
+    const isRunning = child.exitCode === null && child.signalCode === null;
+    if (child.pid !== undefined && isRunning) process.kill(-child.pid, 'SIGKILL');
+  };
+  signal.addEventListener('abort', kill);
+  return { child, kill, ended: ended.finally(() => signal.removeEventListener('abort', kill)) };
+}
