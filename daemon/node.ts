@@ -80,7 +80,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   readonly #eventLog: EventLog;
   readonly #hostList: KnownHosts;
   readonly #others = new Map<string, NodeApi>();
-  readonly #turns: TickScheduler;
+  readonly #ticks: TickScheduler;
   readonly #options: NodeOptions;
   #housekeepingAtMs = 0;
 
@@ -136,7 +136,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
       connected: () => ports.network.connected(),
       nowMs: () => this.#nowMs(),
     });
-    this.#turns = new TickScheduler({
+    this.#ticks = new TickScheduler({
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
@@ -216,7 +216,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   };
   signAsHost: NodeApi['signAsHost'] = (bytes) => this.#options.keys.sign(bytes);
   damages: NodeApi['damages'] = () => this.replica.journal.damages();
-  onChange: NodeApi['onChange'] = (handle) => this.#turns.onChange(handle);
+  onChange: NodeApi['onChange'] = (handle) => this.#ticks.onChange(handle);
 
   // ---- Calls from the rest of the daemon ----
 
@@ -227,7 +227,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
 
   /** Notifies the node that the state of the leases has changed, so that it recomputes what should run. */
   leasesChanged(): void {
-    this.#turns.changed();
+    this.#ticks.changed();
   }
 
   /** Returns the desired state for this host's plugins, or null if no plan has been committed yet. */
@@ -275,20 +275,20 @@ export class TrellisNode extends EnvNode implements NodeApi {
     network.onPeer((peer, isConnected) => this.#onPeer(peer, isConnected));
     for (const peer of network.connected()) this.#onPeer(peer, true);
     this.exclusions.tell();
-    this.#turns.run();
+    this.#ticks.run();
   }
 
   /** Stops the node and saves the documents to speed up the next start. Nothing is sent or received afterwards. */
   stop(): void {
     this.replica.saveDocuments(true);
-    this.#turns.stop();
+    this.#ticks.stop();
     this.#eventLog.stop();
   }
 
   // ---- External events ----
 
   #onFrame(from: NodeId, frame: Uint8Array): void {
-    if (this.#turns.isStopped) return;
+    if (this.#ticks.isStopped) return;
     const nowMs = this.#nowMs();
     const message = decodeMessage(this.clusterId, frame);
     if ('rejected' in message) {
@@ -309,15 +309,15 @@ export class TrellisNode extends EnvNode implements NodeApi {
       this.membership.heard(from, nowMs);
       this.replica.onMessage(from, message);
     }
-    this.#turns.reschedule();
+    this.#ticks.reschedule();
   }
 
   #onPeer(peer: NodeId, isConnected: boolean): void {
-    if (this.#turns.isStopped) return;
+    if (this.#ticks.isStopped) return;
     this.membership.onConnection(peer, isConnected, this.#nowMs());
     this.replica.sync.onPeer(peer, isConnected);
-    this.#turns.changed();
-    this.#turns.reschedule();
+    this.#ticks.changed();
+    this.#ticks.reschedule();
   }
 
   #onReplica(
@@ -332,8 +332,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
     }
     if (doc !== undefined) this.#hostList.documentChanged(doc, touched ?? null);
     this.#hostList.changed();
-    this.#turns.changed();
-    this.#turns.reschedule();
+    this.#ticks.changed();
+    this.#ticks.reschedule();
   }
 
   #onStatus(change: StatusChange): void {
@@ -352,7 +352,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
         details: { peer: host.name },
       });
     }
-    this.#turns.changed();
+    this.#ticks.changed();
   }
 
   // ---- Timers ----
@@ -369,7 +369,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
       if (this.replica.facts.isHeartbeatDue(nowMs))
         this.publishFact(heartbeatTopic, Math.round(nowMs));
     }
-    if (this.planning.evaluate(nowMs)) this.#turns.changed();
+    if (this.planning.evaluate(nowMs)) this.#ticks.changed();
   }
 
   #nextDeadlineMs(): number {

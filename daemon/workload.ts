@@ -404,7 +404,7 @@ export class Workload {
         failure: failure.code,
         reason: failure.message,
       });
-    const disks = JSON.stringify(this.#storage?.grounds());
+    const disks = JSON.stringify(this.#storage?.diskStates());
     if (disks !== this.#storageLocations) this.#reconciler?.request();
     this.#storageLocations = disks;
     if (plugin === dockerKey && this.#docker !== null) {

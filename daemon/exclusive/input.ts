@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import { readInventoryFact, inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { copySetOf } from './copy-sets.ts';
@@ -165,7 +166,7 @@ function isFounder(node: TrellisNode, facts: readonly HostLeaseFact[]): boolean 
 }
 
 /** Returns the host's load from 0 to 1, as the higher of its CPU and memory utilization. */
-function readLoad(value: unknown): number | null {
+function readLoad(value: InventoryFact): number | null {
   const { load, processors, memoryBytes, availableBytes } = readInventoryFact(value);
   if (load === null || processors === null || memoryBytes === null || availableBytes === null)
     return null;

@@ -5,7 +5,7 @@
  * is up or failing on the holder. If the holder is lost, all standbys prepare immediately.
  */
 import type { HostId } from '../../crdt/ids.ts';
-import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Holder, LeaseSubject } from '../plan/leases/leases.ts';
 import { reportedInstances } from '../plan/reported.ts';
@@ -24,7 +24,7 @@ export interface StandbyInput {
 export interface Rival {
   readonly name: string;
   /** The container status that the host last published. */
-  readonly docker: unknown;
+  readonly docker: InstancesFact | undefined;
   /** Whether the host has applied the committed plan, so that the container status it published is up to date. */
   readonly isOnPlan: boolean;
 }

@@ -5,7 +5,7 @@
  */
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlacements, type DecidedInputs } from '../../crdt/decided.ts';
-import { readStorageFact } from '../../crdt/facts/storage-fact.ts';
+import { storageTopic } from '../../crdt/facts/storage-fact.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
@@ -139,9 +139,7 @@ export class Planning {
     for (const change of changes) {
       const service = inputs.services.find(({ id }) => id === change.service);
       if (service === undefined || turned.get(service.id)?.isBack !== true) continue;
-      const facts = (this.#options.factsOf?.('storage') ?? []).flatMap(
-        ({ value }) => readStorageFact(value) ?? [],
-      );
+      const facts = this.#options.factsOf?.(storageTopic).map(({ value }) => value) ?? [];
       const warning = migrationWarning(service, change, inputs, facts);
       this.#options.emit({
         kind: 'change.back',

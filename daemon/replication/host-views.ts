@@ -5,7 +5,7 @@
 import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import { readInventoryFact, freeAt, inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
-import type { ReportedInventory } from '../../crdt/facts/inventory-fact.ts';
+import type { ReportedInventory, InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { HostSettings, HostView, Liveness } from '../../crdt/model.ts';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
@@ -101,7 +101,7 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
     isDrained: isDrainedNow(settings, host) || host?.isDraining === true,
     capacity: capacityOf(inventory),
     ...disk,
-    address: addressOf(host?.advertise),
+    address: host === null || host.advertise === '' ? null : host.advertise,
     ...(host === null ? {} : { level: host.level }),
     // If it is unknown which CPU architectures the host can emulate, omit the list, so that the planner does not rule
     // out the host for any image.
@@ -112,7 +112,7 @@ function buildOne(member: MemberEntry, sources: HostViewSources): HostView {
 }
 
 /** Rounds down to whole GiB, because some file systems report a size that varies with their use. */
-function diskOf(inventory: unknown, dataDir: string): Pick<HostView, 'diskBytes'> {
+function diskOf(inventory: InventoryFact | null, dataDir: string): Pick<HostView, 'diskBytes'> {
   const total = freeAt(inventory, dataDir)?.totalBytes;
   return total === undefined ? {} : { diskBytes: total - (total % 2 ** 30) };
 }
@@ -123,11 +123,6 @@ function isDrainedNow(settings: HostSettings | null, host: HostFact | null): boo
   const { boot } = settings.drain ?? {};
   const { bootId = '' } = host ?? {};
   return boot === undefined || bootId === '' || bootId === boot;
-}
-
-/** Accepts only numeric IP addresses, because the value is written into firewall rules and address entries. */
-function addressOf(text: unknown): string | null {
-  return typeof text === 'string' && /^[0-9a-f.:]{2,45}$/i.test(text) ? text : null;
 }
 
 /** Returns the roles from a host's invitation with operator overrides applied. */

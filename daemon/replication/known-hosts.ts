@@ -17,6 +17,7 @@ import {
 } from '../../crdt/environments.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { MemberEntry } from './access/admissions.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface KnownHostsOptions {
   readonly replica: Pick<Replica, 'roster' | 'facts' | 'documents' | 'homeEnv'>;
@@ -187,8 +188,7 @@ export class KnownHosts {
     const { replica, nowMs } = this.#options;
     const view = this.views(env).find((one) => one.id === host);
     if (view === undefined || view.address === null) return null;
-    const fact = replica.facts.get('host', view.node, nowMs());
-    const { apiPort } = fact?.value ?? {};
-    return typeof apiPort === 'number' ? { address: view.address, apiPort } : null;
+    const fact = replica.facts.get(hostTopic, view.node, nowMs());
+    return fact && { address: view.address, apiPort: fact.value.apiPort };
   }
 }

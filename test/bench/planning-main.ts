@@ -136,12 +136,13 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
     leaseHolders: () => new Map(),
     environments: () => ['prod'],
     hosts: () => hosts,
-    fact: (_topic, owner): FactEntry | null => ({
-      owner,
-      topic: 'docker',
-      value: { instances: instances.get(owner) ?? [], atMs: 1_000 },
-      ageMs: 0,
-    }),
+    fact: (_topic, owner) =>
+      ({
+        owner,
+        topic: 'docker',
+        value: { instances: instances.get(owner) ?? [], atMs: 1_000 },
+        ageMs: 0,
+      }) as FactEntry<never>,
   };
   return known as NodeApi;
 }

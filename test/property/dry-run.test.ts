@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { knownLevel } from '../../crdt/levels.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
-import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
+import { type StorageFact, storageTopic } from '../../crdt/facts/storage-fact.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -24,8 +24,8 @@ import { createRevocation } from '../../daemon/trust/revocations.ts';
 import type { KitSession } from '../cluster-kit.ts';
 import { testSize } from '../run/test-size.ts';
 import { TrellisWorld } from '../sim/trellis-world.ts';
-import { runOperation } from '../unit/operations/fake-node.ts';
-import type { RunOptions } from '../unit/operations/fake-node.ts';
+import { runOperation, type RunOptions } from '../unit/operations/fake-node.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 const hostCount = 5;
 
@@ -126,9 +126,8 @@ class Cluster {
     const { storage } = this.node.envView();
     for (const index of this.world.up()) {
       const { node } = this.world.node(index);
-      const reported = node.fact('host', node.self.node)?.value;
-      if (reported !== undefined)
-        node.publishFact('host', { ...(reported as object), plansData: true });
+      const reported = node.fact(hostTopic, node.self.node)?.value;
+      if (reported !== undefined) node.publishFact(hostTopic, { ...reported!, plansData: true });
       const docs = storage.get('docs');
       if (docs === undefined) continue;
       const runs = this.world.engines[index]?.running().includes('wiki-0') === true;
@@ -136,7 +135,7 @@ class Cluster {
       if (runs && (this.#uses.get(index) ?? 0) < Math.max(1, newest))
         this.#uses.set(index, newest + 1);
       const use = this.#uses.get(index) ?? 0;
-      node.publishFact('storage', factOf({ name: 'docs', id: docs.id }, use));
+      node.publishFact(storageTopic, factOf({ name: 'docs', id: docs.id }, use));
     }
     this.world.run({ forMs: 500 });
   }

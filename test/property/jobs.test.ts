@@ -7,8 +7,8 @@ import { expect, test } from 'vitest';
 import type { HostId, NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { JobRun, JobSchedulerOptions } from '../../daemon/exclusive/periodic-tasks.ts';
 import { JobScheduler, jobsTopic } from '../../daemon/exclusive/periodic-tasks.ts';
+import type { JobRun, JobSchedulerOptions } from '../../daemon/exclusive/periodic-tasks.ts';
 import type { HoldOptions, WithLease } from '../../daemon/exclusive/hold.ts';
 import type { FactEntry } from '../../daemon/node-api.ts';
 import type { Clock, Timer } from '../../daemon/ports.ts';
@@ -164,7 +164,8 @@ class Host {
           env: 'prod',
           liveness: host === this || (host.isUp && world.hear(this, host)) ? 'alive' : 'dead',
         })) as HostView[],
-      facts: (topic) => (topic === jobsTopic ? [...this.facts.values()] : []),
+      facts: (topic) =>
+        topic === jobsTopic ? ([...this.facts.values()] as FactEntry<never>[]) : [],
       publishFact: (topic, value) => this.#publish(topic, value),
       emit: ({ kind }) => void world.events.push(kind),
     };

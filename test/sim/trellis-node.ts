@@ -4,7 +4,7 @@
  */
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { knownLevel } from '../../crdt/levels.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { type HostFact, hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../../daemon/errors.ts';
@@ -12,12 +12,13 @@ import type { Config } from '../../daemon/config.ts';
 import type { EditReceipt } from '../../daemon/node-api.ts';
 import { TrellisNode } from '../../daemon/node.ts';
 import { plan } from '../../daemon/plan/plan.ts';
-import { noLeases } from '../../daemon/plan/leases/planning-leases.ts';
-import type { PlanningLeases } from '../../daemon/plan/leases/planning-leases.ts';
+import { noLeases, type PlanningLeases } from '../../daemon/plan/leases/planning-leases.ts';
 import type { SessionSigner } from '../../daemon/replication/replica-options.ts';
 import type { ClusterKit, KitHost, KitSession } from '../cluster-kit.ts';
 import type { Engine } from './sim-engine.ts';
 import type { SimNode, SimPorts } from './world.ts';
+import { instancesTopic } from '../../crdt/facts/instances-fact.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 /** Delay between a change of the desired state and the next reconciliation. */
 const reconcileMs = 50;
@@ -182,8 +183,11 @@ export class TrellisSimNode implements SimNode {
       plan: null,
       isBusy: false,
     };
-    this.node.publishFact('host', fact);
-    this.node.publishFact('inventory', { cpu: { count: 4 }, memory: { totalBytes: 2 ** 33 } });
+    this.node.publishFact(hostTopic, fact);
+    this.node.publishFact<unknown>(inventoryTopic, {
+      cpu: { count: 4 },
+      memory: { totalBytes: 2 ** 33 },
+    });
     ports.log.debug('sim.started', { life });
   }
 
@@ -213,6 +217,6 @@ export class TrellisSimNode implements SimNode {
         if (!wanted.has(name) && !staying.has(name)) engine.remove(name);
       for (const [name, instance] of wanted) engine.start(name, instance);
     }
-    this.node.publishFact('docker', engine.fact());
+    this.node.publishFact(instancesTopic, engine.fact());
   }
 }

@@ -7,15 +7,16 @@ import { TrellisDocument } from '../../crdt/document/document.ts';
 import type { ObjectId, HostId, NodeId, SessionId } from '../../crdt/ids.ts';
 import type { HostSettings, HostView } from '../../crdt/model.ts';
 import { EnvViews } from '../../daemon/replication/env-views.ts';
-import { EventLog } from '../../daemon/replication/event-log.ts';
+import { EventLog, eventsTopic } from '../../daemon/replication/event-log.ts';
 import type { Clock } from '../../daemon/ports.ts';
 import { Introductions } from '../../daemon/member/introductions.ts';
 import { defaultGateway, hasNeighbor } from '../../daemon/net/gateway.ts';
-import type { EventEntry, FactEntry, MemberInfo } from '../../daemon/node-api.ts';
+import type { EventEntry, MemberInfo } from '../../daemon/node-api.ts';
 import { resolvePaths } from '../../daemon/paths.ts';
 import { buildHostViews, effectiveRoles } from '../../daemon/replication/host-views.ts';
 import type { MemberEntry } from '../../daemon/replication/access/admissions.ts';
 import { ManualClock } from './reconcile/manual-clock.ts';
+import { readFact } from '../../crdt/facts/topic.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const [self, peer, outsider] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [
@@ -26,10 +27,10 @@ const [self, peer, outsider] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) 
 
 describe('events', () => {
   const event = { kind: 'x', severity: 'info' as const, text: 'said' };
-  const fact = (owner: NodeId, value: unknown): FactEntry => ({
+  const fact = (owner: NodeId, value: unknown) => ({
     owner,
     topic: 'events',
-    value,
+    value: readFact(eventsTopic, value)!,
     ageMs: 0,
   });
   const hostOf = (owner: NodeId): string | null => (owner === outsider ? null : `of ${owner[0]}`);
@@ -115,7 +116,7 @@ describe('host views', () => {
     buildHostViews({
       members,
       settings: () => settings,
-      fact: (topic) => facts[topic] ?? null,
+      fact: (topic) => readFact(topic, facts[topic]),
       liveness: () => 'alive',
     });
 

@@ -7,7 +7,7 @@ import type { ClusterId, HostId, NodeId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView, Liveness } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
-import type { CommittedPlan } from '../../../daemon/node-api.ts';
+import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import { rolloutsAfter } from '../../../daemon/plan/rollout/rollout-records.ts';
 import type { VersionedSpec } from '../../../daemon/plan/rollout/rollout-goals.ts';
 import { HostReports } from '../../../daemon/plan/host-reports.ts';
@@ -19,9 +19,9 @@ import type { Timer } from '../../../daemon/ports.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import type { Engine } from '../sim-engine.ts';
 import type { SimNode, SimPorts } from '../world.ts';
-import { Gossip } from './gossip.ts';
-import type { MessageTable } from './gossip.ts';
+import { Gossip, type MessageTable } from './gossip.ts';
 import { planOf } from './simple-plan.ts';
+import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 
 /** Delay between a change of the desired state and the next reconciliation. */
 const reconcileMs = 50;
@@ -183,13 +183,13 @@ export class RolloutNode implements SimNode {
       isRefusing: () => false,
       isBehind: () => false,
       isOut: () => false,
-      facts: () => this.gossip.facts('docker'),
+      facts: () => this.gossip.facts('docker') as FactEntry<InstancesFact>[],
       filesOf: () => [],
       hasLivePeer: () => true,
       hasGateway: () => true,
       leases: { ...noLeases, plannerLease: () => this.#options.plannerLease(index) },
       turns: {
-        facts: () => this.gossip.facts('turns'),
+        facts: () => this.gossip.facts('turns') as FactEntry<TurnsFact>[],
         publish: (fact) => {
           this.#options.onSaid?.(fact);
           this.gossip.publish('turns', fact);

@@ -2,6 +2,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
 import { FakeNode } from '../operations/fake-node.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
+import { leaseTopic } from '../../../daemon/exclusive/facts.ts';
 
 const id = '00000000000000bb';
 let node: FakeNode;
@@ -17,7 +19,7 @@ const lease = () => `storage/${node.env}/${id}`;
 function publishSet(host: string, set: object, more: object = {}): void {
   const voters = ids('h1', 'h2', 'h3');
   const config = { env: node.env, n: 0, prevHash: '', generation: 1, voters, ttlMsMax: 10_000 };
-  node.setFact('lease', host, {
+  node.setFact(leaseTopic, host, {
     v: 1,
     leasePort: 1,
     chosen: { config: { ...config, floors: [], floorRest: 0 }, electorate: voters, votes: voters },
@@ -28,7 +30,7 @@ function publishSet(host: string, set: object, more: object = {}): void {
 
 function publishReplica(host: string, row: object): void {
   const replica = { id, name: 'db', state: 'replica', epoch: 3, version: 7, hasReplica: true };
-  node.setFact('storage', host, { v: 1, storage: [{ ...replica, lagMs: 0, ...row }] });
+  node.setFact(storageTopic, host, { v: 1, storage: [{ ...replica, lagMs: 0, ...row }] });
 }
 
 const isInSync = (host: string) => storageFactOf(node, node.host(host))?.storage[0]?.isInSync;

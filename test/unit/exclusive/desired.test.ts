@@ -369,7 +369,13 @@ describe("the guard's desired state", () => {
     (odd) => {
       const theirs = chosen(3, 9);
       const facts = [
-        { host: h2, fact: fact({ chosen: { ...theirs, config: { ...theirs.config, ...odd } } }) },
+        {
+          host: h2,
+          fact: readFact(leaseTopic, {
+            ...fact({}),
+            chosen: { ...theirs, config: { ...theirs.config, ...odd } },
+          })!,
+        },
       ];
       const desired = guardDesired(input({ leaseFacts: facts, ownChosen: chosen(2) }));
       expect([validateDesired(desired), desired.chosen]).toEqual([null, chosen(2)]);

@@ -9,13 +9,13 @@ import type { Service } from '../../../crdt/objects.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { WithLease } from '../../../daemon/exclusive/hold.ts';
 import { JobRunner } from '../../../daemon/jobs/job-runner.ts';
-import { knownRuns, runsTopic } from '../../../daemon/jobs/runs.ts';
-import type { RunRecord } from '../../../daemon/jobs/runs.ts';
+import { knownRuns, runsTopic, type RunRecord } from '../../../daemon/jobs/runs.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import type { CommittedPlan, FactEntry } from '../../../daemon/node-api.ts';
 import { leaseNameOfService } from '../../../daemon/plan/leases/leases.ts';
 import { readText } from '../../../daemon/store/latest-file.ts';
 import { hostOf, inputsOf, serviceOf } from '../../property/plan/plan-arbitraries.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const startMs = Date.parse('2026-12-22T02:59:50Z');
 let dir = '';
@@ -62,8 +62,8 @@ class Host {
         self: { node: this.node, host: this.id },
         committedPlan: () =>
           ({ inputs: inputsOf([job], [hostOf(0)], { env: 'prod' }) }) as unknown as CommittedPlan,
-        facts: (topic) => [...this.heard.values()].filter((fact) => fact.topic === topic),
-        fact: (topic, owner) => this.heard.get(`${topic} ${owner}`) ?? null,
+        facts: (topic) => this.facts(topic),
+        fact: (topic, owner) => this.facts(topic).find((one) => one.owner === owner) ?? null,
         publishFact: (topic, value) => this.hear(this, topic, value),
         emit: ({ text }) => void this.events.push(text),
         leasesChanged: () => {},
@@ -75,6 +75,7 @@ class Host {
       },
       isLeaving: () => this.isLeaving,
       runtime: () => ({ pastLines: () => Promise.resolve([lastLine]) }),
+      reportDamage: (copy) => expect.fail(copy),
       stateDir: join(dir, this.id),
       clock: { monotonicMs: () => wallMs, wallMs: () => wallMs, setTimer: () => ({ cancel() {} }) },
       log: silentLog,
@@ -112,10 +113,12 @@ class Host {
     for (let turn = 0; turn < 20; turn += 1) await Promise.resolve();
   }
 
+  facts<Fact>(topic: Topic<Fact>): FactEntry<Fact>[] {
+    return [...this.heard.values()].filter((fact) => fact.topic === topic) as FactEntry<Fact>[];
+  }
+
   runs(): readonly RunRecord[] {
-    const facts = (topic: string): FactEntry[] =>
-      [...this.heard.values()].filter((fact) => fact.topic === topic);
-    return knownRuns({ facts }).get(job.id) ?? [];
+    return knownRuns(this).get(job.id) ?? [];
   }
 }
 

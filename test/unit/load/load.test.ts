@@ -5,11 +5,9 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { ContainerUsages } from '../../../daemon/load/container-usage.ts';
-import type { ContainerUsage } from '../../../daemon/load/container-usage.ts';
+import { ContainerUsages, type ContainerUsage } from '../../../daemon/load/container-usage.ts';
 import { readHostUsage, ticksIn } from '../../../daemon/load/host-usage.ts';
-import { LoadHistory } from '../../../daemon/load/load-history.ts';
-import type { RunningInstance } from '../../../daemon/load/load-history.ts';
+import { LoadHistory, type RunningInstance } from '../../../daemon/load/load-history.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import type {
   HostLoadAnswer,
@@ -17,7 +15,6 @@ import type {
 } from '../../../daemon/operations/hosts/load-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { loadOperations } from '../../../daemon/operations/hosts/load.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { ManualClock, settled } from '../reconcile/manual-clock.ts';
@@ -152,7 +149,7 @@ describe('host load and service load', () => {
   async function runLoadOperation<T>(
     name: string,
     given: object,
-    remote?: OperationContext['remote'],
+    remote?: (host: string) => Promise<unknown>,
   ): Promise<T> {
     const { history, next } = createHost();
     history.start();

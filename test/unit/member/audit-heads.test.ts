@@ -41,6 +41,7 @@ test('a truncated or rewritten audit log does not replace the recorded heads, ev
   const open = (): AuditHeads =>
     new AuditHeads({
       stateDir,
+      reportDamage: (copy) => expect.fail(copy),
       self: node(0),
       clock: systemClock,
       log: silentLog,

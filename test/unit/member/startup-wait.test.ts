@@ -18,10 +18,10 @@ function world({ isStarted = true } = {}) {
   });
   const facts = new Map<string, unknown>();
   const state = { isGuardKnown: true, seen: 0, members: [member('own', { isSelf: true })] };
-  const entry = (owner: string, value: unknown): FactEntry => ({
+  const entry = (owner: string, value: unknown): FactEntry<never> => ({
     owner: owner as NodeId,
     topic: 'docker',
-    value,
+    value: value as never,
     ageMs: 0,
   });
   const sight = new StartupWait({

@@ -1,16 +1,16 @@
 /** Tests how the parts of a node work together, using complete nodes in the simulator. */
 import { describe, expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
-import { hex } from '../../../crdt/ids.ts';
-import type { Hash, ObjectId } from '../../../crdt/ids.ts';
+import { hex, type Hash, type ObjectId } from '../../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
-import { seal } from '../../../crdt/records.ts';
-import type { SignedBytes } from '../../../crdt/records.ts';
+import { seal, type SignedBytes } from '../../../crdt/records.ts';
 import { makeConfig } from '../../../daemon/config.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
 import { SimCrypto } from '../../sim/sim-crypto.ts';
 import { serviceLeaves, TrellisWorld } from '../../sim/trellis-world.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 const ids = { service: 'a'.repeat(16) as ObjectId, role: 'b'.repeat(16) as ObjectId };
 const crypto = new SimCrypto();
@@ -219,8 +219,8 @@ describe('status facts', () => {
   test('that never change stay on every host while their owner is alive, also on one that restarts', () => {
     const world = worldOf(3, { deadFactRetentionMs: 60_000 });
     const owner = world.kitHosts[0]?.node as never;
-    world.node(0).node.publishFact('weather', { sun: true });
-    const fact = (index: number) => world.node(index).node.fact('weather', owner);
+    world.node(0).node.publishFact('weather' as Topic, { sun: true });
+    const fact = (index: number) => world.node(index).node.fact('weather' as Topic, owner);
     world.run({ forMs: 150_000 });
     expect(fact(1)?.ageMs).toBeGreaterThan(149_000);
     world.restart(2);
@@ -233,8 +233,8 @@ describe('status facts', () => {
   test('age on every host, even after their owner has died, and eventually expire', () => {
     const world = worldOf(3, { deadFactRetentionMs: 60_000 });
     const owner = world.kitHosts[0]?.node as never;
-    world.node(0).node.publishFact('weather', { sun: true });
-    const fact = (index: number) => world.node(index).node.fact('weather', owner);
+    world.node(0).node.publishFact('weather' as Topic, { sun: true });
+    const fact = (index: number) => world.node(index).node.fact('weather' as Topic, owner);
     world.runUntil(() => fact(1) !== null && fact(2) !== null, { withinMs: 2_000 });
     expect(fact(2)).toMatchObject({ value: { sun: true } });
     expect(fact(2)?.ageMs).toBeLessThan(1_000);
@@ -277,9 +277,9 @@ describe('status facts', () => {
       (bytes) => liar.keys.sign(bytes),
     );
     const { node } = world.node(1);
-    const before = node.fact('host', victim.node)?.value;
+    const before = node.fact(hostTopic, victim.node)?.value;
     node.replica.onMessage(liar.node, { t: 'push', f: [[forged, 0]] });
-    expect(node.fact('host', victim.node)?.value).toEqual(before);
+    expect(node.fact(hostTopic, victim.node)?.value).toEqual(before);
     expect(node.replica.facts.rejected).toBe(1);
   });
 });

@@ -27,6 +27,7 @@ import {
 } from '../../property/plan/plan-arbitraries.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 const hosts = [hostOf(0), hostOf(1)];
 const one = { count: { perRole: { min: 1, max: 1 } } };
@@ -40,7 +41,7 @@ function dataOn(host: string, service: Service, paths: readonly string[]): Volum
     keep: (text: string) => void (saved = text),
   };
   const members = [{ id: host, node: host }] as unknown as HostView[];
-  new VolumeData(file).look(members, [{ owner: host, value: { volumes } } as FactEntry]);
+  new VolumeData(file).look(members, [{ owner: host, value: { volumes } } as FactEntry<never>]);
   return new VolumeData(file);
 }
 
@@ -100,7 +101,7 @@ services: { pg: { role: db, image: x, follows: files, mounts: { /files: . }${mor
   const { name: host } = node.hosts().find(({ id }) => id === node.effectivePlacements()[0]!.host)!;
   const volume = { name: 'v', service: 'pg', instance: 'pg-0', path: '/data', isUsed: true };
   const volumes = [{ ...volume, hasData: true }];
-  node.setFact('docker', host, { engine: { state: 'ok' }, instances: [], volumes });
+  node.setFact(instancesTopic, host, { engine: { state: 'ok' }, instances: [], volumes });
 
   expect(unreplicatedVolumeProblems(node)).toMatchObject([
     {

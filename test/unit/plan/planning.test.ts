@@ -3,7 +3,11 @@ import { MemoryDocument } from '../../property/plan/arbitraries.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import { describe, expect, test } from 'vitest';
 import type { ClusterId, Hash, HostId, NodeId, SessionId } from '../../../crdt/ids.ts';
-import type { InstanceFact, VolumeFact } from '../../../crdt/facts/instances-fact.ts';
+import type {
+  InstanceFact,
+  VolumeFact,
+  InstancesFact,
+} from '../../../crdt/facts/instances-fact.ts';
 import type { EnvView, HostView, Liveness } from '../../../crdt/model.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
@@ -122,7 +126,7 @@ class World {
       isRefusing: () => this.isRefusing,
       isBehind: () => (this.needs ?? firstLevel) > knownLevel,
       isOut: () => this.isOut,
-      facts: () => this.facts,
+      facts: () => this.facts as FactEntry<InstancesFact>[],
       filesOf: () => this.files,
       dataFile: {
         read: () => JSON.parse(this.kept ?? '{}').hosts ?? [],

@@ -3,6 +3,7 @@ import type { Blobs, Plugin, RunningPlugin } from '../../../plugins/api.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import { PluginHost } from '../../../daemon/reconcile/plugin-host.ts';
 import { ManualClock, settled } from './manual-clock.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
@@ -22,6 +23,7 @@ function world() {
     stateDir: (plugin) => `/state/${plugin}`,
     requestReconcile: (plugin, reason) => calls.push(`${plugin} asks: ${reason}`),
     publish: (topic) => calls.push(`${topic} publishes`),
+    reportDamage: (copy) => calls.push(`${copy} is damaged`),
     onLateStart: ({ name }) => calls.push(`${name} is there`),
   });
   const plugin = ({ name, running, ...changes }: PluginOverrides): Plugin => ({
@@ -138,14 +140,14 @@ describe('plugin host', () => {
     ]);
   });
 
-  test("scopes reconcile requests, facts and the state directory to the plugin's name", async () => {
+  test("scopes reconcile requests and the state directory to the plugin's name", async () => {
     const { host, plugin, said: calls } = world();
     await host.start([
       plugin({
         name: 'a',
         start: (context) => {
           context.requestReconcile('changed');
-          context.publish(1);
+          context.publish('a' as Topic, 1);
           calls.push(context.stateDir);
           return Promise.reject(new Error('enough'));
         },

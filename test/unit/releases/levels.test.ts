@@ -21,6 +21,7 @@ import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { emptyInputs, planOf, World } from '../replication/replicas.ts';
+import { leaseTopic } from '../../../daemon/exclusive/facts.ts';
 
 const id = 'a'.repeat(16) as ObjectId;
 const fields = [
@@ -153,11 +154,11 @@ describe('env set level', () => {
   test('is rejected while a guard process cannot store the set of current copies', async () => {
     const node = new FakeNode(['h1', 'h2', 'h3']);
     node.doc.edit(node.clusterId as never, 'as it was', [levelPut(copySetsLevel - 1)]);
-    node.setFact('lease', 'h3', { v: 1, leasePort: 1, hasOldGuard: true });
+    node.setFact(leaseTopic, 'h3', { v: 1, leasePort: 1, hasOldGuard: true });
     await expect(raise(node, `${copySetsLevel}`)).rejects.toMatchObject({
       details: { hosts: ['h3'] },
     });
-    node.setFact('lease', 'h3', { v: 1, leasePort: 1 });
+    node.setFact(leaseTopic, 'h3', { v: 1, leasePort: 1 });
     await raise(node, `${copySetsLevel}`);
     expect(node.envView().needs).toBe(copySetsLevel);
   });

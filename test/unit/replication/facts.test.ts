@@ -1,12 +1,10 @@
 import { describe, expect, test } from 'vitest';
-import { seal } from '../../../crdt/records.ts';
-import type { FactRecord, SignedBytes } from '../../../crdt/records.ts';
+import { seal, type FactRecord, type SignedBytes } from '../../../crdt/records.ts';
 import { makeConfig } from '../../../daemon/config.ts';
-import { Facts } from '../../../daemon/replication/facts.ts';
-import type { StoredFact } from '../../../daemon/replication/facts.ts';
-import { ClusterKit } from '../../cluster-kit.ts';
-import type { KitHost } from '../../cluster-kit.ts';
+import { Facts, type StoredFact } from '../../../daemon/replication/facts.ts';
+import { ClusterKit, type KitHost } from '../../cluster-kit.ts';
 import { SimCrypto } from '../../sim/sim-crypto.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const crypto = new SimCrypto();
 const kit = new ClusterKit(crypto);
@@ -135,7 +133,7 @@ describe('status facts', () => {
     publish(facts, 'tides', 'small');
     const large = facts.publish('tides', 'x'.repeat(5_000), { monotonicMs: 0, wallMs: 0 });
     expect(large).toBe('too-large');
-    expect(facts.get('tides', h1.node, 0)?.value).toBe('small');
+    expect(facts.get('tides' as Topic, h1.node, 0)?.value).toBe('small');
   });
 
   test('a host restored from a backup has its new facts accepted after it starts', () => {

@@ -9,11 +9,9 @@ import { decode, encode } from '../../../crdt/codec.ts';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import { TrellisDocument } from '../../../crdt/document/document.ts';
 import { exportFile } from '../../../crdt/file/export-file.ts';
-import { hex, unhex } from '../../../crdt/ids.ts';
-import type { ObjectId } from '../../../crdt/ids.ts';
+import { hex, unhex, type ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { open, openAs, seal, signedBytes } from '../../../crdt/records.ts';
-import type { AnyRecord } from '../../../crdt/records.ts';
+import { open, openAs, seal, signedBytes, type AnyRecord } from '../../../crdt/records.ts';
 import { buildEnvView } from '../../../crdt/view.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
@@ -34,6 +32,7 @@ import {
   goldenMessages,
   goldenRecords,
 } from './golden.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 const v1 = JSON.parse(
   readFileSync(new URL('../../fixtures/golden/v1.json', import.meta.url), 'utf8'),
@@ -179,7 +178,11 @@ describe('unknown fields of a newer peer survive a round trip through this versi
     );
     facts.accept(fact, 0, 0, () => true);
     expect(facts.missingFrom({}).map((stored) => stored.signed)).toEqual([fact]);
-    expect(facts.get('host', host.node, 0)?.value).toMatchObject({ name: 'h1', gpu: { count: 2 } });
+    expect(facts.get(hostTopic, host.node, 0)?.value.name).toBe('h1');
+    expect(facts.stored(host.node, hostTopic)?.record.body).toMatchObject({
+      name: 'h1',
+      gpu: { count: 2 },
+    });
   });
 
   test('in messages, while unknown message types are rejected', () => {

@@ -3,8 +3,8 @@ import type { NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { openAs } from '../../../crdt/records.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { createdTogether } from '../../../daemon/replication/history.ts';
-import { Disk, emptyInputs, kit, Peer, planOf, World } from './replicas.ts';
-import type { Frame } from './replicas.ts';
+import { Disk, emptyInputs, kit, Peer, planOf, World, type Frame } from './replicas.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const object = 'a'.repeat(16) as ObjectId;
 const put = (pointer: string, value: number) => [{ object, pointer, value }];
@@ -259,5 +259,5 @@ test('an oversized status fact is dropped, and the node keeps running', () => {
   const { replica, host } = world.peer(0);
   replica.publish('weather', 'small');
   replica.publish('weather', 'x'.repeat(2_000));
-  expect(replica.facts.get('weather', host.node, 0)?.value).toBe('small');
+  expect(replica.facts.get('weather' as Topic, host.node, 0)?.value).toBe('small');
 });

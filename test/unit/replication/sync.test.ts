@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { encode } from '../../../crdt/codec.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { decodeMessage, encodeMessage } from '../../../daemon/replication/wire.ts';
-import { emptyInputs, kit, planOf, World } from './replicas.ts';
-import type { Frame, Peer } from './replicas.ts';
+import { emptyInputs, kit, planOf, World, type Frame, type Peer } from './replicas.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const object = (index: number): ObjectId => index.toString(16).padStart(16, '0') as ObjectId;
 
@@ -47,7 +47,7 @@ describe('anti-entropy', () => {
     for (const peer of world.peers) {
       expect(peer.replica.documents.parkedCount()).toBe(0);
       expect(peer.replica.documents.document('env/prod').objectIds()).toHaveLength(3);
-      expect(peer.replica.facts.all('weather', 0)).toHaveLength(3);
+      expect(peer.replica.facts.all('weather' as Topic, 0)).toHaveLength(3);
       expect(peer.replica.plans.current('prod')).not.toBeNull();
     }
   });
@@ -190,7 +190,9 @@ describe('gossip', () => {
     expect(new Set(world.frames.map((frame) => frame.to)).size).toBe(9);
     world.sent = 0;
     world.deliver();
-    expect(peers.every((peer) => peer.replica.facts.all('weather', 0).length === 1)).toBe(true);
+    expect(peers.every((peer) => peer.replica.facts.all('weather' as Topic, 0).length === 1)).toBe(
+      true,
+    );
     // Each of the nine other hosts first receives the fact directly from its author.
     expect(world.sent).toBeLessThanOrEqual(9 * config.relayFanout);
   });
