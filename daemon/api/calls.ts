@@ -9,7 +9,7 @@
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid, refuse } from '../errors.ts';
 import type { CallControl, Watched } from '../operations/bus.ts';
 import type { Caller } from '../operations/operation.ts';
 import type { CallInputBody, ClientLine } from '../operations/wire.ts';
@@ -68,9 +68,7 @@ export function addCalls(
     const call = parsed(startSchema, request.body);
     const operation = context.bus.find(call.group, call.command);
     if (operation !== null && operation.isStream !== true)
-      throw new ClusterError('INVALID', {
-        reason: `${call.group} ${call.command} is not a streaming operation`,
-      });
+      throw invalid(`${call.group} ${call.command} is not a streaming operation`);
     const owner = ownerOf(caller);
     assertCapacity(open, owner);
     const number = randomToken(numberBytes);
@@ -99,10 +97,10 @@ export function addCalls(
       // Return the same error for a call that belongs to another login as for one that does not exist, so that guessing
       // call IDs reveals nothing.
       if (found === undefined || found.owner !== ownerOf(callerOf(request)))
-        throw new ClusterError('CONFLICT', {
-          reason: 'this call has ended or was started by another login',
-          todo: 'start a new one with POST /api/v1/calls',
-        });
+        refuse(
+          'this call has ended or was started by another login',
+          'start a new one with POST /api/v1/calls',
+        );
       const { seq, lines } = parsed(inputSchema, request.body);
       await found.input.take(seq, lines);
       return { next: seq + 1 };

@@ -11,7 +11,7 @@ import {
   type PlanRows,
   type ServerLine,
 } from '../operations/wire.ts';
-import { splitLines, noInput, untilDrained } from '../operations/wire-lines.ts';
+import { splitLines, noInput, untilDrained, parseJson } from '../operations/wire-lines.ts';
 import { toWireError } from '../operations/wire-error.ts';
 
 /**
@@ -95,15 +95,7 @@ export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGener
   const reason = `an input line exceeds the limit of ${wireLineBytesMax} bytes`;
   const tooLong = (): Error => new ClusterError('INVALID', { reason });
   for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
-    yield parseLine(line);
-}
-
-function parseLine(line: string): unknown {
-  try {
-    return JSON.parse(line) as unknown;
-  } catch (error) {
-    throw new ClusterError('INVALID', { reason: 'an input line is not valid JSON' }, error);
-  }
+    yield parseJson(line, 'an input line is not valid JSON');
 }
 
 /** The reason with which a call is aborted when its client goes away. */

@@ -1,10 +1,9 @@
 /** Redirects the calls of a command whose `--env` names a link to another cluster. */
 import type { IncomingMessage } from 'node:http';
 import { linkNames } from '../../crdt/environments.ts';
-import { ClusterError } from '../errors.ts';
 import type { ApiContext } from './context.ts';
-import type { Call } from '../operations/call.ts';
-import { callOf } from '../operations/call.ts';
+import { type Call, callOf } from '../operations/call.ts';
+import { refuse } from '../errors.ts';
 
 /**
  * Returns the call to run for a request. The link is named in a header, because a command may make several calls, and
@@ -16,10 +15,7 @@ export function routeCall(context: ApiContext, { headers }: IncomingMessage, cal
   if (typeof link !== 'string' || node === null || node.environments().includes(link)) return call;
   if (!linkNames(node.reader('cluster')).includes(link)) return call;
   if (context.bus.find(call.group, call.command)?.isSocketOnly === true)
-    throw new ClusterError('CONFLICT', {
-      reason: 'this command cannot run through a link',
-      todo: `run it on a host in ${link}`,
-    });
+    refuse('this command cannot run through a link', `run it on a host in ${link}`);
   const isDuplex = headers.upgrade !== undefined;
   return callOf('link/forward', { ...call, link, isDuplex });
 }

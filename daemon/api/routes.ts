@@ -28,6 +28,7 @@ import { routeCall } from './linked-calls.ts';
 import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
 import type { Bus } from '../operations/bus.ts';
+import { notFound } from '../operations/only-match.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -234,10 +235,7 @@ function addErrors(app: FastifyInstance, options: RouteOptions, wrongMethod: Wro
   app.setNotFoundHandler((request) => {
     const path = pathOf(request.url);
     const name = `${request.method} ${path}`.slice(0, 200);
-    throw (
-      wrongMethod(request.method, path) ??
-      new ClusterError('NOT_FOUND', { kind: 'route', name, list: 'GET /openapi.json' })
-    );
+    throw wrongMethod(request.method, path) ?? notFound('route', name, 'GET /openapi.json');
   });
   app.setErrorHandler(async (error, request, reply) => {
     const failure = fromHttpError(error, request);
@@ -318,12 +316,7 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
     const path = request.params['*'];
     const isPlain = path.split('/').every((part) => /^[\w.+-]+$/.test(part) && !/^\.+$/.test(part));
     const file = isPlain ? await context.bundleFile(path) : null;
-    if (file === null)
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'bundle file',
-        name: path.slice(0, 100),
-        list: 'GET /join',
-      });
+    if (file === null) throw notFound('bundle file', path.slice(0, 100), 'GET /join');
     const from = addressGroup(clientAddress(context, request));
     const own = [...sending.values()].filter((address) => address === from).length;
     if (sending.size >= bundlesMax || own >= bundlesPerAddressMax)

@@ -5,13 +5,15 @@
  */
 import type { IncomingMessage, Server } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { asClusterError, ClusterError, errorTable } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, invalid } from '../errors.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
 import { routeCall } from './linked-calls.ts';
 import type { Call } from '../operations/call.ts';
+import { notFound } from '../operations/only-match.ts';
+import { parseJson } from '../operations/wire-lines.ts';
 
 const protocol = 'trellis-stream';
 /** Maximum number of concurrent upgraded connections per listener. */
@@ -74,31 +76,17 @@ function requestedCall(request: IncomingMessage, options: RouteOptions): Call {
     command === undefined ||
     request.headers.upgrade?.toLowerCase() !== protocol
   ) {
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'streaming operation',
-      name: path.slice(0, 100),
-      list: 'GET /openapi.json',
-    });
+    throw notFound('streaming operation', path.slice(0, 100), 'GET /openapi.json');
   }
-  if (options.context.bus.find(group, command)?.isStream !== true) {
-    throw new ClusterError('INVALID', {
-      reason: `${group} ${command} is not a streaming operation`,
-    });
-  }
+  if (options.context.bus.find(group, command)?.isStream !== true)
+    throw invalid(`${group} ${command} is not a streaming operation`);
   return { group, command, params: parseParams(request.headers['trellis-params']) };
 }
 
 function parseParams(header: string | string[] | undefined): unknown {
   if (typeof header !== 'string') return {};
-  try {
-    return JSON.parse(Buffer.from(header, 'base64url').toString('utf8')) as unknown;
-  } catch (error) {
-    throw new ClusterError(
-      'INVALID',
-      { reason: 'the trellis-params header is not base64url-encoded JSON' },
-      error,
-    );
-  }
+  const text = Buffer.from(header, 'base64url').toString('utf8');
+  return parseJson(text, 'the trellis-params header is not base64url-encoded JSON');
 }
 
 function refuse(connection: Duplex, error: ClusterError): void {

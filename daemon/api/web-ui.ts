@@ -8,9 +8,9 @@
 import { promisify } from 'node:util';
 import { brotliCompress, constants, gzip } from 'node:zlib';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
-import { ClusterError } from '../errors.ts';
 import type { ApiContext } from './context.ts';
 import { randomToken } from '../trust/text-forms.ts';
+import { notFound } from '../operations/only-match.ts';
 
 export const pagePath = '/ui/';
 
@@ -42,7 +42,7 @@ export function addWebUi(app: FastifyInstance, context: ApiContext): void {
     const body = await context.pageFile(name);
     const type = types[name.split('.').at(-1) ?? ''];
     if (body === null || type === undefined || name === 'index.html')
-      throw new ClusterError('NOT_FOUND', { kind: 'web UI file', name, list: 'GET /ui/' });
+      throw notFound('web UI file', name, 'GET /ui/');
     // File names change with their content, so browsers can cache them indefinitely.
     reply.header('cache-control', 'public, max-age=31536000, immutable');
     reply.type(type).header('vary', 'accept-encoding');
@@ -62,8 +62,7 @@ async function sendIndex(
   reply: FastifyReply,
 ): Promise<FastifyReply> {
   const body = await context.pageFile('index.html');
-  if (body === null)
-    throw new ClusterError('NOT_FOUND', { kind: 'page', name: '/ui/', list: 'trellis help' });
+  if (body === null) throw notFound('page', '/ui/', 'trellis help');
   const nonce = randomToken(nonceBytes);
   reply.header('content-security-policy', policy(nonce));
   const [path = ''] = request.url.slice(pagePath.length).split('?', 1);

@@ -263,9 +263,8 @@ function parseFlag(
   const flag = (isPair ? flags.find(({ pairsOf }) => pairsOf === found.name) : undefined) ?? found;
   const place = command.words.join(' ');
   if (flag.kind === 'boolean') {
-    if (inline !== undefined && !['true', 'false'].includes(inline)) {
+    if (inline !== undefined && !['true', 'false'].includes(inline))
       throw usageError(`--${flag.name} does not take a value`, place);
-    }
     values.set(flag.name, inline !== 'false');
     return 0;
   }

@@ -182,9 +182,7 @@ async function readStreamedResponse(
 }
 
 async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
-  const chunks: Buffer[] = [];
-  for await (const chunk of response) chunks.push(chunk as Buffer);
-  const text = Buffer.concat(chunks).toString('utf8');
+  const text = Buffer.concat(await response.toArray()).toString('utf8');
   let body: unknown;
   try {
     body = text === '' ? null : JSON.parse(text);

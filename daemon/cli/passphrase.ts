@@ -1,6 +1,6 @@
 /** Reads passphrases from a file, a prompt or standard input, but never from the command line. */
 import { statSync } from 'node:fs';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import type { Run } from './spec.ts';
 import { readLimited } from './read-file.ts';
 
@@ -15,8 +15,7 @@ export function passphraseFromFile(run: Run, file = run.params['passphraseFile']
     run.terminal.note(`note: ${file} is accessible to other users; restrict it with chmod 600`);
   }
   const line = firstLine(text);
-  if (line === '')
-    throw new ClusterError('INVALID', { reason: `${file} does not contain a passphrase` });
+  if (line === '') throw invalid(`${file} does not contain a passphrase`);
   return line;
 }
 
@@ -35,9 +34,8 @@ export async function newPassphrase(
     `New passphrase${whose} (leave empty to generate one): `,
   );
   if (typed === '') return null;
-  if ((await run.terminal.askSecret('Repeat the passphrase: ')) !== typed) {
-    throw new ClusterError('INVALID', { reason: 'the passphrases do not match' });
-  }
+  if ((await run.terminal.askSecret('Repeat the passphrase: ')) !== typed)
+    throw invalid('the passphrases do not match');
   return typed;
 }
 

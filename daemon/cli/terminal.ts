@@ -1,8 +1,8 @@
 /** The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation. */
-import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
 import { ProgressLine } from './progress-line.ts';
 import { untilDrained } from '../operations/wire-lines.ts';
+import { invalid } from '../errors.ts';
 
 export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -116,10 +116,8 @@ async function readAll(stdin: NodeJS.ReadStream, bytesMax: number): Promise<Buff
   for await (const chunk of stdin) {
     const piece = chunk as Buffer;
     bytes += piece.length;
-    if (bytes > bytesMax) {
-      const reason = `standard input exceeds the limit of ${bytesMax >> 20} MiB`;
-      throw new ClusterError('INVALID', { reason });
-    }
+    if (bytes > bytesMax)
+      throw invalid(`standard input exceeds the limit of ${bytesMax >> 20} MiB`);
     chunks.push(piece);
   }
   return Buffer.concat(chunks);

@@ -1,9 +1,9 @@
-import { jsonOrNull } from '../../crdt/json.ts';
-
 /**
  * The invitation that `trellis join` accepts: a bare code, the output of `trellis invite --json`, or the join command
  * that `trellis invite` prints. The last two also include the peer addresses and the cluster's CA certificate.
  */
+import { jsonOrNull } from '../../crdt/json.ts';
+
 export interface Ticket {
   readonly code: string;
   readonly peers?: readonly string[];

@@ -9,6 +9,7 @@ import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
 import type { ComposeClient } from './read-project.ts';
+import { notFound } from '../operations/only-match.ts';
 
 interface Cluster {
   desired(source?: string): Promise<Desired>;
@@ -46,12 +47,7 @@ async function exportedOf(cluster: Cluster, source?: string): Promise<Exported> 
   const own = name === null ? whole : await cluster.desired(name);
   const names = Object.keys(own.services ?? {});
   const services = all.services.filter((service) => names.includes(service.name));
-  if (services.length === 0)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'project or file',
-      name: name ?? 'any',
-      list: 'trellis project ls',
-    });
+  if (services.length === 0) throw notFound('project or file', name ?? 'any', 'trellis project ls');
   const storage = all.storage.find((one) => projects.includes(one.name) && one.name === name);
   const project = storage?.name ?? projectOf(name);
   if (storage === undefined) return { project, services, storage };

@@ -27,10 +27,10 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     files,
     variables: withoutUndefined(run.terminal.env) as Variables,
     call: (name, params) => run.client.call(name, params),
-    placeOf: (ground, made, services) => {
+    placeOf: (info, made, services) => {
       const directory = file.isPipe ? null : file.directory;
-      const others = (ground.others ?? []).filter(({ name }) => !hasOwnFile(name, file));
-      const project = projectInput({ ...ground, others }, made, { directory, services }, run);
+      const others = (info.others ?? []).filter(({ name }) => !hasOwnFile(name, file));
+      const project = projectInput({ ...info, others }, made, { directory, services }, run);
       return { project, refusal: renamedProjectError(made, project) };
     },
   } satisfies Parameters<typeof readProject>[0];

@@ -1,5 +1,5 @@
 /** Chooses the first host of a new project, checks that it leaves no data behind, and whether it can move later. */
-import { ClusterError } from '../errors.ts';
+import { ClusterError, refuse } from '../errors.ts';
 import type { Desired } from './file-input.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
@@ -47,10 +47,10 @@ export function firstHost(
       if (hasOutdatedFiles === true) return `${name} (outdated: another host took over later)`;
       return ms === undefined ? name : `${name} (in use until ${new Date(ms).toISOString()})`;
     });
-    throw new ClusterError('CONFLICT', {
-      reason: `${described.join(' and ')} have files from an earlier project with this name`,
-      todo: "choose which host's files to use with `--init-on HOST`",
-    });
+    refuse(
+      `${described.join(' and ')} have files from an earlier project with this name`,
+      "choose which host's files to use with `--init-on HOST`",
+    );
   }
   const found = full[0]?.name;
   if (found !== undefined || able.some(({ isAlive }) => !isAlive))

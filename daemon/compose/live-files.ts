@@ -5,9 +5,9 @@ import type { ComposeProject } from '../../crdt/compose/read.ts';
 import { writtenFiles } from '../../crdt/compose/written-files.ts';
 import { parseStoragePart } from '../../crdt/containers/mount-text.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
-import { ClusterError } from '../errors.ts';
 import type { Desired } from './file-input.ts';
 import type { ProjectSalt } from './salt.ts';
+import { invalid } from '../errors.ts';
 
 type Permissions = Required<FilePermissions>;
 
@@ -38,7 +38,7 @@ export function protectLiveFiles(
     const hashWith = (rights: Permissions | undefined): string => {
       const packed = files.pack(source, rights);
       if ('hash' in packed) return packed.hash;
-      throw new ClusterError('INVALID', { reason: `${source} ${packed.refusal}` });
+      throw invalid(`${source} ${packed.refusal}`);
     };
     const kept = salt.permissions?.[previous];
     const local = files.rights?.(source) ?? null;
@@ -102,8 +102,11 @@ interface StoredFile {
 function storedFiles({ services = {} }: Desired): readonly StoredFile[] {
   return Object.values(services).flatMap((service) => {
     const { keeps = {}, carries = {} } = service as Record<string, Record<string, string>>;
-    return Object.entries(keeps).map(([target, text]) => {
-      return { part: parseStoragePart(text)?.part, hash: carries[target], carries, target };
-    });
+    return Object.entries(keeps).map(([target, text]) => ({
+      part: parseStoragePart(text)?.part,
+      hash: carries[target],
+      carries,
+      target,
+    }));
   });
 }

@@ -11,7 +11,7 @@ import { mapFromFiles, type FromFile, type SentFile } from '../../crdt/file/from
 import { inlineBytesMax } from '../../crdt/files/model.ts';
 import type { Run } from '../cli/spec.ts';
 import { unreadable } from '../cli/unreadable.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import { sendBlob } from './send-blob.ts';
 
 export const namedBytesMax = 32 << 20;
@@ -60,8 +60,7 @@ export function readNamed(file: string): Buffer {
   } catch (error) {
     throw unreadable(file, error);
   }
-  const reason = `${file} must be a regular file of at most ${namedBytesMax >> 20} MB`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(`${file} must be a regular file of at most ${namedBytesMax >> 20} MB`);
 }
 
 interface NamedFiles {

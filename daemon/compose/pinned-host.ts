@@ -1,8 +1,8 @@
 /** Pins a project to one host if it uses that host's directories or devices. */
 import { listed } from '../../crdt/listed.ts';
-import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
+import { refuse } from '../errors.ts';
 
 /** The maximum number of a project's host paths whose existence is checked on other hosts. */
 const partsMax = 64;
@@ -62,15 +62,15 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   const found = hosts.find((one) => one.name === host);
   const used = parts.join(' and ');
   if (host === undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `project ${name} uses ${used} of a host, but this host is in another environment`,
-      todo: 'choose one with `--init-on HOST`',
-    });
+    refuse(
+      `project ${name} uses ${used} of a host, but this host is in another environment`,
+      'choose one with `--init-on HOST`',
+    );
   if (found !== undefined && role !== null && !found.roles.includes(role))
-    throw new ClusterError('CONFLICT', {
-      reason: `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
-      todo: `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--init-on HOST\` to choose another host that has ${used}`,
-    });
+    refuse(
+      `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
+      `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--init-on HOST\` to choose another host that has ${used}`,
+    );
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
     refuseMove(found, name, used, info.project?.runsOn ?? pinned);
@@ -120,7 +120,7 @@ function refuseMove(host: Host, name: string, used: string, home = 'its current 
     ? `${host.name} does not have ${lacked}, which project ${name} uses`
     : `project ${name} uses ${used}, which cannot be checked because ${host.name} is not responding`;
   const todo = `omit \`--init-on\` so that it stays on ${home}, or choose a host that has ${used}`;
-  throw new ClusterError('CONFLICT', { reason, todo });
+  refuse(reason, todo);
 }
 
 /** Returns a warning if the project is to be pinned to a remote host that lacks paths it uses. */

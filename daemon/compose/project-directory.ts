@@ -12,7 +12,7 @@ import {
 import path from 'node:path';
 import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../crdt/file/file-text.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { reasonOf, invalid } from '../errors.ts';
 import type { Run } from '../cli/spec.ts';
 import { Salting, type ProjectSalt } from './salt.ts';
 import { sendBlob } from './send-blob.ts';
@@ -62,7 +62,7 @@ export function projectDirectory(directory: string, isRemote = false): ProjectDi
         const { code = '' } = error as NodeJS.ErrnoException;
         // A directory named .env is not an env file, so treat it as missing.
         if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code)) return null;
-        throw new ClusterError('INVALID', { reason: `cannot read ${name}: ${reasonOf(error)}` });
+        throw invalid(`cannot read ${name}: ${reasonOf(error)}`);
       }
     },
     bytes: (name) => {

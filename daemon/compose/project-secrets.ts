@@ -7,9 +7,9 @@ import { firstLevel } from '../../crdt/levels.ts';
 import { listed } from '../../crdt/listed.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import type { Params } from '../cli/client.ts';
-import { ClusterError } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired, ProjectInput } from './file-input.ts';
+import { invalid, refuse } from '../errors.ts';
 
 const flags = ['secret', 'plain'] as const;
 const namedMax = 20;
@@ -21,14 +21,13 @@ function givenChoices(params: Params, project: string): Choices {
   const [secret = [], plain = []] = flags.map((flag) =>
     ((params[flag] ?? []) as readonly string[]).map((name) => {
       // The argument is not repeated, because it may contain a value.
-      if (!/^[^\s=]{1,200}$/.test(name))
-        throw new ClusterError('INVALID', { reason: `--${flag} takes only a name, not a value` });
+      if (!/^[^\s=]{1,200}$/.test(name)) throw invalid(`--${flag} takes only a name, not a value`);
       return name.startsWith(`${project}.`) ? name.slice(project.length + 1) : name;
     }),
   );
   const both = secret.find((name) => plain.includes(name));
   if (both === undefined) return { secret, plain };
-  throw new ClusterError('INVALID', { reason: `${both} is given with both --secret and --plain` });
+  throw invalid(`${both} is given with both --secret and --plain`);
 }
 
 /** Combines the flags with the choices that the project remembers. Returns undefined if the cluster has no secrets yet. */
@@ -42,10 +41,10 @@ export function secretOptions(
   const names = [...given.secret, ...given.plain];
   if (level < secretsLevel) {
     if (given.secret.length === 0 && params['keepSecrets'] !== true) return undefined;
-    throw new ClusterError('CONFLICT', {
-      reason: `secrets require feature level ${secretsLevel}, but the environment has level ${level}`,
-      todo: `upgrade all hosts and run \`trellis env set level ${secretsLevel}\``,
-    });
+    refuse(
+      `secrets require feature level ${secretsLevel}, but the environment has level ${level}`,
+      `upgrade all hosts and run \`trellis env set level ${secretsLevel}\``,
+    );
   }
   const [secret = [], plain = []] = flags.map((flag) => {
     const remembered = (project?.secretChoices ?? []).flatMap((choice) =>
@@ -74,9 +73,9 @@ export function changedChoices(
   for (const flag of flags) {
     const unknown = given[flag].find((one) => one !== '*' && !secrets.matched.has(one));
     if (unknown !== undefined)
-      throw new ClusterError('INVALID', {
-        reason: `--${flag} ${unknown}: ${name} has no variable, secret or config with that name`,
-      });
+      throw invalid(
+        `--${flag} ${unknown}: ${name} has no variable, secret or config with that name`,
+      );
   }
   const all = flags.flatMap((flag) => options[flag].map((one) => `${flag} ${one}`)).toSorted();
   return isSameValue(all, info.project?.secretChoices ?? []) ? {} : { secretChoices: all };

@@ -9,7 +9,7 @@ import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import type { ComposeWarning } from '../../crdt/compose/warnings.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 
 export interface ComposeFile extends ComposeText {
   /** The file's directory, or '' if it is unknown. */
@@ -60,9 +60,7 @@ export function projectTexts(
   const texts = names.map((name) => {
     const text = files.text(name);
     if (text !== null) return { text, fileName: shownPath(name) };
-    throw new ClusterError('INVALID', {
-      reason: `COMPOSE_FILE refers to ${shownPath(name)}, which does not exist`,
-    });
+    throw invalid(`COMPOSE_FILE refers to ${shownPath(name)}, which does not exist`);
   });
   const base = directoryOf(names[0] ?? '');
   // The first file's directory is the project directory, so its `.env` applies too.

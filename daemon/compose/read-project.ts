@@ -17,7 +17,7 @@ import {
   type Claimant,
 } from '../../crdt/addresses/host-claims.ts';
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, refuse } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import {
@@ -527,10 +527,10 @@ function errorInFile(error: unknown, fileName: string, made: ComposeProject): un
 function checkStorageOwner({ project }: ProjectGround, name: string): void {
   // A project adopts a storage that `backup restore --as` created.
   if (project === null || project.source === name || project.source === 'command') return;
-  throw new ClusterError('CONFLICT', {
-    reason: `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
-    todo: 'choose another project name with --project',
-  });
+  refuse(
+    `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
+    'choose another project name with --project',
+  );
 }
 
 /** Chooses the project's role. Returns null if no role exists and one must be created. */

@@ -60,9 +60,12 @@ export function checkSharing(
 function storedVolumes({ name: project, volumes, mounts }: ComposeProject) {
   return volumes
     .filter(({ name }) => mounts.some(({ kind, source }) => kind === 'volume' && source === name))
-    .map(({ part, engineName: name, isExternal }) => {
-      return { project, key: part.slice('volumes/'.length), name, isExternal };
-    });
+    .map(({ part, engineName: name, isExternal }) => ({
+      project,
+      key: part.slice('volumes/'.length),
+      name,
+      isExternal,
+    }));
 }
 
 function remembersNames({ resources, level = 0 }: ProjectGround): boolean {

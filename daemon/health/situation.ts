@@ -5,7 +5,7 @@
 import type { ClusterError } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
-import type { CommittedPlan, NodeApi } from '../node-api.ts';
+import type { NodeApi } from '../node-api.ts';
 import { zoneOffset } from '../time-zones.ts';
 import { servicesOnStorage } from '../plan/data/data-placements.ts';
 import { mayFailOver, isMassFailure } from '../plan/failover/failover.ts';
@@ -51,6 +51,7 @@ import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
 import { failoverRisks, type FailoverRisk } from './failover-risks.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 /**
  * How long an alarm event affects the status. Unlike an alert, an event has no end, so it counts only while it is
@@ -236,13 +237,7 @@ const nothing: Omit<
 };
 
 /** Caches which hosts each plan overcommits, because the status is recomputed on every poll. */
-const overbookedBy = new WeakMap<CommittedPlan, readonly Overcommitted[]>();
-
-function overbookedIn(committed: CommittedPlan): readonly Overcommitted[] {
-  const found = overbookedBy.get(committed) ?? overcommittedHosts(committed);
-  overbookedBy.set(committed, found);
-  return found;
-}
+const overbookedIn = memoized(overcommittedHosts);
 
 function placingIn(
   node: NodeApi,

@@ -155,9 +155,9 @@ function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
       view === undefined
         ? 0
         : instancesOf(node, view).instances.filter(({ state }) => state === 'running').length,
-    cores: numberOf(inventory.cpu?.count),
-    memoryBytes: numberOf(inventory.memory?.totalBytes),
-    system: typeof inventory.os?.name === 'string' ? inventory.os.name : null,
+    cores: inventory.cpu?.count || null,
+    memoryBytes: inventory.memory?.totalBytes || null,
+    system: inventory.os?.name ?? null,
     meta,
     ...(row.engineFault === undefined ? {} : { engineFault: row.engineFault }),
     ...(drained === undefined ? {} : { drain: drainOf(drained) }),
@@ -168,12 +168,4 @@ function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
 function drainOf({ sinceMs, endsWithBoot, left }: DrainedHost): LiveDrain {
   const since = sinceMs === null ? null : new Date(sinceMs).toISOString();
   return { since, endsWithBoot, left: left.slice(0, leftMax) };
-}
-
-/**
- * Returns the value if it is a finite number, and otherwise null. The value was published by another host, which may
- * run a different release.
- */
-function numberOf(value: unknown): number | null {
-  return typeof value === 'number' && Number.isFinite(value) ? value : null;
 }

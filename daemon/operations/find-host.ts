@@ -1,11 +1,12 @@
 /** Helpers for finding a host by name and running an operation on it. */
 import type { HostView } from '../../crdt/model.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, refuse } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { OperationContext, StreamIo } from './operation.ts';
 import { removedError } from './member-access.ts';
 import { assertHome, isHome } from './environments/access.ts';
 import type { TypedCall } from './call.ts';
+import { notFound, onlyMatch } from './only-match.ts';
 
 export const idPrefixCharsMin = 6;
 
@@ -15,17 +16,12 @@ export function findHost(node: NodeApi, name: string): HostView {
   const all = hosts.filter((host) => host.name === name);
   const here = all.filter((host) => host.liveness !== 'left');
   const named = here.length > 0 ? here : all;
-  const [first] = named;
-  if (named.length === 1 && first !== undefined) return first;
-  if (named.length > 1) {
-    const choices = named.map((host) => host.id);
-    throw new ClusterError('AMBIGUOUS', { name, kind: 'host', choices });
-  }
+  if (named.length > 0)
+    return onlyMatch(named, ({ id }) => id, { kind: 'host', name, list: 'trellis host ls' });
   const byId = name.length < idPrefixCharsMin ? [] : hosts.filter(({ id }) => id.startsWith(name));
   if (byId.length === 1 && byId[0] !== undefined) return byId[0];
   const { env } = node.allHosts().find((host) => host.name === name) ?? node;
-  if (env === node.homeEnv && isHome(node))
-    throw new ClusterError('NOT_FOUND', { kind: 'host', name, list: 'trellis host ls' });
+  if (env === node.homeEnv && isHome(node)) throw notFound('host', name);
   const list = `trellis host ls --env ${env}`;
   throw new ClusterError('NOT_FOUND', { kind: `host in ${node.env}`, name, list });
 }
@@ -42,10 +38,10 @@ export function nearestHost(node: NodeApi): HostView {
   if (isHome(node)) return selfHost(node);
   const host = node.hosts().find(({ liveness }) => liveness === 'alive');
   if (host !== undefined) return host;
-  throw new ClusterError('CONFLICT', {
-    reason: `this command needs a host of environment ${node.env}, but none is online`,
-    todo: `start one, or add one with \`trellis invite --env ${node.env}\``,
-  });
+  refuse(
+    `this command needs a host of environment ${node.env}, but none is online`,
+    `start one, or add one with \`trellis invite --env ${node.env}\``,
+  );
 }
 
 /** Like `context.remote`, but a HOST_UNREACHABLE error shows the host's name. */

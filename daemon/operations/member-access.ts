@@ -2,7 +2,7 @@
  * Gets the node and session for an operation, or throws a specific error if the host has no cluster, was removed or is
  * in another environment, or if no operator is logged in.
  */
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import type { DocName, EditSession, NodeApi } from '../node-api.ts';
 import type { OperationContext } from './operation.ts';
 
@@ -11,9 +11,9 @@ export function nodeOf(context: OperationContext, given?: { env?: string | undef
   if (node === null) throw new ClusterError('NOT_INITIALISED');
   // The bus has selected the node, so a mismatch means that the operation cannot act in another environment.
   if ((given?.env ?? node.env) === node.env) return node;
-  throw new ClusterError('INVALID', {
-    reason: `this command acts in environment ${node.env}, not ${given?.env}; run the command on a host in that environment`,
-  });
+  throw invalid(
+    `this command acts in environment ${node.env}, not ${given?.env}; run the command on a host in that environment`,
+  );
 }
 
 /**

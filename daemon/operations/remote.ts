@@ -35,6 +35,7 @@ import type { MessageStream } from '../net/rpc.ts';
 import type { OriginCheck } from '../trust/call-origin.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import type { Call } from './call.ts';
+import { parseJson } from './wire-lines.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
@@ -313,15 +314,7 @@ export class CallGuard {
 
   #params(record: CallRecord): unknown {
     if (typeof record.params !== 'string') return record.params;
-    try {
-      return JSON.parse(record.params) as unknown;
-    } catch (error) {
-      throw new ClusterError(
-        'INVALID',
-        { reason: "the call's parameters are not valid JSON" },
-        error,
-      );
-    }
+    return parseJson(record.params, "the call's parameters are not valid JSON");
   }
 
   #refused(reason: string, todo: string): ClusterError {

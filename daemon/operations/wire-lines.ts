@@ -1,5 +1,6 @@
 /** Splits the stream between daemon and client into lines. It has no imports, to keep the CLI's startup fast. */
 import type { Writable } from 'node:stream';
+import { ClusterError } from '../errors.ts';
 
 /** Yields the non-blank lines of a byte stream. Throws the error from `tooLong` if a line exceeds `bytesMax`. */
 export async function* splitLines(
@@ -35,4 +36,13 @@ export function untilDrained(stream: Writable): Promise<void> {
     };
     stream.on('drain', done).on('close', done);
   });
+}
+
+/** Parses JSON from a caller. Throws INVALID with the given reason. */
+export function parseJson(text: string, reason: string): unknown {
+  try {
+    return JSON.parse(text) as unknown;
+  } catch (error) {
+    throw new ClusterError('INVALID', { reason }, error);
+  }
 }

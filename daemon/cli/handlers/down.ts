@@ -3,7 +3,7 @@
  * confirmation. Given a project name, it removes the whole project. Given a Compose file, it removes only that file's
  * services, since the project's other services may come from another directory with the same name.
  */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { findSources } from '../../operations/projects/find-sources.ts';
 import { askForConfirmation } from '../confirm.ts';
 import { desiredInput } from '../desired-input.ts';
@@ -14,6 +14,7 @@ import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { shellQuote } from '../views/parts.ts';
 import type { CallParams } from '../../operations/call.ts';
+import { notFound } from '../../operations/only-match.ts';
 
 /**
  * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or
@@ -55,21 +56,17 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
   if (warning !== undefined) printNotes(run, [warning]);
   const whole = `run \`trellis down ${source}\` to remove the whole project`;
   if (pruned.length === 0 && formerly !== undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `project ${source} does not exist, but project ${formerly.name} from ${formerly.directory} resembles this file`,
-      todo: `if you meant that project, run \`trellis down ${formerly.name}\``,
-    });
+    refuse(
+      `project ${source} does not exist, but project ${formerly.name} from ${formerly.directory} resembles this file`,
+      `if you meant that project, run \`trellis down ${formerly.name}\``,
+    );
   if (pruned.length === 0)
     throw left.services.length > 0
       ? new ClusterError('CONFLICT', {
           reason: `no service in this file is deployed, and project ${source} has only services from another file (${left.services.join(', ')})`,
           todo: whole,
         })
-      : new ClusterError('NOT_FOUND', {
-          kind: 'project or file',
-          name: source,
-          list: 'trellis project ls',
-        });
+      : notFound('project or file', source, 'trellis project ls');
   if (left.services.length > 0)
     printNotes(run, [
       `keeping ${left.services.join(', ')}, which this file does not define: ${whole}`,

@@ -1,6 +1,5 @@
 /** Implements `trellis help [COMMAND]` and `trellis help file [FIELD]`. */
-import { ClusterError } from '../../errors.ts';
-import { findCommand, parseArgs } from '../args.ts';
+import { findCommand, parseArgs, usageError } from '../args.ts';
 import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
 import { rejectForeignCommand } from '../foreign-commands.ts';
 import type { Run } from '../spec.ts';
@@ -30,8 +29,5 @@ function helpText({ commands, terminal, params }: Run, words: readonly string[])
   if (group !== null) return group;
   // Let the parser throw its error, which names the unknown word and suggests a close match.
   parseArgs(commands, [...words, '--help']);
-  throw new ClusterError('USAGE', {
-    reason: `unknown command \`${words.join(' ')}\``,
-    command: '',
-  });
+  throw usageError(`unknown command \`${words.join(' ')}\``, '');
 }

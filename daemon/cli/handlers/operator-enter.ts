@@ -1,7 +1,7 @@
 /** Implements `trellis operator enter`, which enrolls a new operator with a code. */
 import { firstLine, newPassphrase, readTextFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { operatorEntered } from '../views/operators.ts';
 import { callOperation, show } from '../show.ts';
 
@@ -18,8 +18,7 @@ export async function run(run: Run): Promise<number> {
 async function readCode(run: Run, file: unknown): Promise<string> {
   if (typeof file === 'string') {
     const found = firstLine(readTextFile(file).trimStart());
-    if (found === '')
-      throw new ClusterError('INVALID', { reason: `${file} does not contain an enrollment code` });
+    if (found === '') throw invalid(`${file} does not contain an enrollment code`);
     return found;
   }
   const fromEnv = run.terminal.env['TRELLIS_CODE'];

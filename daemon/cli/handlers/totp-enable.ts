@@ -1,17 +1,14 @@
 /** Implements `trellis totp enable`, which shows a secret and confirms it with a first code. */
-import { ClusterError } from '../../errors.ts';
 import type { TotpEnabled } from '../../operations/operators/operator-answers.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
+import { usageError } from '../args.ts';
 
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, setup, code, ...rest } = run.params;
   if ((setup === undefined) !== (code === undefined))
-    throw new ClusterError('USAGE', {
-      reason: 'give both --setup and --code, or neither',
-      command: 'totp enable',
-    });
+    throw usageError('give both --setup and --code, or neither', 'totp enable');
   const params = { ...rest, passphrase: passphraseFromFile(run) ?? (await knownPassphrase(run)) };
   const enable = async (more: object): Promise<number> => {
     show(run, await callOperation(run, { ...params, ...more }), formatEnabled);

@@ -62,7 +62,7 @@ function restoredLines({ createdAt, notes, hosts, storage }: RestoreOutcome): re
 
 export function invitation(data: InviteAnswer, { style }: ViewContext): string {
   // The output may be saved as a script or cloud-init file, so extra lines must be comments.
-  const valid = `# invitation ${data.id}, valid until ${time(data.expiresAt)}`;
+  const valid = `# invitation ${data.id}, valid until ${when(data.expiresAt)}`;
   const notes = (data.notes ?? []).map((text) => `# note: ${text}`);
   if (data.command.startsWith('#cloud-config'))
     return `${data.command}${[valid, ...notes].join('\n')}`;
@@ -76,7 +76,7 @@ export const inviteTable = listView<InviteRow>('no invitations', (row) => ({
   ENV: row.env,
   ROLES: row.roles.join(','),
   USED: `${row.used}/${row.uses}`,
-  EXPIRES: time(row.expiresAt),
+  EXPIRES: when(row.expiresAt),
   STATE: row.state,
   'CREATED BY': row.madeBy ?? '',
   'CREATED ON': row.madeOn ?? '',
@@ -113,7 +113,7 @@ export function leftCluster(data: LeaveAnswer): string {
 }
 
 export function loggedIn(data: LoginAnswer): string {
-  return `${data.operator} is logged in until ${time(data.expiresAt)}`;
+  return `${data.operator} is logged in until ${when(data.expiresAt)}`;
 }
 
 export function loggedOut(data: Partial<LogoutAnswer>): string {
@@ -135,7 +135,7 @@ export function loggedOut(data: Partial<LogoutAnswer>): string {
 export function currentLogin(data: Partial<WhoAnswer>): string {
   return data.operator === null || data.operator === undefined
     ? 'no operator is logged in on this host; run `trellis login`'
-    : `${data.operator}, logged in until ${time(data.expiresAt ?? '')}`;
+    : `${data.operator}, logged in until ${when(data.expiresAt ?? '')}`;
 }
 
 /** Describes the hosts that are still joining with an invitation. Older daemons do not report this progress. */
@@ -144,11 +144,6 @@ function formatJoiningHosts({ progress = [] }: Partial<InviteRow>): string {
     .filter(({ step }) => step !== 'ready')
     .map(formatInviteProgress)
     .join(' · ');
-}
-
-/** Formats a time given as an ISO string or as Unix milliseconds. */
-function time(at: string | number): string {
-  return when(typeof at === 'number' ? new Date(at).toISOString() : at);
 }
 
 /** Lists containers that were removed because they were left over from this host's previous cluster membership. */

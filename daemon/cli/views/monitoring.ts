@@ -3,7 +3,7 @@ import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
 import { serviceTotals, hasWarning } from '../../operations/services/health-classes.ts';
-import { ago, pairs, state, table, when, listView } from '../layout.ts';
+import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
@@ -159,14 +159,10 @@ function flat(data: Readonly<Record<string, unknown>>, prefix: string): [string,
   return Object.entries(data).flatMap(([key, entry]): [string, string][] => {
     if (entry === null || entry === undefined) return [];
     if (Array.isArray(entry)) {
-      return [[prefix + key, entry.map((item) => plain(item)).join(', ')]];
+      return [[prefix + key, entry.map((item) => value(item)).join(', ')]];
     }
     if (typeof entry === 'object')
       return flat(entry as Record<string, unknown>, `${prefix}${key}.`);
-    return [[prefix + key, plain(entry)]];
+    return [[prefix + key, value(entry)]];
   });
-}
-
-function plain(entry: unknown): string {
-  return typeof entry === 'string' ? entry : JSON.stringify(entry);
 }

@@ -24,10 +24,7 @@ export async function programsCheck(
   const missing = programs.filter((_, index) => problems[index] !== null);
   if (missing.length === 0) return good(programs.join(', '));
   const detail = missing.map((program) => `${program} is missing: ${uses[program]}`).join('; ');
-  const isNeeded = missing.includes('rsync') && node !== null && hasReplicatedStorage(node);
+  const storage = [...(node?.envView().storage.values() ?? [])];
+  const isNeeded = missing.includes('rsync') && storage.some(({ driver }) => driver === 'sync');
   return (isNeeded ? bad : warn)(detail, tools.installCommand(missing));
-}
-
-function hasReplicatedStorage(node: NodeApi): boolean {
-  return [...node.envView().storage.values()].some(({ driver }) => driver === 'sync');
 }

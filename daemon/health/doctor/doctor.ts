@@ -329,12 +329,10 @@ async function membersCheck(context: OperationContext, node: NodeApi): Promise<C
   // If `doctor` was started from another host, this host lacks the operator's signing key and cannot query further
   // hosts.
   if (context.caller.via === 'peer') return good(`this host sees ${mine.length} online`);
-  const call = callOf('host/ls', {});
   const differing: string[] = [];
   const ask = async (host: (typeof others)[number]): Promise<void> => {
     try {
-      const rows = await runOn(context, host, call);
-      const theirs = liveNames(rows);
+      const theirs = liveNames(await runOn(context, host, callOf('host/ls', {})));
       if (theirs.join() !== mine.join()) differing.push(`${host.name} sees ${theirs.join(', ')}`);
     } catch (error) {
       differing.push(`${host.name}: ${reasonOf(error)}`);
@@ -410,9 +408,8 @@ async function headsSeenBy(
   host: HostView,
   node: NodeId,
 ): Promise<readonly SeenHead[] | null> {
-  const call = callOf('audit/seen', { node });
   try {
-    return await runOn(context, host, call);
+    return await runOn(context, host, callOf('audit/seen', { node }));
   } catch (error) {
     if (error instanceof ClusterError) return null;
     throw error;

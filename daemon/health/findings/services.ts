@@ -231,28 +231,12 @@ export function lostFindings(seen: Situation, causes: Causes): Draft[] {
   return seen.lostOriginals.map((lost) => {
     const { storage, path, host, copies } = lost;
     const services = causes.of('storage', storage);
-    const about = new Set([
-      `no-copy:${storage}`,
-      `all-failed:storage ${storage}`,
-      `host-fault:storage ${storage} on ${host.name}`,
-      ...services.flatMap(({ alert }) => alert?.id ?? []),
-    ]);
-    const alerts = seen.alerts.filter(({ id }) => about.has(id));
+    const about = [`no-copy:${storage}`, `host-fault:storage ${storage} on ${host.name}`];
     return {
+      ...withoutData(seen, storage, services, about),
       id: `storage-lost:${storage}`,
-      kind: 'storage',
-      severity: 'alarm',
-      rank: ranks.lost,
-      subject: storage,
-      objects: [
-        ...objectRefs('storage', [storage]),
-        ...objectRefs('service', services),
-        ...alertRefs(alerts),
-      ],
       text: line(`its directory ${path} on ${host.name} is missing`, describeReplicas(lost)),
       todo: `${copies.length === 0 ? '' : `continue from the most recent replica: \`trellis lease switch ${storage}\`; or `}restore the directory; or start with empty storage: \`mkdir ${path}\` on ${host.name}`,
-      alerts,
-      isMore: true,
     };
   });
 }
@@ -265,29 +249,15 @@ function awaitedData({ world }: Situation): readonly string[] {
 export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
   return awaitedData(seen).map((storage) => {
     const services = causes.of('storage', storage);
-    const about = new Set([
-      `${leaseAlertKind}:storage ${storage}`,
-      ...services.flatMap(({ name, alert }) => [`${leaseAlertKind}:service ${name}`, alert?.id]),
-    ]);
-    const alerts = seen.alerts.filter(({ id }) => about.has(id));
+    const about = services.map(({ name }) => `${leaseAlertKind}:service ${name}`);
     return {
+      ...withoutData(seen, storage, services, about),
       id: `storage-awaited:${storage}`,
-      kind: 'storage',
-      severity: 'alarm',
-      rank: ranks.lost,
-      subject: storage,
-      objects: [
-        ...objectRefs('storage', [storage]),
-        ...objectRefs('service', services),
-        ...alertRefs(alerts),
-      ],
       text: line(
         'has no data yet, because its backup has not been restored',
         statement(services, 'is waiting', 'are waiting'),
       ),
       todo: `run \`trellis backup restore ${storage}\`; or start with the files on a host, or with none: \`trellis storage init ${storage} --on HOST\``,
-      alerts,
-      isMore: true,
     };
   });
 }
@@ -295,4 +265,28 @@ export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
 function describeReplicas({ copies }: LostPrimary): string {
   if (copies.length === 0) return 'no reachable host has a replica';
   return copies.map((copy) => `the replica on ${copy.name} ${formatReplicaAge(copy)}`).join(', ');
+}
+
+/** The common part of the findings for storage without data. `about` lists the IDs of further alerts that it explains. */
+function withoutData(
+  seen: Situation,
+  storage: string,
+  services: readonly UnhealthyService[],
+  about: readonly string[],
+): Omit<Draft, 'id' | 'text' | 'todo'> {
+  const own = [`${leaseAlertKind}:storage ${storage}`, ...services.map(({ alert }) => alert?.id)];
+  const alerts = seen.alerts.filter(({ id }) => own.includes(id) || about.includes(id));
+  return {
+    kind: 'storage',
+    severity: 'alarm',
+    rank: ranks.lost,
+    subject: storage,
+    objects: [
+      ...objectRefs('storage', [storage]),
+      ...objectRefs('service', services),
+      ...alertRefs(alerts),
+    ],
+    alerts,
+    isMore: true,
+  };
 }

@@ -28,6 +28,7 @@ import { reasonOf } from '../../errors.ts';
 import type { Clock, Log } from '../../ports.ts';
 import type { AuditEntry, AuditHead, AuditLine } from './audit-line.ts';
 import { isUnauthenticated, UnauthenticatedLog } from './unauthenticated-log.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 const fileBytesMax = 4 << 20;
 const filesMax = 8;
@@ -114,7 +115,8 @@ export class AuditLog {
       const texts = readFileSync(path, 'utf8').split('\n').toReversed();
       for (const text of texts) {
         if (lines.length >= max) break;
-        if (text !== '' && parseLine(text) !== null) lines.push(JSON.parse(text) as AuditLine);
+        const line = parseLine(text);
+        if (line !== null) lines.push(line);
       }
     }
     return lines;
@@ -184,19 +186,6 @@ export class AuditLog {
   }
 }
 
-/** Verifies the hash chain within one file. Returns the sequence number of the first line that breaks it, or null. */
-export function firstBrokenLine(text: string): number | null {
-  let before: { seq: number; hash: string } | null = null;
-  for (const line of text.split('\n').filter((one) => one !== '')) {
-    const parsed = parseLine(line);
-    if (parsed === null) return (before?.seq ?? 0) + 1;
-    if (before !== null && (parsed.seq !== before.seq + 1 || parsed.prev !== before.hash))
-      return parsed.seq;
-    before = { seq: parsed.seq, hash: lineHash(line) };
-  }
-  return null;
-}
-
 function readTail(path: string): { head: AuditHead | null; goodBytes: number } {
   if (!existsSync(path)) return { head: null, goodBytes: 0 };
   const bytes = readFileSync(path);
@@ -211,15 +200,10 @@ function readTail(path: string): { head: AuditHead | null; goodBytes: number } {
   return { head: null, goodBytes: 0 };
 }
 
-function parseLine(line: string): { seq: number; prev: string } | null {
-  try {
-    const parsed = JSON.parse(line) as { seq?: unknown; prev?: unknown } | null;
-    if (typeof parsed?.seq !== 'number' || typeof parsed.prev !== 'string') return null;
-    return { seq: parsed.seq, prev: parsed.prev };
-  } catch {
-    // Truncated or corrupt lines are expected here. The caller removes or reports them.
-    return null;
-  }
+/** Returns null for a truncated or corrupt line, which the caller removes or reports. */
+function parseLine(line: string): AuditLine | null {
+  const parsed = jsonOrNull(line) as AuditLine | null;
+  return typeof parsed?.seq === 'number' && typeof parsed.prev === 'string' ? parsed : null;
 }
 
 function lineHash(line: string): string {

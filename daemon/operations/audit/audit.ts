@@ -23,8 +23,7 @@ export function auditOperations(
       if (name !== undefined) {
         const node = nodeOf(context, { env });
         const host = findHost(node, name);
-        const call = callOf('audit/ls', params);
-        if (host.id !== node.self.host) return runOn(context, host, call);
+        if (host.id !== node.self.host) return runOn(context, host, callOf('audit/ls', params));
       }
       return params.strangers === true
         ? unauthenticatedRows(tools, params.max)

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { reasonOf } from '../../errors.ts';
 import type { Clock, Log, Timer } from '../../ports.ts';
 import type { AuditEntry } from './audit-line.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 const writeEveryMs = 60_000;
 /** Maximum number of distinct combinations of client and outcome per minute. Further ones are counted together. */
@@ -91,19 +92,9 @@ export class UnauthenticatedLog {
       return existsSync(path) ? readFileSync(path, 'utf8').split('\n') : [];
     });
     return lines
-      .map(parseLine)
-      .filter((line) => line !== null)
+      .map((text) => jsonOrNull(text) as UnauthenticatedLine | null)
+      .filter((line): line is UnauthenticatedLine => typeof line?.count === 'number')
       .toReversed()
       .slice(0, max);
-  }
-}
-
-/** Parses one line, or returns null for a partial line left by a crash. */
-function parseLine(text: string): UnauthenticatedLine | null {
-  try {
-    const line = JSON.parse(text) as Partial<UnauthenticatedLine> | null;
-    return typeof line?.count === 'number' ? (line as UnauthenticatedLine) : null;
-  } catch {
-    return null;
   }
 }

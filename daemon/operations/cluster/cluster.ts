@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { hostname } from 'node:os';
 import { isAbsolute } from 'node:path';
 import { nameSchema } from '../../../crdt/records.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { roleChoices } from '../hosts/role-conflicts.ts';
 import { handle } from '../handle.ts';
@@ -107,8 +107,7 @@ function init(lifecycle: Lifecycle): Operation {
       }
       if (name === null)
         throw new ClusterError('INVALID', { reason: 'name is required', fields: ['name'] });
-      if (recovery !== null)
-        throw new ClusterError('INVALID', { reason: 'recovery can only be used with restore' });
+      if (recovery !== null) throw invalid('recovery can only be used with restore');
       const hostName = request.hostName ?? dnsLabelOf(hostname());
       return lifecycle.init({ ...request, name, env: env ?? 'default', hostName }, context);
     },
@@ -183,9 +182,7 @@ function reconnect(lifecycle: Lifecycle): Operation {
       const cluster = clusterOf(lifecycle);
       const { name, node: peer } = findHost(node, given.host);
       if (peer === node.self.node)
-        throw new ClusterError('INVALID', {
-          reason: `${name} is this host; run the command on another member`,
-        });
+        throw invalid(`${name} is this host; run the command on another member`);
       const isConnected = (): boolean =>
         node.members().some((member) => member.node === peer && member.isConnected);
       if (isConnected()) return { host: name, wasConnected: true };

@@ -5,7 +5,7 @@ import { listedIn, objectsOf } from '../../../crdt/kinds/kinds.ts';
 import { levelOf, levelPointer, provenInvitesLevel } from '../../../crdt/levels.ts';
 import { privilegesOfRoles } from '../../../crdt/privileges/objects.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { createRevocation } from '../../trust/revocations.ts';
@@ -105,10 +105,7 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
       if (roster.isRemoved('invite', invite.id) !== null) return { id: invite.id };
       const { session, sign } = signerOf(cluster, context, 'revoking an invitation');
       if (!cluster.mayWrite(session.id, `env/${invite.env}`))
-        throw new ClusterError('FORBIDDEN', {
-          operator: session.operator,
-          action: `revoke an invitation for environment ${invite.env}`,
-        });
+        throw forbidden(context, `revoke an invitation for environment ${invite.env}`);
       const reason = `revoked by ${session.operator}`;
       publish(
         cluster,
@@ -197,9 +194,9 @@ function assertMayInvite(node: NodeApi, uses: number): void {
   if (canActIn(node, node.env) || node.hosts().length > 0) return assertCanActIn(node, node.env);
   assertLatest(node, `invite the first host of ${node.env}`);
   if (uses > 1)
-    throw new ClusterError('INVALID', {
-      reason: `only the first host of ${node.env} can be invited from ${node.homeEnv}; omit --uses, and invite the others on that host`,
-    });
+    throw invalid(
+      `only the first host of ${node.env} can be invited from ${node.homeEnv}; omit --uses, and invite the others on that host`,
+    );
 }
 
 function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator: string): void {
@@ -233,10 +230,10 @@ function defaultsOf(
 
 function assertLevel(node: NodeApi, flag: string, level: number): void {
   if (levelOfEnv(node) >= level) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${flag} needs feature level ${level}, because older releases would give the host roles and secrets`,
-    todo: `upgrade every host, then run \`trellis env set level ${level}\``,
-  });
+  refuse(
+    `${flag} needs feature level ${level}, because older releases would give the host roles and secrets`,
+    `upgrade every host, then run \`trellis env set level ${level}\``,
+  );
 }
 
 function levelOfEnv(node: NodeApi): number {
@@ -308,10 +305,10 @@ function isInviteFinished(
   const state = inviteState(roster, invite, nowWallMs);
   if (state === 'open' || count('joined') > 0) return false;
   if (state === 'used-up' || count('ready') > 0) return true;
-  throw new ClusterError('CONFLICT', {
-    reason: `invitation ${invite.id.slice(0, 8)} ${state === 'revoked' ? 'was revoked' : 'expired'} before any host joined with it`,
-    todo: 'run `trellis invite` to create a new one',
-  });
+  refuse(
+    `invitation ${invite.id.slice(0, 8)} ${state === 'revoked' ? 'was revoked' : 'expired'} before any host joined with it`,
+    'run `trellis invite` to create a new one',
+  );
 }
 
 function findInvite(roster: RosterAccess, id: string): InviteRecord {
@@ -344,10 +341,7 @@ function creatorLookup({
 function publish(cluster: ClusterAccess, record: Uint8Array): void {
   const added = cluster.roster.add(record);
   if (added.kind !== 'parked' && added.kind !== 'rejected') return;
-  throw new ClusterError('CONFLICT', {
-    reason: `this host rejected the record signed by your login: ${added.reason}`,
-    todo: 'log in again',
-  });
+  refuse(`this host rejected the record signed by your login: ${added.reason}`, 'log in again');
 }
 
 /** Returns the peers for a join command: the requested addresses first, then this host, then other online members. */

@@ -5,13 +5,13 @@
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
-import { ClusterError } from '../../errors.ts';
 import { writtenData, writtenPaths } from '../../plan/data/written-paths.ts';
 import type { ApartServices, ApplyNotes, UnusedFiles, ForeignFields } from './apply-answers.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
+import { refuse } from '../../errors.ts';
 
 interface Applied {
   readonly before: EnvView;
@@ -85,10 +85,10 @@ export function refuseSharedFiles(
         fresh.some((own) => pathsOverlap(own, one)),
       );
       if (path === undefined) continue;
-      throw new ClusterError('CONFLICT', {
-        reason: `${name} would write to ${path}, which ${other} also writes to; ${other} is no longer in ${fileName} but is still running`,
-        todo: `remove ${other} with \`--prune\`, or keep it and stop it with \`trellis service stop ${other}\``,
-      });
+      refuse(
+        `${name} would write to ${path}, which ${other} also writes to; ${other} is no longer in ${fileName} but is still running`,
+        `remove ${other} with \`--prune\`, or keep it and stop it with \`trellis service stop ${other}\``,
+      );
     }
   }
 }
@@ -108,10 +108,10 @@ export function refuseConflictsWithAbsent(
   );
   const [first] = blockers;
   if (first === undefined || blockers.includes(undefined)) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${[...new Set(blockers)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)}`,
-    todo: 'remove it with `--prune`',
-  });
+  refuse(
+    `${[...new Set(blockers)].join(', ')} is no longer in ${fileName} but still causes a conflict: ${problems.at(-1)}`,
+    'remove it with `--prune`',
+  );
 }
 
 function absentServices(summary: readonly ChangeSummary[]): string[] {

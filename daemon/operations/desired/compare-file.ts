@@ -26,7 +26,7 @@ import { keepVersions } from '../images/fetch-images.ts';
 import { objectIds } from '../object-ids.ts';
 import type { OperationContext } from '../operation.ts';
 import { viewAfter, overlay } from '../planning/plan-after.ts';
-import { originPuts } from '../projects/project-origin.ts';
+import { originPuts, type ProjectOrigin } from '../projects/project-origin.ts';
 import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
 import { sshPort } from './file-reading.ts';
@@ -36,7 +36,7 @@ import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 
 const sourceDefault = 'file';
 
-export interface FileParams {
+export interface FileParams extends ProjectOrigin {
   readonly env?: string | undefined;
   readonly text: string;
   readonly fileName: string;
@@ -61,13 +61,6 @@ export interface FileParams {
   readonly beginOn?: string | undefined;
   /** Whether new storage may start empty although a host has earlier data for its path. */
   readonly empty?: boolean | undefined;
-  /** The directory on this host from which a project is applied. */
-  readonly directory?: string | undefined;
-  /** The Compose profiles to enable for the project. If omitted, the profiles are unchanged. */
-  readonly profiles?: readonly string[] | undefined;
-  /** The `--secret` and `--plain` flags for the project to remember. If omitted, they are unchanged. */
-  readonly secretChoices?: readonly string[] | undefined;
-  readonly volumeNames?: readonly string[] | undefined;
 }
 
 /**

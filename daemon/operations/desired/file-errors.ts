@@ -32,12 +32,8 @@ export function fileError(fileName: string, errors: readonly FileError[]): Clust
   );
   const all = [`${errors.length} errors`, ...reasons, ...(more === '' ? [] : [more.trim()])];
   const reason = errors.length === 1 ? (reasons[0] ?? '') : all.join('\n  ');
-  return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...takenIn(errors) });
-}
-
-/** If all errors are port conflicts, returns a flag that makes `errors.ts` use its port conflict message. */
-function takenIn(errors: readonly FileError[]): { readonly isTaken?: true } {
-  return errors.every(({ takenPort }) => takenPort !== undefined) ? { isTaken: true } : {};
+  const taken = errors.every(({ takenPort }) => takenPort !== undefined) && { isTaken: true };
+  return new ClusterError('FILE_INVALID', { file: fileName, reason, errors, ...taken });
 }
 
 export function staleError(

@@ -7,7 +7,7 @@ import { Readable } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { z } from 'zod';
 import { containerCommands } from '../../cli/commands/containers.ts';
-import { ClusterError, reasonOf } from '../../errors.ts';
+import { reasonOf, invalid } from '../../errors.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, StreamIo, OperationContext } from '../operation.ts';
 import type { ClientLine } from '../wire.ts';
@@ -24,13 +24,10 @@ export const fileOperations: readonly Operation[] = [
   handle(desiredCommands['file put'], async (context, given) => {
     nodeOf(context, given);
     const { io, blobs } = context;
-    if (io === null)
-      throw new ClusterError('INVALID', { reason: 'the content must be sent as a stream' });
+    if (io === null) throw invalid('the content must be sent as a stream');
     const stored = await blobs.put(bytesOf(io, archiveBytesMax));
     if (stored.hash === given.hash) return stored;
-    throw new ClusterError('INVALID', {
-      reason: `the uploaded content has hash ${stored.hash}, expected ${given.hash}`,
-    });
+    throw invalid(`the uploaded content has hash ${stored.hash}, expected ${given.hash}`);
   }),
   handle(containerCommands['image store'], {
     params: {
@@ -61,14 +58,10 @@ async function* bytesOf(io: StreamIo, bytesMax: number): AsyncGenerator<Uint8Arr
     if (type !== 'input' || !('bytes' in rest)) continue;
     const bytes = Buffer.from(rest.bytes, 'base64');
     sizeBytes += bytes.length;
-    if (sizeBytes > bytesMax) {
-      throw new ClusterError('INVALID', {
-        reason: `the files exceed the limit of ${bytesMax >> 20} MiB`,
-      });
-    }
+    if (sizeBytes > bytesMax) throw invalid(`the files exceed the limit of ${bytesMax >> 20} MiB`);
     yield bytes;
   }
-  throw new ClusterError('INVALID', { reason: 'the upload stream ended unexpectedly' });
+  throw invalid('the upload stream ended unexpectedly');
 }
 
 /** Returns the hashes of all uploaded file archives that the services of one project use. */

@@ -6,7 +6,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -39,11 +39,7 @@ export async function removeObject(
     users.length > 0
       ? `${kind} ${name} is used by ${listed(users)}`
       : newFileErrors(node, viewAfter(node, puts));
-  if (reason !== '')
-    throw new ClusterError('CONFLICT', {
-      reason,
-      todo: 'remove or update the dependent objects first',
-    });
+  if (reason !== '') refuse(reason, 'remove or update the dependent objects first');
   const message = `remove ${kind} ${name}`;
   return await editAndPlan(context, { ...given, actions: [message] }, { message, puts });
 }
@@ -54,10 +50,10 @@ export function removalPuts(view: EnvView, kind: ObjectKind, name: string): read
   if (object === undefined)
     throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
   if (object.source !== commandSource)
-    throw new ClusterError('CONFLICT', {
-      reason: `${kind} ${name} belongs to ${object.source}`,
-      todo: 'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
-    });
+    refuse(
+      `${kind} ${name} belongs to ${object.source}`,
+      'delete it from the file and run `trellis apply --prune`, or run `trellis down` to remove the whole project',
+    );
   return [
     { object: object.id, pointer: '/deleted', value: true },
     { object: 'names', pointer: pointerOf(kind, name), value: null },

@@ -4,7 +4,6 @@
  */
 import { editMessage } from '../../../crdt/file/edit-message.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
@@ -62,20 +61,15 @@ import { redirectPuts } from '../data/resumed-storage.ts';
 import { dataDiskWarnings } from '../data/data-disk-warnings.ts';
 import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.ts';
 import type { ApplyValues } from '../operation-hooks.ts';
+import type { Change } from '../services/service-change.ts';
+import { refuse } from '../../errors.ts';
 
-interface ApplyParams extends FileParams {
-  readonly dryRun: boolean;
-  readonly noPlan: boolean;
-  readonly seenPlan?: string | undefined;
+interface ApplyParams extends FileParams, Change {
   readonly noPush: boolean;
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull: boolean;
   /** Replace the instances of the file's services on all hosts at once. */
-  readonly now: boolean;
-  readonly wait: boolean;
-  readonly timeoutMs: number | undefined;
-  readonly watchMs?: number | undefined;
 }
 
 export async function apply(context: OperationContext, given: ApplyParams): Promise<ApplyAnswer> {
@@ -287,10 +281,10 @@ function previewAnswer(
 function refuseUnpushed({ here }: ImagesOfFile): void {
   const only = here.filter((image) => !hasRegistry(image));
   if (only.length === 0) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `only this host has these images, so other hosts cannot get them: ${only.join(', ')}`,
-    todo: 'run `trellis image push`, or omit --no-push',
-  });
+  refuse(
+    `only this host has these images, so other hosts cannot get them: ${only.join(', ')}`,
+    'run `trellis image push`, or omit --no-push',
+  );
 }
 
 async function waitUntilRunning(

@@ -1,14 +1,14 @@
 /** Decides in which environments a host may act: its own, and those before it in the chain. */
 import { clusterDoc, isBefore, storedChain } from '../../../crdt/environments.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 
 export function assertExists(node: NodeApi, env: string): void {
   if (node.environments().includes(env)) return;
-  throw new ClusterError('INVALID', {
-    reason: `environment ${env.slice(0, 63)} does not exist; known environments: ${node.environments().join(', ')}`,
-  });
+  throw invalid(
+    `environment ${env.slice(0, 63)} does not exist; known environments: ${node.environments().join(', ')}`,
+  );
 }
 
 /** Whether the node covers the environment that this host belongs to. */

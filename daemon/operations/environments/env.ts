@@ -5,7 +5,7 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
 import { takeoverWarnings } from '../data/storage-copies.ts';
@@ -139,9 +139,7 @@ async function set(
   // Let the `window` parser reject an empty value, because its error explains the syntax and how to turn the
   // maintenance window off.
   if (key !== 'window' && value.includes(''))
-    throw new ClusterError('INVALID', {
-      reason: `${key} requires a value: see \`trellis help env set\``,
-    });
+    throw invalid(`${key} requires a value: see \`trellis help env set\``);
   const setting = otherSettings.get(key);
   if (setting !== undefined) return setting.set(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;

@@ -13,7 +13,7 @@ import {
 import { firstLevel, knownLevel, newEnvironmentPuts } from '../../../crdt/levels.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { environmentCommands as commands } from '../../cli/commands/environments.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { editDocument } from '../edit-document.ts';
 import { handle, type ParamsOf } from '../handle.ts';
@@ -61,16 +61,15 @@ function checkName(node: NodeApi, name: string, mustBeEmpty: boolean): boolean {
   const reader = node.reader(clusterDoc);
   const registered = registeredEnvironments(reader);
   const todo = 'choose another name';
-  if (node.environments().includes(name))
-    throw conflict(`environment ${name} already exists`, todo);
-  if (linkNames(reader).includes(name)) throw conflict(`${name} is the name of a link`, todo);
+  if (node.environments().includes(name)) refuse(`environment ${name} already exists`, todo);
+  if (linkNames(reader).includes(name)) refuse(`${name} is the name of a link`, todo);
   if (registered.has(name) && mustBeEmpty)
-    throw conflict(
+    refuse(
       `the removed environment ${name} still has its configuration`,
       `omit --empty, or ${todo}`,
     );
   if (!registered.has(name) && registered.size >= environmentsMax)
-    throw conflict(
+    refuse(
       `a cluster can have at most ${environmentsMax} environments, including removed ones`,
       'reuse one of their names',
     );
@@ -82,16 +81,13 @@ function chainWith(
   { name, before, after }: ParamsOf<(typeof commands)['env create']>,
 ): readonly string[] {
   if (before !== undefined && after !== undefined)
-    throw new ClusterError('INVALID', { reason: 'use either --before or --after, not both' });
+    throw invalid('use either --before or --after, not both');
   const chain = node.chain().length === 0 ? [node.env] : node.chain();
   const neighbor = before ?? after;
   if (neighbor === undefined) return chain;
   assertExists(node, neighbor);
   if (!chain.includes(neighbor))
-    throw conflict(
-      `environment ${neighbor} is not in the chain`,
-      'add it with `trellis env chain`',
-    );
+    refuse(`environment ${neighbor} is not in the chain`, 'add it with `trellis env chain`');
   return chain.toSpliced(chain.indexOf(neighbor) + (before === undefined ? 1 : 0), 0, name);
 }
 
@@ -122,11 +118,9 @@ async function setChain(
   const links = linkNames(node.reader(clusterDoc));
   for (const name of names) if (!links.includes(name)) assertExists(node, name);
   if (new Set(names).size < names.length)
-    throw new ClusterError('INVALID', { reason: 'the chain can list each environment only once' });
+    throw invalid('the chain can list each environment only once');
   if (!names.includes(node.env))
-    throw new ClusterError('INVALID', {
-      reason: `the chain must include ${node.env}, the environment of this host`,
-    });
+    throw invalid(`the chain must include ${node.env}, the environment of this host`);
   return await write(
     context,
     { message: `set the chain to ${names.join(', ')}`.slice(0, 500), puts: [] },
@@ -147,7 +141,7 @@ async function remove(
     .hosts()
     .map((host) => host.name);
   if (hosts.length > 0)
-    throw conflict(
+    refuse(
       `environment ${name} still has hosts: ${hosts.join(', ')}`,
       `run \`trellis leave\` on each of them, or \`trellis host remove HOST --env ${name}\``,
     );
@@ -177,8 +171,4 @@ async function write(
     clusterDoc,
   );
   return { chain };
-}
-
-function conflict(reason: string, todo: string): ClusterError {
-  return new ClusterError('CONFLICT', { reason, todo });
 }

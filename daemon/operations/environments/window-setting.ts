@@ -5,7 +5,7 @@ import {
   unknownZoneMessage,
   zonesOf,
 } from '../../../crdt/window-text.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { isTimeZone } from '../../time-zones.ts';
 
 /** Parses and normalizes a window. Returns null for 'off'. */
@@ -13,8 +13,7 @@ export function parseWindowSetting(text: string): string | null {
   if (text === 'off') return null;
   const spans = parseWindows(text);
   const unknownZone = zonesOf(text).find((zone) => !isTimeZone(zone));
-  if ('fault' in spans)
-    throw new ClusterError('INVALID', { reason: `window ${spans.fault}; use 'off' for no window` });
+  if ('fault' in spans) throw invalid(`window ${spans.fault}; use 'off' for no window`);
   if (unknownZone !== undefined)
     throw new ClusterError('INVALID', { reason: unknownZoneMessage(unknownZone) });
   return formatWindows(spans);

@@ -4,7 +4,6 @@ import { z } from 'zod';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { ClusterError } from '../../errors.ts';
 import type { ConflictEntry, NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from './history-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -19,6 +18,7 @@ import { isSecret, shownValue } from './history-changes.ts';
 import { onlyMatch } from '../only-match.ts';
 import { assertLatest } from '../environments/access.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
+import { invalid } from '../../errors.ts';
 
 export const conflictsOperations: readonly Operation[] = [
   handle(desiredCommands['conflicts ls'], (context, given) => {
@@ -109,9 +109,9 @@ function chosenSide(
   );
   if (byValue !== undefined) return byValue;
   const choices = entry.values.map(({ value }, i) => `${i + 1}: ${JSON.stringify(value)}`);
-  throw new ClusterError('INVALID', {
-    reason: `${JSON.stringify(text)} is not one of the conflicting values: ${choices.join(', ')}`,
-  });
+  throw invalid(
+    `${JSON.stringify(text)} is not one of the conflicting values: ${choices.join(', ')}`,
+  );
 }
 
 function jsonOf(text: string): LeafValue | undefined {

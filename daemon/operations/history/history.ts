@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, KeptField, UndoAnswer } from './history-answers.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
@@ -47,9 +47,9 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
   const node = nodeOf(context, given);
   const { values, max } = given;
   if (values && max > valuedEntriesMax)
-    throw new ClusterError('INVALID', {
-      reason: `max is ${max}, but at most ${valuedEntriesMax} edits can be listed with values; use \`before\` to get the next page`,
-    });
+    throw invalid(
+      `max is ${max}, but at most ${valuedEntriesMax} edits can be listed with values; use \`before\` to get the next page`,
+    );
   const isPlain = !values && given.object === undefined && given.path === undefined;
   const subjects = isPlain ? null : await subjectsOf(node);
   const filter = subjects === null ? null : filterOf(node, subjects, given);
@@ -78,9 +78,9 @@ function editsBefore(node: NodeApi, before: string | undefined): readonly PastEd
   if (/^[0-9a-f]+$/.test(before)) return edits.slice(edits.indexOf(findEdit(node, before)) + 1);
   const atWallMs = Date.parse(before);
   if (Number.isNaN(atWallMs))
-    throw new ClusterError('INVALID', {
-      reason: `before must be an edit hash or a time such as 2026-12-20T14:00:00Z, not ${JSON.stringify(before)}`,
-    });
+    throw invalid(
+      `before must be an edit hash or a time such as 2026-12-20T14:00:00Z, not ${JSON.stringify(before)}`,
+    );
   return edits.filter((edit) => edit.atWallMs < atWallMs);
 }
 
@@ -200,10 +200,10 @@ async function ownChanges(
 
 function refuseClusterEdit(node: NodeApi, { doc, hash }: PastEdit): void {
   if (doc === envDoc(node)) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `edit ${hash.slice(0, hashCharsShown)} changed the whole cluster, and cannot be undone`,
-    todo: 'change it back with `trellis env` or `trellis link`',
-  });
+  refuse(
+    `edit ${hash.slice(0, hashCharsShown)} changed the whole cluster, and cannot be undone`,
+    'change it back with `trellis env` or `trellis link`',
+  );
 }
 
 type Shown = Pick<UndoAnswer, 'changes' | 'kept' | 'more'>;

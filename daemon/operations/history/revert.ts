@@ -1,7 +1,6 @@
 /** Reverts an operator's changes: either all of them, or only those signed by some of their logins. */
 import { hex, type HostId, type SessionId } from '../../../crdt/ids.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { ChangeBy, NodeApi } from '../../node-api.ts';
 import type { RosterSession } from '../../trust/roster-access.ts';
@@ -14,6 +13,8 @@ import { editAndPlan } from '../planning/planning.ts';
 import { revertible } from './revertible.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
+import { refuse } from '../../errors.ts';
+import { notFound } from '../only-match.ts';
 
 const idCharsMin = 4;
 
@@ -52,15 +53,18 @@ function sessionsOf(
   const keys = new Set(
     roster.operatorsEver().flatMap((one) => (one.name === name ? [hex(one.publicKey)] : [])),
   );
-  if (keys.size === 0)
-    throw new ClusterError('NOT_FOUND', { kind: 'operator', name, list: 'trellis operator ls' });
+  if (keys.size === 0) throw notFound('operator', name);
   const hosts = host === undefined ? null : hostsNamed(roster, node, host);
   const isMeant = (one: RosterSession): boolean =>
     keys.has(one.operatorKey) &&
     (hosts === null || hosts.has(one.host)) &&
     (login === undefined || one.id.startsWith(login));
   const asking = caller.session === null ? null : roster.session(caller.session.id);
-  if (!dryRun && asking !== null && isMeant(asking)) throw ownLogin(name);
+  if (!dryRun && asking !== null && isMeant(asking))
+    refuse(
+      'this would also revert the changes made by your current login',
+      `select another host with --host or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
+    );
   const logins = new Set(
     roster
       .sessions()
@@ -68,20 +72,9 @@ function sessionsOf(
       .map(({ loginKey }) => loginKey),
   );
   if (login !== undefined && logins.size === 0)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'login',
-      name: login,
-      list: `trellis operator revert ${name} --dry-run`,
-    });
+    throw notFound('login', login, `trellis operator revert ${name} --dry-run`);
   const all = roster.sessions().filter(({ loginKey }) => logins.has(loginKey));
   return new Map(all.map((one) => [one.id, one]));
-}
-
-function ownLogin(name: string): ClusterError {
-  return new ClusterError('CONFLICT', {
-    reason: 'this would also revert the changes made by your current login',
-    todo: `select another host with --host or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
-  });
 }
 
 /** Finds hosts by name or ID prefix, including removed hosts. */
@@ -94,8 +87,7 @@ function hostsNamed(
     ...node.allHosts(),
     ...roster.membersEver().map(({ record }) => ({ id: record.hostId, name: record.name })),
   ].filter(({ id, name }) => name === host || (host.length >= idCharsMin && id.startsWith(host)));
-  if (found.length === 0)
-    throw new ClusterError('NOT_FOUND', { kind: 'host', name: host, list: 'trellis host ls' });
+  if (found.length === 0) throw notFound('host', host);
   return new Set(found.map(({ id }) => id as HostId));
 }
 

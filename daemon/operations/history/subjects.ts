@@ -12,6 +12,7 @@ import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
 import { findHost } from '../find-host.ts';
 import { createYielder } from '../yielding.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** An object and one of its fields. Hosts are identified by ID, because their names can change. */
 interface Place {
@@ -132,15 +133,14 @@ export class Subjects {
   }
 }
 
-const known = new WeakMap<NodeApi, Subjects>();
+const known = memoized((node: NodeApi) => new Subjects(node));
 
 /**
  * Returns the up-to-date index of which objects each configuration change affected. The index is cached for the
  * lifetime of the node.
  */
 export async function subjectsOf(node: NodeApi): Promise<Subjects> {
-  const subjects = known.get(node) ?? new Subjects(node);
-  known.set(node, subjects);
+  const subjects = known(node);
   await subjects.learn();
   return subjects;
 }

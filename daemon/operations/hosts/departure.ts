@@ -6,7 +6,7 @@ import { isRented } from '../../../crdt/rented-hosts.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { neededBlobs, replicaHostsOf } from '../../member/blob-replicas.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
@@ -66,10 +66,10 @@ export function departOperation(tools: HostTools): Operation {
 /** Throws CONFLICT if the host's release cannot leave on request. */
 export function assertCanDepart(host: HostView): void {
   if ((host.level ?? firstLevel) < capacityLevel)
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} runs an older release`,
-      todo: `run \`trellis host drain ${host.name} --wait\`, and then \`trellis leave\` on it`,
-    });
+    refuse(
+      `${host.name} runs an older release`,
+      `run \`trellis host drain ${host.name} --wait\`, and then \`trellis leave\` on it`,
+    );
 }
 
 /** Set `isForced` if the operator has agreed to lose the host's sole copies. */
@@ -89,10 +89,10 @@ export async function drainAndDepart(
   const params = { env: node.env, host: id, wait: true, timeoutMs, partly: isForced };
   const { left = [] } = await context.remote(node.self.host, callOf('host/drain', params));
   if (left.length > 0 && !isForced)
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} is drained but not empty: ${formatRemaining(left)}`,
-      todo: `stop or move these instances, or run \`trellis host undrain ${name}\``,
-    });
+    refuse(
+      `${name} is drained but not empty: ${formatRemaining(left)}`,
+      `stop or move these instances, or run \`trellis host undrain ${name}\``,
+    );
   const others = node.hosts().filter((one) => one.id !== id);
   if (blobs.length > 0) context.progress('copying images to other hosts');
   for (const blob of blobs)

@@ -3,7 +3,7 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { DrainOptions, HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withMovesCanceled } from '../../plan/moves/canceled-moves.ts';
 import { zoneOffset } from '../../time-zones.ts';
@@ -106,10 +106,10 @@ function termsOf(
 ): DrainOptions {
   const boot = untilBoot ? (hostFactOf(node, host)?.bootId ?? '') : '';
   if (untilBoot && (boot === '' || host.liveness !== 'alive'))
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is unreachable, so Trellis cannot detect its next reboot`,
-      todo: `drain it without --until-boot, and run \`trellis host undrain ${host.name}\` afterward`,
-    });
+    refuse(
+      `${host.name} is unreachable, so Trellis cannot detect its next reboot`,
+      `drain it without --until-boot, and run \`trellis host undrain ${host.name}\` afterward`,
+    );
   // Record the drain's start time only if all hosts support it. Older releases know only whether a host is drained.
   const isKnown = (node.envView().needs ?? firstLevel) >= drainTermsLevel;
   return {

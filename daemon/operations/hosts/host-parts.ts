@@ -37,11 +37,10 @@ export async function lackingParts(
   hosts: readonly HostView[],
   parts: readonly string[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const call = callOf('host/lacks', { parts });
   const reported = await Promise.all(
     hosts.slice(0, hostsMax).map(async (host) => {
       try {
-        const { lacks } = await runOn(context, host, call);
+        const { lacks } = await runOn(context, host, callOf('host/lacks', { parts }));
         return lacks === undefined ? [] : [[host.name, lacks] as const];
       } catch (error) {
         // The request fails if the host runs an older release or has just gone offline. Leave such a host out of the

@@ -24,6 +24,7 @@ import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return node.fact(hostTopic, host.node)?.value ?? null;
@@ -79,9 +80,7 @@ function isDrainDone(node: NodeApi, host: HostView): boolean {
 /** Returns all hosts sorted by name, except those that have left the cluster. */
 export function hostRows(node: NodeApi): HostRow[] {
   const lastSeen = new Map(node.members().map((member) => [member.host, member.lastSeenMs]));
-  return node
-    .hosts()
-    .filter((host) => host.liveness !== 'left')
+  return envMembers(node)
     .map((host) => hostRow(node, host, lastSeen.get(host.id) ?? null))
     .toSorted((a, b) => compareText(a.name, b.name));
 }
@@ -201,12 +200,9 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
  * others may be standbys. For Compose services only published ports count.
  */
 function idleServices(node: NodeApi): ReadonlySet<string> {
-  const running = node
-    .hosts()
-    .filter(({ liveness }) => liveness !== 'left')
-    .flatMap((host) =>
-      instancesOf(node, host).instances.filter(({ state }) => state === 'running'),
-    );
+  const running = envMembers(node).flatMap((host) =>
+    instancesOf(node, host).instances.filter(({ state }) => state === 'running'),
+  );
   const isIdle = ({ idlePort }: InstanceFact): boolean => idlePort !== undefined;
   const idle = new Set(running.filter(isIdle).map(({ service }) => service));
   if (idle.size === 0) return idle;

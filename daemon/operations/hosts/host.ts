@@ -3,7 +3,7 @@ import { isAddressList, publicAddressKey } from '../../../crdt/addresses/public-
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -88,7 +88,7 @@ function renameHost(context: OperationContext, given: Given<'host rename'>): Pro
     .find(({ id, name, liveness }) => name === given.name && id !== host.id && liveness !== 'left');
   if (other !== undefined) {
     const reason = `another host is already named ${given.name} (${other.id})`;
-    throw new ClusterError('CONFLICT', { reason, todo: 'choose another name' });
+    refuse(reason, 'choose another name');
   }
   // The name changes at once, but the placement rules that follow it would wait for approval.
   const { services = [], storage = [] } = approvedInputs(node) ?? {};
@@ -96,10 +96,10 @@ function renameHost(context: OperationContext, given: Given<'host rename'>): Pro
     ({ placement }) => !isPinnedAway(placement, host.name) && isPinnedAway(placement, given.name),
   );
   if (stranded !== undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `${stranded.name} is pinned to ${host.name}, and would stop until a second operator approves the new name`,
-      todo: `add ${given.name} to its \`placement.hosts\` and have that approved, or turn approval off while you rename the host`,
-    });
+    refuse(
+      `${stranded.name} is pinned to ${host.name}, and would stop until a second operator approves the new name`,
+      `add ${given.name} to its \`placement.hosts\` and have that approved, or turn approval off while you rename the host`,
+    );
   return editAndPlan(context, given, {
     message: `rename host ${host.name} to ${given.name}`,
     puts: [setting(host, 'name', given.name), ...renamed(node, host.name, given.name)],
@@ -143,7 +143,8 @@ function setting(host: HostView, key: string, value: LeafPut['value']): LeafPut 
 
 function setHost(context: OperationContext, given: Given<'host set'>): Promise<EditAnswer> {
   const host = findHost(nodeOf(context, given), given.host);
-  const puts = [...given.pairs.map((pair) => metaPut(host, pair)), ...frozenPuts(host, given)];
+  const puts = given.pairs.map((pair) => metaPut(host, pair));
+  if (given.frozen !== undefined) puts.push(setting(host, 'frozen', given.frozen === 'on' || null));
   if (puts.length === 0) {
     const reason = 'specify KEY=VALUE or --frozen';
     throw new ClusterError('USAGE', { reason, command: 'host set' });
@@ -151,15 +152,6 @@ function setHost(context: OperationContext, given: Given<'host set'>): Promise<E
   const words = given.frozen === undefined ? [] : [`frozen ${given.frozen}`];
   const message = `host ${host.name}: ${[...given.pairs.map(withoutSecret), ...words].join(' ')}`;
   return editAndPlan(context, given, { message, puts });
-}
-
-/**
- * Builds the write that freezes or unfreezes a host. A frozen host keeps the leases that it holds but does not acquire
- * new ones automatically.
- */
-function frozenPuts(host: HostView, given: Given<'host set'>): LeafPut[] {
-  if (given.frozen === undefined) return [];
-  return [setting(host, 'frozen', given.frozen === 'on' ? true : null)];
 }
 
 function metaPut(host: HostView, pair: string): LeafPut {
@@ -170,16 +162,12 @@ function metaPut(host: HostView, pair: string): LeafPut {
     const reason = `${JSON.stringify(pair)} is not in the form KEY=VALUE`;
     throw new ClusterError('USAGE', { reason, command: 'host set' });
   }
-  if (value.length > metaValueCharsMax) {
-    throw new ClusterError('INVALID', {
-      reason: `the value of ${key} is longer than ${metaValueCharsMax} characters`,
-    });
-  }
-  if (key === publicAddressKey && !isAddressList(value)) {
-    throw new ClusterError('INVALID', {
-      reason: `${key} must be one or more IP addresses, such as 203.0.113.7; names, ports and networks are not supported`,
-    });
-  }
+  if (value.length > metaValueCharsMax)
+    throw invalid(`the value of ${key} is longer than ${metaValueCharsMax} characters`);
+  if (key === publicAddressKey && !isAddressList(value))
+    throw invalid(
+      `${key} must be one or more IP addresses, such as 203.0.113.7; names, ports and networks are not supported`,
+    );
   const pointer = pointerOf('hosts', host.id, 'meta', key);
   // To remove a key, store an empty string and not null, so that it overrides any value that the host supplied when it
   // joined.

@@ -1,26 +1,20 @@
 /** Lists the instances reported by reachable hosts. */
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { instancesOf } from './host-rows.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { PlanStep } from '../../../crdt/plan.ts';
 import type { PlacedInstance } from '../../plan/explain/planned-actions.ts';
-import { envMembers } from '../../exclusive/members.ts';
 
 export interface LiveInstance {
   readonly host: HostView;
   readonly fact: InstanceFact;
 }
 
-function reachableHosts(node: NodeApi): readonly HostView[] {
-  return envMembers(node).filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
-}
-
 export function liveInstances(node: NodeApi): readonly LiveInstance[] {
-  return reachableHosts(node).flatMap((host) =>
-    instancesOf(node, host).instances.map((fact) => ({ host, fact })),
-  );
+  const hosts = node.hosts().filter(isOnline);
+  return hosts.flatMap((host) => instancesOf(node, host).instances.map((fact) => ({ host, fact })));
 }
 
 /** Whether the instance is ready to receive traffic. */

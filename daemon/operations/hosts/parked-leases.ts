@@ -1,7 +1,7 @@
 /** How parked leases affect a host that goes away. They are not handed over, and they keep the voters from changing. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { lostMajority, votersOf } from '../environments/quorum.ts';
 import { argumentOf } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
@@ -23,10 +23,10 @@ export function parkedWarning({ title, services }: LeaseSubject, { name }: HostV
 export function assertNothingParked(world: LeaseWorld, host: HostView): void {
   const [parked] = parkedOn(world, host);
   if (parked === undefined) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${host.name} cannot be drained while ${parked.title} is parked on it`,
-    todo: `run \`trellis lease unpark ${argumentOf(parked)}\``,
-  });
+  refuse(
+    `${host.name} cannot be drained while ${parked.title} is parked on it`,
+    `run \`trellis lease unpark ${argumentOf(parked)}\``,
+  );
 }
 
 /** Throws CONFLICT if the quorum depends on the host's vote, and that vote cannot be handed over. */

@@ -5,7 +5,6 @@ import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import type { hostCommands } from '../../cli/commands/hosts.ts';
-import { ClusterError } from '../../errors.ts';
 import { hasHeardFromOthers } from '../../member/first-contact.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
@@ -38,6 +37,7 @@ import {
   parkedWarning,
 } from './parked-leases.ts';
 import { copySources } from '../data/copy-survey.ts';
+import { refuse } from '../../errors.ts';
 
 type Given = ParamsOf<(typeof hostCommands)['host remove']>;
 
@@ -109,29 +109,25 @@ export async function removeHost(
 }
 
 function assertRemovable(node: NodeApi, host: HostView, given: Given): void {
-  if (host.id === node.self.host) {
-    throw new ClusterError('CONFLICT', {
-      reason: `cannot remove ${host.name} because it is the local host`,
-      todo: 'run `trellis leave` on it',
-    });
-  }
+  if (host.id === node.self.host)
+    refuse(`cannot remove ${host.name} because it is the local host`, 'run `trellis leave` on it');
   if (!given.force && node.committedPlan() === null && !hasHeardFromOthers(node))
-    throw new ClusterError('CONFLICT', {
-      reason: `this host has not heard from the others yet, so it cannot tell which data ${host.name} has`,
-      todo: 'run the command on another host, or use --force',
-    });
+    refuse(
+      `this host has not heard from the others yet, so it cannot tell which data ${host.name} has`,
+      'run the command on another host, or use --force',
+    );
   const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
   if (given.drain && !isAlive)
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is offline, so it cannot be drained`,
-      todo: 'bring it back online, or omit --drain',
-    });
+    refuse(
+      `${host.name} is offline, so it cannot be drained`,
+      'bring it back online, or omit --drain',
+    );
   if (given.drain) assertCanDepart(host);
   else if (isAlive && !given.force) {
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is ${host.liveness}`,
-      todo: 'use --drain, or run `trellis leave` on it, or use --force',
-    });
+    refuse(
+      `${host.name} is ${host.liveness}`,
+      'use --drain, or run `trellis leave` on it, or use --force',
+    );
   }
 }
 
@@ -172,10 +168,10 @@ function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): neve
     liveness === 'alive' || liveness === 'suspect'
       ? 'run `trellis leave` on that host, which first hands its vote to another host; to remove it immediately, add --lose-majority'
       : `bring it back online, or if it is permanently lost, reset the voters first: \`${forceCommand(lost)}\``;
-  throw new ClusterError('CONFLICT', {
-    reason: `removing ${name} would leave too few voters for a quorum, so no exclusive service could start`,
+  refuse(
+    `removing ${name} would leave too few voters for a quorum, so no exclusive service could start`,
     todo,
-  });
+  );
 }
 
 /** Returns warnings about how removing the host affects the voters. */

@@ -6,7 +6,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { minHostsMax } from '../../../crdt/kinds/role.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { boundWorkOn } from '../services/host-bound-services.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -25,6 +25,8 @@ import { compatibleRoles, roleConflict } from './role-conflicts.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { notFound } from '../only-match.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 
@@ -54,7 +56,7 @@ export const roleOperations: readonly Operation[] = [
 /** Returns all roles, including those that hosts or services refer to but that were never created. */
 export function roleRows(node: NodeApi): RoleRow[] {
   const view = node.envView();
-  const hosts = node.hosts().filter((host) => host.liveness !== 'left');
+  const hosts = envMembers(node);
   const names = new Set(view.roles.keys());
   for (const host of hosts)
     [...host.roles, ...stoppedRoles(host)].forEach((role) => names.add(role));
@@ -81,7 +83,7 @@ export function roleRows(node: NodeApi): RoleRow[] {
 function findRole(node: NodeApi, name: string): RoleRow {
   const row = roleRows(node).find((one) => one.name === name);
   if (row !== undefined) return row;
-  throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
+  throw notFound('role', name);
 }
 
 async function change(
@@ -144,10 +146,10 @@ function assignedRoles(host: HostView, roles: readonly string[], given: Change):
   const assigned = [...host.roles, ...stoppedRoles(host)];
   const other = given.roles.find((role) => !assigned.includes(role));
   if (other === undefined) return roles.filter((role) => assigned.includes(role));
-  throw new ClusterError('CONFLICT', {
-    reason: `${host.name} does not have the role ${other}`,
-    todo: 'choose a host from `trellis role ls` with --host',
-  });
+  refuse(
+    `${host.name} does not have the role ${other}`,
+    'choose a host from `trellis role ls` with --host',
+  );
 }
 
 function chosenRoles(node: NodeApi, given: Change, command: string): readonly string[] {
@@ -159,10 +161,8 @@ function chosenRoles(node: NodeApi, given: Change, command: string): readonly st
   if (given.hosts === undefined) refuseHostNames(node, given.roles, { known, command });
   // A role can be added to a host before the file that creates it is applied. In all other cases the role must exist.
   const isNewAllowed = command === 'role add' && given.allBut === undefined;
-  for (const name of named) {
-    if (isNewAllowed || known.includes(name)) continue;
-    throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
-  }
+  for (const name of named)
+    if (!isNewAllowed && !known.includes(name)) throw notFound('role', name);
   return given.allBut === undefined
     ? [...new Set(named)]
     : known.filter((name) => !named.includes(name));
@@ -191,19 +191,15 @@ function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): v
   const bound = boundWorkOn(node, host.id).find(({ role }) => taken.includes(role));
   if (bound === undefined) return;
   const { place, services } = bound;
-  throw new ClusterError('CONFLICT', {
-    reason: `${services.join(', ')} runs on ${host.name}, and its data in ${place} exists only on that host`,
-    todo: `stop it first: \`trellis service stop ${services[0] ?? ''}\``,
-  });
+  refuse(
+    `${services.join(', ')} runs on ${host.name}, and its data in ${place} exists only on that host`,
+    `stop it first: \`trellis service stop ${services[0] ?? ''}\``,
+  );
 }
 
 function refuseConflict(node: NodeApi, host: HostView, added: readonly string[]): void {
   const reason = roleConflict(node.envView(), host, added);
-  if (reason !== null)
-    throw new ClusterError('CONFLICT', {
-      reason,
-      todo: 'use another host, or remove the other roles first',
-    });
+  if (reason !== null) refuse(reason, 'use another host, or remove the other roles first');
 }
 
 function create(
@@ -211,12 +207,8 @@ function create(
   given: ParamsOf<(typeof hostCommands)['role create']>,
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
-  if (node.envView().roles.has(given.role)) {
-    throw new ClusterError('CONFLICT', {
-      reason: `role ${given.role} already exists`,
-      todo: 'inspect it with `trellis role show`',
-    });
-  }
+  if (node.envView().roles.has(given.role))
+    refuse(`role ${given.role} already exists`, 'inspect it with `trellis role show`');
   const id = objectIds(context, node)('role', given.role);
   const puts = newRolePuts(id, {
     name: given.role,
@@ -239,12 +231,11 @@ async function remove(
   if (users.length === 0 && approved !== undefined)
     for (const { name, role } of [...approved.services, ...(approved.storage ?? [])])
       if (role === row.name) users.push(`${name} until a second operator approves its change`);
-  if (users.length > 0) {
-    throw new ClusterError('CONFLICT', {
-      reason: `role ${row.name} is used by ${users.join(', ')}`,
-      todo: 'remove them or change their role first',
-    });
-  }
+  if (users.length > 0)
+    refuse(
+      `role ${row.name} is used by ${users.join(', ')}`,
+      'remove them or change their role first',
+    );
   const actions = [
     `delete role ${row.name}`,
     ...row.hosts.map((host) => `remove role ${row.name} from host ${host}`),

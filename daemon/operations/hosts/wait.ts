@@ -7,11 +7,11 @@ import { hostFactOf, hostState, instanceRows } from './host-rows.ts';
 import { drainedHosts, formatRemaining, todosOf } from './remaining-instances.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { zoneOffset } from '../../time-zones.ts';
-import { ClusterError } from '../../errors.ts';
 import { memberOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { until } from '../until.ts';
 import { reportStep } from '../progress.ts';
+import { notFound } from '../only-match.ts';
 
 const unknownHost = 'not known';
 
@@ -49,11 +49,7 @@ export async function waitForHost(
     check: () => (current() === given.state && pending.length === 0 ? true : null),
     timedOut: () =>
       seen === unknownHost
-        ? new ClusterError('NOT_FOUND', {
-            kind: 'host',
-            name: given.host,
-            list: 'trellis host ls',
-          })
+        ? notFound('host', given.host)
         : {
             what: `waiting for ${given.host} to be ${given.state} (it is ${seen})`,
             todo:

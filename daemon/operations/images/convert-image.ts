@@ -13,6 +13,7 @@ import {
 } from '../../../plugins/docker/images/manifest.ts';
 import { ClusterError } from '../../errors.ts';
 import type { ImageRow } from './image-answers.ts';
+import { parseJson } from '../wire-lines.ts';
 
 /** Finds the stored, uncompressed form of an upload by its digest. */
 interface Uploads {
@@ -78,11 +79,8 @@ function choose(entries: readonly unknown[], architectures: readonly unknown[]):
 }
 
 function parse(bytes: Buffer): Readonly<Record<string, unknown>> {
-  try {
-    return fieldsOf(JSON.parse(bytes.toString()));
-  } catch {
-    return invalid("the image's manifest or configuration is not valid JSON");
-  }
+  const reason = "the image's manifest or configuration is not valid JSON";
+  return fieldsOf(parseJson(bytes.toString(), reason));
 }
 
 function invalid(reason: string): never {

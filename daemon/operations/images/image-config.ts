@@ -191,8 +191,10 @@ export async function expectedImages(
     context,
     images.filter((image) => asked.includes(image)),
   );
-  const ports = [...declared].map(([image, value]): LeafPut => {
-    return { object: 'settings', pointer: pointerOf('exposed', image), value };
-  });
+  const ports = [...declared].map(([image, value]): LeafPut => ({
+    object: 'settings',
+    pointer: pointerOf('exposed', image),
+    value,
+  }));
   return [...entries, ...ports];
 }

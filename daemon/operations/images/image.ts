@@ -46,17 +46,14 @@ export const imageOperations: readonly Operation[] = [
     const node = nodeOf(context, given);
     sessionOf(context, 'image push');
     const { image, manifest } = given;
-    const { row, puts } =
-      given.dryRun && manifest === undefined
-        ? await previewPush(context, node, image)
-        : await (
-            manifest === undefined
-              ? pushImage(context, image)
-              : uploadedImage(context.blobs, image, manifest)
-          ).then(async (row) => ({
-            row,
-            puts: await withImagePorts(context, [putOf(node, row)]),
-          }));
+    if (given.dryRun && manifest === undefined) {
+      const { row, puts } = await previewPush(context, node, image);
+      return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
+    }
+    const row = await (manifest === undefined
+      ? pushImage(context, image)
+      : uploadedImage(context.blobs, image, manifest));
+    const puts = await withImagePorts(context, [putOf(node, row)]);
     return { ...row, ...(await recordPush(context, given, row.reference, puts)) };
   }),
 ];

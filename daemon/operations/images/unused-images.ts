@@ -5,7 +5,7 @@
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { EditReceipt, NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import { handle } from '../handle.ts';
@@ -26,7 +26,7 @@ export const imageRemoveOperation: Operation = handle(
   async (context, given) => {
     const node = nodeOf(context, given);
     if (given.unused === given.images.length > 0)
-      throw new ClusterError('INVALID', { reason: 'specify either image names or --unused' });
+      throw invalid('specify either image names or --unused');
     const { images } = node.envView();
     const users = imageUsers(node);
     const removed = given.unused
@@ -36,10 +36,10 @@ export const imageRemoveOperation: Operation = handle(
       if (!images.has(name))
         throw new ClusterError('NOT_FOUND', { kind: 'image', name, list: 'trellis image ls' });
       if (users.has(name))
-        throw new ClusterError('CONFLICT', {
-          reason: `image ${name} is needed by ${users.get(name)}`,
-          todo: 'update or remove that service first',
-        });
+        refuse(
+          `image ${name} is needed by ${users.get(name)}`,
+          'update or remove that service first',
+        );
     }
     const actions = removed.map((image) => `remove image ${image}`);
     const message = removed.length === 1 ? actions.join('') : `remove ${removed.length} images`;

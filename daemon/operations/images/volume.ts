@@ -5,7 +5,6 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { VolumeRow, VolumesRemovedAnswer } from './image-answers.ts';
 import { handle } from '../handle.ts';
@@ -16,6 +15,8 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../call.ts';
+import { refuse } from '../../errors.ts';
+import { notFound } from '../only-match.ts';
 
 export const volumeOperations: readonly Operation[] = [
   handle(containerCommands['volume ls'], (context, given) => {
@@ -61,8 +62,7 @@ function findVolumeHost(node: NodeApi, names: readonly string[], given?: string)
   const rows = volumeRows(node);
   const places = names.map((name) => {
     const hosts = rows.filter((row) => row.name === name).map(({ host }) => host);
-    if (hosts.length === 0)
-      throw new ClusterError('NOT_FOUND', { kind: 'volume', name, list: 'trellis volume ls' });
+    if (hosts.length === 0) throw notFound('volume', name);
     return { name, hosts };
   });
   const common = places[0]?.hosts.filter((host) =>
@@ -71,7 +71,7 @@ function findVolumeHost(node: NodeApi, names: readonly string[], given?: string)
   const [host, ...others] = common ?? [];
   if (host !== undefined && others.length === 0) return findHost(node, host);
   const reason = `${names.join(' and ')}: ${host === undefined ? 'these volumes are not on the same host' : `found on ${common?.join(' and ')}`}`;
-  throw new ClusterError('CONFLICT', { reason, todo: 'specify the host with --host' });
+  refuse(reason, 'specify the host with --host');
 }
 
 async function removeHere(
@@ -83,13 +83,9 @@ async function removeHere(
   const known = new Map((await runtime.volumes()).map((volume) => [volume.name, volume]));
   const plan = names.map((name) => {
     const volume = known.get(name);
-    if (volume === undefined)
-      throw new ClusterError('NOT_FOUND', { kind: 'volume', name, list: 'trellis volume ls' });
+    if (volume === undefined) throw notFound('volume', name);
     if (volume.isUsed)
-      throw new ClusterError('CONFLICT', {
-        reason: `${name} is in use by ${volume.instance} on ${host.name}`,
-        todo: 'remove the service first',
-      });
+      refuse(`${name} is in use by ${volume.instance} on ${host.name}`, 'remove the service first');
     const size = volume.bytes === null ? 'size unknown' : inMiB(volume.bytes, Math.ceil);
     return `permanently delete volume ${name} (${volume.path} of ${volume.instance} on ${host.name}, ${size})`;
   });

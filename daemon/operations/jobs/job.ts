@@ -1,6 +1,6 @@
 /** The operations behind the `trellis job` commands, which list, start and wait for scheduled jobs. */
 import type { Service } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { runNumber } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
@@ -26,10 +26,10 @@ export const jobOperations: readonly Operation[] = [
     const node = nodeOf(context, given);
     const job = findJob(node, given.job);
     if (!job.isEnabled)
-      throw new ClusterError('CONFLICT', {
-        reason: `job ${job.name} is stopped`,
-        todo: `start it first with \`trellis service start ${job.name}\``,
-      });
+      refuse(
+        `job ${job.name} is stopped`,
+        `start it first with \`trellis service start ${job.name}\``,
+      );
     const askedS = Math.max(Math.floor(context.clock.wallMs() / 1_000), (job.runAsked ?? 0) + 1);
     const put = { object: job.id, pointer: '/runAsked', value: askedS };
     const options = { wait: false, timeoutMs: given.timeoutMs };
@@ -47,10 +47,10 @@ export const jobOperations: readonly Operation[] = [
 function findJob(node: NodeApi, name: string): Service {
   const service = findService(node, name);
   if (service.run !== undefined) return service;
-  throw new ClusterError('CONFLICT', {
-    reason: `${name} is a long-running service, not a job`,
-    todo: 'set `run: once` or a schedule in its file, or list the jobs with `trellis job ls`',
-  });
+  refuse(
+    `${name} is a long-running service, not a job`,
+    'set `run: once` or a schedule in its file, or list the jobs with `trellis job ls`',
+  );
 }
 
 function historyOf(node: NodeApi, { name, id }: Service, wallMs: number): JobHistory {

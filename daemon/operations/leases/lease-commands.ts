@@ -2,7 +2,7 @@
  * Helpers shared by the lease operations: contacting the guard process (which manages this host's leases), converting
  * its replies to errors, and forwarding a call to the host that holds a lease.
  */
-import { ClusterError, errorTable, type ErrorCode } from '../../errors.ts';
+import { ClusterError, errorTable, type ErrorCode, refuse } from '../../errors.ts';
 import { hostNames, withHostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
@@ -168,10 +168,10 @@ export function requireHolder(world: LeaseWorld, subject: LeaseSubject): Holder 
       reason: 'it has no holder',
     });
   if ((world.hosts.get(holder.host)?.liveness ?? 'left') !== 'left') return holder;
-  throw new ClusterError('CONFLICT', {
-    reason: `${title} is reserved for ${hostName(world, holder.host)}, which is no longer a member`,
-    todo: `start it on another host with \`trellis lease force-active ${argumentOf(subject)} --host HOST\``,
-  });
+  refuse(
+    `${title} is reserved for ${hostName(world, holder.host)}, which is no longer a member`,
+    `start it on another host with \`trellis lease force-active ${argumentOf(subject)} --host HOST\``,
+  );
 }
 
 /** Returns the name by which commands refer to a lease. */

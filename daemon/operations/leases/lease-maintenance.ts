@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { GuardReply } from '../../lease/guard-api.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
@@ -75,9 +75,9 @@ async function yieldAll(
   { keepParked: keepsParked, host }: YieldParams,
 ): Promise<YieldAnswer> {
   if (host !== undefined)
-    throw new ClusterError('INVALID', {
-      reason: `--host requires --undo; to hand over the services of ${host}, run \`trellis lease yield\` on that host`,
-    });
+    throw invalid(
+      `--host requires --undo; to hand over the services of ${host}, run \`trellis lease yield\` on that host`,
+    );
   const { name: ownName } = selfHost(leaseWorld(context, {}).node);
   const { signal } = context;
   await waitForGuard(context);
@@ -124,11 +124,10 @@ async function yieldAll(
 async function undoYield(context: OperationContext, given: YieldParams): Promise<YieldAnswer> {
   const { node } = leaseWorld(context, given);
   const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const call = callOf('lease/yield', { undo: true });
   const answer =
     host.id === node.self.host
       ? await endOwnYield(context, host)
-      : await runOn(context, host, call);
+      : await runOn(context, host, callOf('lease/yield', { undo: true }));
   // A handover to the host is refused until its next report has arrived.
   await until(context, {
     timeoutMs: undefined,
@@ -144,10 +143,7 @@ async function undoYield(context: OperationContext, given: YieldParams): Promise
 async function endOwnYield(context: OperationContext, host: HostView): Promise<YieldAnswer> {
   const link = leasesOf(context);
   if (await isHostStopping())
-    throw new ClusterError('CONFLICT', {
-      reason: `${host.name} is shutting down`,
-      todo: 'wait until it has booted again, which ends the yield',
-    });
+    refuse(`${host.name} is shutting down`, 'wait until it has booted again, which ends the yield');
   if (link.yieldsUntilWallMs() === null) return { host: host.name, leases: [], undone: false };
   link.abstain(null);
   return { host: host.name, leases: [], undone: true };
@@ -282,10 +278,10 @@ async function force(
 function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
   const lost = lostPrimaryOfLease(world, subject);
   if (lost === null || holderOf(world, subject.name) === null) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${lost.host.name} is online and holds ${subject.title}, although its primary data is missing`,
-    todo: `run \`trellis lease switch ${lost.storage}\` to continue from the newest replica`,
-  });
+  refuse(
+    `${lost.host.name} is online and holds ${subject.title}, although its primary data is missing`,
+    `run \`trellis lease switch ${lost.storage}\` to continue from the newest replica`,
+  );
 }
 
 /** Adds advice to a LEASE_BUSY error, which means that the host declared dead is still renewing the lease. */
@@ -321,16 +317,16 @@ function assertHasFiles(
       best === undefined
         ? 'bring one of those hosts back online'
         : `choose one of those hosts with \`--host ${best.name}\``;
-    throw new ClusterError('CONFLICT', {
-      reason: `${target.name} has none of the storage's data; ${all}`,
-      todo: `${other}, or start with empty storage using \`--empty\``,
-    });
+    refuse(
+      `${target.name} has none of the storage's data; ${all}`,
+      `${other}, or start with empty storage using \`--empty\``,
+    );
   }
   if (given.isNamed || best === undefined || newer(best, own) <= 0) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${best.name} has a newer replica than ${target.name}: ${all}`,
-    todo: `choose one with \`--host ${best.name}\` or \`--host ${target.name}\``,
-  });
+  refuse(
+    `${best.name} has a newer replica than ${target.name}: ${all}`,
+    `choose one with \`--host ${best.name}\` or \`--host ${target.name}\``,
+  );
 }
 
 /** A lease can be forced onto a host without its role only if that host still has a copy of the storage. */

@@ -1,10 +1,11 @@
 /** Resolves what a user typed to one lease: its full name, 'service db', 'service/db' or just 'db'. */
 import { z } from 'zod';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { leaseLimits } from '../../lease/model.ts';
 import type { LeaseSubject, LeaseWorld } from './lease-view.ts';
 import type { leaseCommands } from '../../cli/commands/leases.ts';
 import type { ParamsOf } from '../handle.ts';
+import { onlyMatch } from '../only-match.ts';
 
 const wordsMax = 4;
 
@@ -31,24 +32,14 @@ export function findLease(world: LeaseWorld, text: string): LeaseSubject {
   const found = world.subjects.filter((subject) =>
     namesOf(subject).includes(text.replace('/', ' ')),
   );
-  const [first] = found;
-  if (first !== undefined && found.length === 1) return first;
-  if (found.length > 1) {
-    const choices = found.map(({ title }) => title);
-    throw new ClusterError('AMBIGUOUS', { name: text, kind: 'lease', choices });
-  }
+  const wanted = { kind: 'lease', name: text, list: 'trellis lease ls' };
+  if (found.length > 0) return onlyMatch(found, ({ title }) => title, wanted);
   const service = text.replace(/^service[ /]/, '');
-  if (world.view.services.has(service)) {
-    throw new ClusterError('INVALID', {
-      reason: `service ${service} is not exclusive, so it has no lease`,
-    });
-  }
+  if (world.view.services.has(service))
+    throw invalid(`service ${service} is not exclusive, so it has no lease`);
   const storage = text.replace(/^storage[ /]/, '');
-  if (world.view.storage.has(storage)) {
-    throw new ClusterError('INVALID', {
-      reason: `storage ${storage} is not exclusive, so it has no lease and cannot be moved`,
-    });
-  }
+  if (world.view.storage.has(storage))
+    throw invalid(`storage ${storage} is not exclusive, so it has no lease and cannot be moved`);
   throw new ClusterError('LEASE_UNKNOWN', { name: text });
 }
 

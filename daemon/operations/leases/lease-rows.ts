@@ -41,11 +41,7 @@ export function leaseRows(world: LeaseWorld): LeaseRow[] {
   return world.subjects.map((subject) => leaseRow(world, subject, quorum));
 }
 
-function leaseRow(
-  world: LeaseWorld,
-  subject: LeaseSubject,
-  quorum: QuorumAnswer = quorumOf(world),
-): LeaseRow {
+function leaseRow(world: LeaseWorld, subject: LeaseSubject, quorum = quorumOf(world)): LeaseRow {
   const own = statusOfLease(world, subject.name);
   const holder = holderOf(world, subject.name);
   return {

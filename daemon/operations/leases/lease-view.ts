@@ -24,6 +24,7 @@ import { envMembers } from '../../exclusive/members.ts';
 import { isHome } from '../environments/access.ts';
 import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** A lease together with its display name and the objects that it covers. */
 export interface LeaseSubject {
@@ -169,7 +170,7 @@ export function guardedServices(world: LeaseWorld): GuardedServices {
 export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostId[] {
   const known = statusOfLease(world, subject.name);
   if (known !== null && known.candidates.length > 0) return known.candidates;
-  const computed = computedCandidates(world, subject);
+  const computed = candidatesIn(world)(subject);
   if (computed !== null) return computed.hosts;
   return envMembers(world.node)
     .filter((host) => subject.role === null || host.roles.includes(subject.role))
@@ -180,7 +181,7 @@ export function candidatesOfLease(world: LeaseWorld, subject: LeaseSubject): rea
 /** Returns the hosts that have the role that a lease requires but are not eligible to hold it, with the reason for each. */
 export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly PassedOver[] {
   const { role } = subject;
-  const computed = computedCandidates(world, subject);
+  const computed = candidatesIn(world)(subject);
   const known = statusOfLease(world, subject.name)?.candidates ?? [];
   // The guard process's list of eligible hosts also omits hosts for temporary reasons, such as a stale replica or a
   // drain. Report those hosts too.
@@ -196,17 +197,9 @@ export function passedOverOf(world: LeaseWorld, subject: LeaseSubject): readonly
  * Caches the eligible hosts of each lease for one LeaseWorld snapshot, which is immutable and is queried several times
  * per lease.
  */
-const candidatesIn = new WeakMap<LeaseWorld, Map<LeaseName, Candidates | null>>();
-
-function computedCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
-  const known = candidatesIn.get(world) ?? new Map<LeaseName, Candidates | null>();
-  candidatesIn.set(world, known);
-  const found = known.get(subject.name);
-  if (found !== undefined) return found;
-  const candidates = computeCandidates(world, subject);
-  known.set(subject.name, candidates);
-  return candidates;
-}
+const candidatesIn = memoized((world: LeaseWorld) =>
+  memoized((subject: LeaseSubject) => computeCandidates(world, subject)),
+);
 
 function computeCandidates(world: LeaseWorld, subject: LeaseSubject): Candidates | null {
   const inputs = world.node.leaseInputs();

@@ -3,7 +3,7 @@
  * Operations that change the holder run on the holder, because only the holder can give up a lease.
  */
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import {
   handOverOrRelease,
   noStandbyReason,
@@ -86,9 +86,8 @@ async function show(
   const isMine = holder === null || holder.host === world.node.self.host;
   if (given.here || isMine || context.caller.session === null) return mine;
   const host = { id: holder.host, name: hostName(world, holder.host) };
-  const call = callOf('lease/show', { name: subject.name, here: true });
   try {
-    return await runOn(context, host, call);
+    return await runOn(context, host, callOf('lease/show', { name: subject.name, here: true }));
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     context.log.debug('lease.holder-not-asked', { holder: host.name, error: error.code });
@@ -291,11 +290,10 @@ function setFrozen(
 ): Promise<EditAnswer> {
   const subject = findLease(leaseWorld(context, given), given.name);
   const [own, ...followers] = subject.objects;
-  if (own === undefined) {
-    throw new ClusterError('INVALID', {
-      reason: `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
-    });
-  }
+  if (own === undefined)
+    throw invalid(
+      `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
+    );
   // A lease is frozen if its storage or any of its services has the flag, so unfreezing must clear the flag on all
   // of them.
   const objects = action === 'freeze' ? [own] : [own, ...followers];

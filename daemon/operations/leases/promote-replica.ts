@@ -3,7 +3,7 @@
  * impossible and waiting cannot help, so the operator is told the age of the newest replica and the storage continues
  * from it.
  */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import type { CandidateRow, MoveAnswer } from './lease-answers.ts';
 import { command, leaseWorld, withSteps } from './lease-commands.ts';
@@ -144,7 +144,7 @@ export async function promoteLocalReplica(
   const of = findHost(world.node, given.lost);
   if (lost?.host.id !== of.id || !lost.copies.some(({ host }) => host === self.id)) {
     const reason = `${self.name} has no replica, or has not learned that the primary data on ${of.name} is missing`;
-    throw new ClusterError('CONFLICT', { reason, todo: 'run `trellis storage ls` to check' });
+    refuse(reason, 'run `trellis storage ls` to check');
   }
   const move = { from: of.name, to: self.name, epoch: 0, tookMs: 0 };
   if (given.dryRun) return moveAnswer(world, subject, { ...move, plan: [] });

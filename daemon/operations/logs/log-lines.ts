@@ -9,10 +9,10 @@ import type {
   OutputLine,
 } from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
-import { ClusterError } from '../../errors.ts';
 import { parseTime } from '../time-param.ts';
 import type { OperationContext, StreamIo } from '../operation.ts';
 import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
+import { invalid, refuse } from '../../errors.ts';
 
 /** Default number of past lines to send. */
 export const tailDefault = 10_000;
@@ -47,9 +47,7 @@ export function isByLine({ text, ends, before, after, attempt }: LineOptions): b
 export function assertFollowable({ follow, before, attempt = 0 }: LineOptions): void {
   if (!follow || (before === undefined && attempt === 0)) return;
   const what = before === undefined ? 'an earlier attempt' : 'output that ends at a given time';
-  throw new ClusterError('INVALID', {
-    reason: `cannot follow ${what}, because it receives no new lines`,
-  });
+  throw invalid(`cannot follow ${what}, because it receives no new lines`);
 }
 
 /** A time range of exact timestamps, in which null means unbounded. */
@@ -81,10 +79,10 @@ export function spanOf(
   const place = runs.length - 1 - attempt;
   const run = runs[place];
   if (run === undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `${host} has records of only ${runs.length} attempts to run ${fact.instance}, including the current one`,
-      todo: 'request a more recent attempt',
-    });
+    refuse(
+      `${host} has records of only ${runs.length} attempts to run ${fact.instance}, including the current one`,
+      'request a more recent attempt',
+    );
   const begin = runs[place - 1]?.endedAt ?? null;
   const { endedAt } = run;
   return {

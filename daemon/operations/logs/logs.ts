@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { asClusterError, ClusterError, reasonOf } from '../../errors.ts';
+import { asClusterError, ClusterError, reasonOf, invalid } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
@@ -42,6 +42,7 @@ import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';
+import { notFound } from '../only-match.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -119,11 +120,11 @@ function findInstances(
   if (removed !== null) throw removed;
   const why = given.instance === undefined ? whyNoneRuns(context, service) : null;
   if (why !== null) throw new ClusterError('CONFLICT', why);
-  throw new ClusterError('NOT_FOUND', {
-    kind: given.instance === undefined ? 'running service' : 'instance',
-    name: given.instance ?? service,
-    list: `trellis ps ${service}`,
-  });
+  throw notFound(
+    given.instance === undefined ? 'running service' : 'instance',
+    given.instance ?? service,
+    `trellis ps ${service}`,
+  );
 }
 
 /** Explains why no instance is running, with the same wording as `status`. Returns null if one may be about to start. */
@@ -253,7 +254,7 @@ function selectedServices(
   if (service !== undefined && project === undefined) return [serviceNamed(node, service)];
   if (service === undefined && project !== undefined)
     return servicesOfProject(node, project).map(({ name }) => name);
-  throw new ClusterError('INVALID', { reason: 'specify either a service or a project' });
+  throw invalid('specify either a service or a project');
 }
 
 /** Lists the instances on dead hosts, except those that now run on another host. */
@@ -452,9 +453,7 @@ function localInstance(
   const fact = instancesOf(node, selfHost(node)).instances.find(
     (one) => one.instance === instance && (one.containerId !== '' || isPast),
   );
-  if (fact === undefined) {
-    throw new ClusterError('NOT_FOUND', { kind: 'instance', name: instance, list: 'trellis ps' });
-  }
+  if (fact === undefined) throw notFound('instance', instance, 'trellis ps');
   return { node, runtime: runtimeOf(context), fact };
 }
 

@@ -1,6 +1,5 @@
 /** Operations that list and revoke logins on all hosts. */
 import { hex } from '../../../crdt/ids.ts';
-import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { EditSession } from '../../node-api.ts';
 import { createLoginRevocation, loginsToRevoke } from '../../trust/revocations.ts';
@@ -16,6 +15,9 @@ import type { Operation, OperationContext } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 import { callOf } from '../call.ts';
+import { forbidden } from '../environments/access.ts';
+import { refuse } from '../../errors.ts';
+import { notFound } from '../only-match.ts';
 
 export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): readonly Operation[] {
   return [
@@ -39,11 +41,7 @@ export function loginsOperations(lifecycle: Lifecycle, tokens: TokenIssuer): rea
       if (caller.via === 'socket') {
         const operators = await cluster.logout(given.operator ?? null);
         if (operators.length === 0 && given.operator !== undefined)
-          throw new ClusterError('NOT_FOUND', {
-            kind: 'logged-in operator',
-            name: given.operator,
-            list: 'trellis operator logins',
-          });
+          throw notFound('logged-in operator', given.operator, 'trellis operator logins');
         return { operators, next: currentOperator(cluster) };
       }
       const session = sessionOf(context, 'logout');
@@ -99,8 +97,15 @@ async function revokeLogins(
       ended.set(...endedOf(cluster, one));
       await cluster.keep(createLoginRevocation(roster, one, { by: session.id, reason, sign }));
     }
-    if (id !== null && ended.size === 0)
-      throw nothingRevokedError({ id, session, refused, notReached });
+    if (id !== null && ended.size === 0) {
+      if (refused > 0) throw forbidden(context, "revoke another operator's login");
+      if (unheard.length === 0) throw notFound('login', id, 'trellis operator logins');
+      const silent = unheard.map((one) => `${one.host} ${one.reason}`).join(', ');
+      refuse(
+        `login ${id} was not found on any host that responded; ${silent}`,
+        `run \`trellis logout --login ${id}\` again when all hosts are online`,
+      );
+    }
   }
   for (const one of toEnd) if (one.id !== session.id) sessions.close(one.id);
   if (toEnd.some((one) => one.id === session.id)) await endOwn(cluster, context, session);
@@ -125,30 +130,6 @@ function endedOf(
   return sessions.endsAlone(one.id)
     ? [one.id, { ...login, session: one.id }]
     : [one.loginKey, login];
-}
-
-function nothingRevokedError(tried: {
-  readonly id: string;
-  readonly session: EditSession;
-  readonly refused: number;
-  readonly notReached: readonly UnheardHost[];
-}): ClusterError {
-  const { id, session, notReached } = tried;
-  if (tried.refused > 0) {
-    const action = "revoke another operator's login";
-    return new ClusterError('FORBIDDEN', { operator: session.operator, action });
-  }
-  if (notReached.length === 0)
-    return new ClusterError('NOT_FOUND', {
-      kind: 'login',
-      name: id,
-      list: 'trellis operator logins',
-    });
-  const silent = notReached.map(({ host, reason }) => `${host} ${reason}`).join(', ');
-  return new ClusterError('CONFLICT', {
-    reason: `login ${id} was not found on any host that responded; ${silent}`,
-    todo: `run \`trellis logout --login ${id}\` again when all hosts are online`,
-  });
 }
 
 function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession): string {

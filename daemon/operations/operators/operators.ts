@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { hex, type ClusterId, type SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../crypto.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import { createRevocation, type RevocationSigner } from '../../trust/revocations.ts';
 import { inviteState } from '../../trust/invites.ts';
 import { createLogin } from '../../trust/login.ts';
@@ -37,6 +37,7 @@ import { reportBypass, approverWarnings } from '../planning/approval.ts';
 import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { warningMark } from '../wire.ts';
+import { notFound } from '../only-match.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -98,12 +99,11 @@ function add(lifecycle: Lifecycle): Operation {
     params: { ...permissionParams, ttlMs: ttlParam.default(86_400_000) },
     run: async (context, { name, right, env, ttlMs }) => {
       const cluster = clusterOf(lifecycle);
-      if (cluster.roster.operators().some((one) => one.name === name)) {
-        throw new ClusterError('CONFLICT', {
-          reason: `operator ${name} already exists`,
-          todo: `choose another name, or give them more permissions with \`trellis operator grant ${name}\``,
-        });
-      }
+      if (cluster.roster.operators().some((one) => one.name === name))
+        refuse(
+          `operator ${name} already exists`,
+          `choose another name, or give them more permissions with \`trellis operator grant ${name}\``,
+        );
       const { session, sign } = signerOf(cluster, context, 'adding an operator');
       const older = cluster.roster.operatorCodes().filter((one) => one.name === name);
       const ending = { by: session.id, reason: 'replaced by a new code', sign };
@@ -139,7 +139,7 @@ function remove(lifecycle: Lifecycle): Operation {
     const codes = roster
       .operatorCodes()
       .filter((one) => one.name === name || isTheirs(one.signedBy ?? ''));
-    if (keys.size === 0 && codes.length === 0) throw noOperator(name);
+    if (keys.size === 0 && codes.length === 0) throw notFound('operator', name);
     if (keys.size > 0) assertAdminLeft(cluster, keys);
     const { session, sign } = signerOf(cluster, context, 'removing an operator');
     const now = context.clock.wallMs();
@@ -224,17 +224,17 @@ async function renewKey(
   const own = roster.rightsOf(key);
   if (!own.some(({ right, env }) => right === 'admin' && env === null)) {
     const name = session.operator;
-    throw new ClusterError('CONFLICT', {
-      reason: 'only an admin can replace their own key',
-      todo: `ask an admin to run \`trellis operator rm ${name}\` and then \`trellis operator add ${name}\``,
-    });
+    refuse(
+      'only an admin can replace their own key',
+      `ask an admin to run \`trellis operator rm ${name}\` and then \`trellis operator add ${name}\``,
+    );
   }
   const { operator } = session;
   if (context.caller.via !== 'socket' && totpRequirement(node.reader(clusterDoc)) !== 'off')
-    throw new ClusterError('CONFLICT', {
-      reason: 'a new key has no second factor, so you could not log in over HTTPS again',
-      todo: 'run this command on a host, or run `trellis totp require off` first',
-    });
+    refuse(
+      'a new key has no second factor, so you could not log in over HTTPS again',
+      'run this command on a host, or run `trellis totp require off` first',
+    );
   if (operatorsNamed(cluster, operator).some(({ totp }) => totp !== undefined))
     context.progress(
       `${warningMark}the second factor ends with the old key; run \`trellis totp enable\` again`,
@@ -278,12 +278,11 @@ function recover(lifecycle: Lifecycle): Operation {
       const sign = (bytes: Uint8Array): Uint8Array => authority.sign(bytes);
       const out = operatorsToRemove(roster, request.without);
       const taken = roster.operators().some(({ name }) => name === request.name);
-      if (taken && !request.without.includes(request.name)) {
-        throw new ClusterError('CONFLICT', {
-          reason: `operator ${request.name} already exists`,
-          todo: `choose another name with --name, or remove the existing operator with --without ${request.name}`,
-        });
-      }
+      if (taken && !request.without.includes(request.name))
+        refuse(
+          `operator ${request.name} already exists`,
+          `choose another name with --name, or remove the existing operator with --without ${request.name}`,
+        );
       const { clusterId } = node;
       const made = await createOperator({
         clusterId,
@@ -341,13 +340,13 @@ function operatorsToRemove(
   const disputed = roster.disputedOperators();
   const out = [...roster.operators(), ...disputed].filter(({ name }) => without.includes(name));
   const unknown = without.find((name) => !out.some((one) => one.name === name));
-  if (unknown !== undefined) throw noOperator(unknown);
+  if (unknown !== undefined) throw notFound('operator', unknown);
   if (disputed.length > 0 && !disputed.some((one) => out.includes(one))) {
     const names = disputed.map(({ name }) => name).join(' and ');
-    throw new ClusterError('CONFLICT', {
-      reason: `${names} have removed each other, so hosts disagree on whose changes are valid`,
-      todo: 'use --without to name the operator that you do not trust',
-    });
+    refuse(
+      `${names} have removed each other, so hosts disagree on whose changes are valid`,
+      'use --without to name the operator that you do not trust',
+    );
   }
   return out;
 }
@@ -399,22 +398,18 @@ function operatorsNamed({ roster }: ClusterAccess, name: string): readonly Opera
 /** Finds the single active operator with this name. */
 export function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   const [found, another] = operatorsNamed(cluster, name);
-  if (another !== undefined) {
-    throw new ClusterError('CONFLICT', {
-      reason: `several operators are named ${name}`,
-      todo: `remove them all with \`trellis operator rm ${name}\`, then add one again`,
-    });
-  }
+  if (another !== undefined)
+    refuse(
+      `several operators are named ${name}`,
+      `remove them all with \`trellis operator rm ${name}\`, then add one again`,
+    );
   if (found !== undefined) return found;
-  if (cluster.roster.operatorCodes().every((one) => one.name !== name)) throw noOperator(name);
-  throw new ClusterError('CONFLICT', {
-    reason: `${name} has not used their invitation code yet`,
-    todo: `run \`trellis operator add ${name} --permission PERMISSION\` to replace the code with one that has the intended permission`,
-  });
-}
-
-function noOperator(name: string): ClusterError {
-  return new ClusterError('NOT_FOUND', { kind: 'operator', name, list: 'trellis operator ls' });
+  if (cluster.roster.operatorCodes().every((one) => one.name !== name))
+    throw notFound('operator', name);
+  refuse(
+    `${name} has not used their invitation code yet`,
+    `run \`trellis operator add ${name} --permission PERMISSION\` to replace the code with one that has the intended permission`,
+  );
 }
 
 /** Throws CONFLICT if no admin would remain, because only the recovery key could then restore access. */
@@ -423,8 +418,8 @@ function assertAdminLeft({ roster }: ClusterAccess, leaving: ReadonlySet<string>
     roster.rightsOf(hex(publicKey)).some(({ right, env }) => right === 'admin' && env === null);
   const left = roster.operators().filter((one) => !leaving.has(hex(one.publicKey)));
   if (left.some(isAdmin)) return;
-  throw new ClusterError('CONFLICT', {
-    reason: 'cannot remove the last admin',
-    todo: 'add another admin first with `trellis operator add NAME --permission admin`',
-  });
+  refuse(
+    'cannot remove the last admin',
+    'add another admin first with `trellis operator add NAME --permission admin`',
+  );
 }

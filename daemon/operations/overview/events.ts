@@ -1,5 +1,4 @@
 /** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
-import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { EventEntry, NodeApi } from '../../node-api.ts';
 import type { EventRow } from './overview-answers.ts';
@@ -7,9 +6,10 @@ import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
 import { ioOf } from '../logs/logs.ts';
 import { timeParam, parseTime } from '../time-param.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import type { Operation, OperationContext, StreamIo } from '../operation.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { invalid } from '../../errors.ts';
 
 const timeParams = { from: timeParam.optional(), until: timeParam.optional() };
 
@@ -37,9 +37,7 @@ async function listEvents(
 ): Promise<readonly EventRow[] | null> {
   const node = nodeOf(context, given);
   if (given.follow && given.until !== undefined)
-    throw new ClusterError('INVALID', {
-      reason: '`follow` and `until` cannot be used together',
-    });
+    throw invalid('`follow` and `until` cannot be used together');
   const { io, result } = ioOf(context);
   const rows = eventRows(node);
   const nowMs = context.clock.wallMs();
@@ -50,7 +48,7 @@ async function listEvents(
   for (const row of rows) sent.set(row.host, Math.max(sent.get(row.host) ?? 0, row.seq));
   const past = rows.filter(isMeant);
   for (const row of given.max === 0 ? [] : past.slice(-given.max)) await io.send(row);
-  if (given.follow) await follow(context, node, { sent, send: (row) => io.send(row) });
+  if (given.follow) await follow(context, sent, io);
   const { messages } = result();
   return (messages as EventRow[] | undefined) ?? null;
 }
@@ -64,36 +62,23 @@ function msOf(moment: string | undefined, nowMs: number): number | null {
  * Streams new events until the caller disconnects. A single send loop keeps them in order, and a slow reader delays
  * only its own stream.
  */
-function follow(
+async function follow(
   context: OperationContext,
-  node: NodeApi,
-  stream: { sent: Map<string, number>; send: (row: EventRow) => Promise<void> },
+  sent: Map<string, number>,
+  io: StreamIo,
 ): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let isSending = false;
-    const unsubscribe = node.onChange(() => void sendNew());
-    context.signal.addEventListener('abort', () => {
-      unsubscribe();
-      resolve();
-    });
-    async function sendNew(): Promise<void> {
-      if (isSending) return;
-      isSending = true;
-      try {
-        for (let row = nextNew(); row !== undefined; row = nextNew()) {
-          stream.sent.set(row.host, row.seq);
-          await stream.send(row);
-        }
-      } catch (error) {
-        unsubscribe();
-        reject(error as Error);
-      } finally {
-        isSending = false;
-      }
-    }
-    function nextNew(): EventRow | undefined {
-      return eventRows(node).find((row) => row.seq > (stream.sent.get(row.host) ?? -1));
-    }
-    void sendNew();
+  const node = nodeOf(context);
+  let changed = Promise.withResolvers<void>();
+  const unsubscribe = node.onChange(() => changed.resolve());
+  // The bus also aborts the signal if the operation fails.
+  context.signal.addEventListener('abort', () => {
+    unsubscribe();
+    changed.resolve();
   });
+  while (!context.signal.aborted) {
+    changed = Promise.withResolvers();
+    const row = eventRows(node).find(({ host, seq }) => seq > (sent.get(host) ?? -1));
+    if (row !== undefined) sent.set(row.host, row.seq);
+    await (row === undefined ? changed.promise : io.send(row));
+  }
 }

@@ -1,5 +1,5 @@
 /** `trellis map`: draws hosts, services and storage as one diagram, in JSON, SVG or PDF. */
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import type { MapAnswer, MapFile } from '../../map/response.ts';
 import {
   boxId,
@@ -34,6 +34,7 @@ import {
 } from '../leases/lease-view.ts';
 import { displayedServiceRows } from '../services/service-states.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { notFound } from '../only-match.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
 const boxesMax = 4_000;
@@ -58,7 +59,7 @@ async function drawMap(context: OperationContext, given: MapParams): Promise<Map
   }
   const map = layoutMap(known, { by, lane, isWhole, selected });
   if (lane !== undefined && !map.lanes.some(({ name }) => name === lane))
-    throw new ClusterError('NOT_FOUND', { kind: 'lane', name: lane, list: 'trellis map' });
+    throw notFound('lane', lane, 'trellis map');
   return format === 'svg' ? { format, text: renderSvg(map, { theme, selected }) } : map;
 }
 
@@ -67,20 +68,19 @@ function validateMapParams(
   { by, select, format }: MapParams,
   isWhole: boolean,
 ): void {
-  const refuse = (reason: string): never => {
-    throw new ClusterError('INVALID', { reason });
-  };
   const count = known.hosts.length + known.services.length + known.storage.length;
   if (isWhole && count > boxesMax)
-    refuse(
+    throw invalid(
       `the cluster has ${count} hosts, services and storage volumes, but one diagram can show at most ${boxesMax}`,
     );
   if (format === 'pdf' && select !== undefined)
-    refuse('links can be highlighted only in SVG; in PDF, each box lists its links as text');
+    throw invalid('links can be highlighted only in SVG; in PDF, each box lists its links as text');
   const isKnown =
     by === undefined || by === byNetwork || known.hosts.some(({ meta }) => Object.hasOwn(meta, by));
   if (!isKnown)
-    refuse(`no host has the metadata key ${by}; set it with \`trellis host set HOST ${by}=VALUE\``);
+    throw invalid(
+      `no host has the metadata key ${by}; set it with \`trellis host set HOST ${by}=VALUE\``,
+    );
 }
 
 /**
@@ -93,12 +93,7 @@ function selectedIn(known: MapInput, name: string): string {
   if (ids.includes(name)) return name;
   const choices = ids.filter((_, place) => things[place]?.name === name);
   const [id] = choices;
-  if (id === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'host, service or storage',
-      name,
-      list: 'trellis map',
-    });
+  if (id === undefined) throw notFound('host, service or storage', name, 'trellis map');
   if (choices.length > 1) throw new ClusterError('AMBIGUOUS', { name, kind: 'thing', choices });
   return id;
 }

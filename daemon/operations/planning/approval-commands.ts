@@ -1,7 +1,7 @@
 /** `trellis plan approve` and `trellis plan withdraw`. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { approvalCommands as commands } from '../../cli/commands/approval.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { waitForPlan } from '../desired/apply.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
@@ -24,10 +24,10 @@ export const approvalOperations: readonly Operation[] = [
 /** Returns the pending changes. Throws unless they are exactly those that `id` stands for. */
 function pendingWithId(node: NodeApi, inputs: PlanInputs, id: string): Pending {
   if (!needsApproval(node, inputs))
-    throw new ClusterError('CONFLICT', {
-      reason: 'no plan awaits approval on this host',
-      todo: 'run `trellis history` to see whether it was already approved or withdrawn',
-    });
+    refuse(
+      'no plan awaits approval on this host',
+      'run `trellis history` to see whether it was already approved or withdrawn',
+    );
   const pending = pendingOf(node, inputs);
   if (pending.id === id) return pending;
   throw new ClusterError('STALE', {

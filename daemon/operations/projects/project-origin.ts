@@ -21,6 +21,16 @@ import type { FormerProject } from '../desired/apply-answers.ts';
 import { envDoc } from '../member-access.ts';
 import { overlay } from '../planning/plan-after.ts';
 
+export interface ProjectOrigin {
+  /** The directory on this host from which a project is applied. */
+  readonly directory?: string | undefined;
+  /** The Compose profiles to enable for the project. If omitted, the profiles are unchanged. */
+  readonly profiles?: readonly string[] | undefined;
+  /** The `--secret` and `--plain` flags for the project to remember. If omitted, they are unchanged. */
+  readonly secretChoices?: readonly string[] | undefined;
+  readonly volumeNames?: readonly string[] | undefined;
+}
+
 /**
  * Builds the field writes that record from which host and directory, and with which Compose profiles, a project was
  * applied. Skips unchanged values and those that the environment's feature level does not support. `after` is the
@@ -28,13 +38,7 @@ import { overlay } from '../planning/plan-after.ts';
  */
 export function originPuts(
   node: NodeApi,
-  project: {
-    readonly source: string;
-    readonly directory?: string | undefined;
-    readonly profiles?: readonly string[] | undefined;
-    readonly secretChoices?: readonly string[] | undefined;
-    readonly volumeNames?: readonly string[] | undefined;
-  },
+  project: ProjectOrigin & { readonly source: string },
   { after, puts }: { readonly after: EnvView; readonly puts: readonly LeafPut[] },
 ): readonly LeafPut[] {
   const storage = after.storage.get(project.source);

@@ -6,9 +6,10 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { nearest } from '../../../crdt/file/file-tree.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, messageParts } from '../../errors.ts';
+import { ClusterError, messageParts, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findSources } from '../projects/find-sources.ts';
+import { notFound } from '../only-match.ts';
 
 const namedMax = 5;
 
@@ -19,13 +20,13 @@ export function findService(node: NodeApi, name: string): Service {
   if (service !== undefined) return service;
   const all = [...services.values()];
   const [only, ...others] = all.filter((one) => isCalled(node, one, name));
-  if (only === undefined) throw notFound(name, all);
+  if (only === undefined) throw unknownService(name, all);
   if (others.length === 0) return only;
   const names = [only, ...others].map((one) => one.name);
-  throw new ClusterError('CONFLICT', {
-    reason: `several projects have a service named ${name}: ${firstOf(names, namedMax)}`,
-    todo: 'use one of these full names',
-  });
+  refuse(
+    `several projects have a service named ${name}: ${firstOf(names, namedMax)}`,
+    'use one of these full names',
+  );
 }
 
 /**
@@ -47,12 +48,8 @@ function isCalled(node: NodeApi, service: Service, name: string): boolean {
   return Object.values(service.networks ?? {}).some((names) => names.includes(name));
 }
 
-function notFound(name: string, all: readonly Service[]): ClusterError {
-  const error = new ClusterError('NOT_FOUND', {
-    kind: 'service',
-    name,
-    list: 'trellis service ls',
-  });
+function unknownService(name: string, all: readonly Service[]): ClusterError {
+  const error = notFound('service', name);
   const own = all.filter(({ source }) => source === name).map((one) => one.name);
   const called = all.flatMap((one) => [one.name, ...Object.values(one.networks ?? {}).flat()]);
   const near = nearest(name, called);
@@ -78,9 +75,5 @@ export function servicesOfProject(node: NodeApi, project: string): readonly Serv
   if (choices.length > 1)
     throw new ClusterError('AMBIGUOUS', { name: project, kind: 'project', choices });
   if (choices.length === 1) return all.filter(({ source }) => source === choices[0]);
-  throw new ClusterError('NOT_FOUND', {
-    kind: 'project or file',
-    name: project,
-    list: 'trellis project ls',
-  });
+  throw notFound('project or file', project, 'trellis project ls');
 }

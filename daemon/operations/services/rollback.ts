@@ -11,7 +11,6 @@ import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { ServiceChange } from '../../../crdt/plan.ts';
-import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { rollbackTargetOf } from '../../plan/rollout/rollout-records.ts';
 import { withContainerSettingsOf } from '../../plan/rollout/revisions.ts';
@@ -26,6 +25,7 @@ import { warningMark } from '../wire.ts';
 import { changeServices } from './service-change.ts';
 import { asPlanned, restorePreviousPuts } from '../desired/file-edits.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { refuse } from '../../errors.ts';
 
 export const rollbackOperations: readonly Operation[] = [
   handle(serviceCommands['service rollback'], async (context, given) => {
@@ -91,10 +91,10 @@ function changesOf(node: NodeApi): readonly ServiceChange[] {
 function requireRollbackTarget(node: NodeApi, service: Service): RollbackTarget {
   const back = findRollbackTarget(node, service);
   if (back !== null) return back;
-  throw new ClusterError('CONFLICT', {
-    reason: `${service.name} has no previous version to roll back to`,
-    todo: `list its changes with \`trellis history service ${service.name}\`, and revert one with \`trellis history undo\``,
-  });
+  refuse(
+    `${service.name} has no previous version to roll back to`,
+    `list its changes with \`trellis history service ${service.name}\`, and revert one with \`trellis history undo\``,
+  );
 }
 
 /** Returns the previous version of each service in the most recent rollout. Throws CONFLICT if there is none. */
@@ -109,10 +109,10 @@ function lastChanged(node: NodeApi): readonly RollbackTarget[] {
     return targets
       .filter(({ number }) => number === newest)
       .toSorted((a, b) => compareText(a.service.name, b.service.name));
-  throw new ClusterError('CONFLICT', {
-    reason: 'no service has a previous version to roll back to',
-    todo: 'list past changes with `trellis history`',
-  });
+  refuse(
+    'no service has a previous version to roll back to',
+    'list past changes with `trellis history`',
+  );
 }
 
 /**

@@ -30,6 +30,7 @@ import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;
@@ -72,13 +73,7 @@ export function latestRollouts(
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 
 /** Caches, for each plan, the version that each service is being rolled out to. A plan's inputs never change. */
-const known = new WeakMap<PlanInputs, Goals>();
-
-function goalsOf(inputs: PlanInputs): Goals {
-  const goals = known.get(inputs) ?? new Goals(inputs, sha256);
-  known.set(inputs, goals);
-  return goals;
-}
+const goalsOf = memoized((inputs: PlanInputs) => new Goals(inputs, sha256));
 
 interface RolloutContext {
   readonly node: NodeApi;
@@ -95,8 +90,8 @@ function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const names = hostNames(node);
   const facts = [...hosts.values()].flatMap((host) => {
-    const fact = stepsOf(node, host);
-    return host.liveness === 'dead' || fact === null ? [] : [{ host: host.name, ...fact }];
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value;
+    return host.liveness === 'dead' || fact === undefined ? [] : [{ host: host.name, ...fact }];
   });
   const [newest] = facts
     .flatMap(({ host, gives }) => (gives === undefined ? [] : [{ host, ...gives }]))
@@ -344,24 +339,19 @@ function deadReplacingHost(service: ObjectId, node: NodeApi): HostView | undefin
 
 function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): HostView | undefined {
   return node.hosts().find((host) => {
-    const fact = host.liveness === 'dead' ? stepsOf(node, host) : null;
-    return fact !== null && hasReported(fact);
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value;
+    return host.liveness === 'dead' && fact !== undefined && hasReported(fact);
   });
 }
 
-function stepsOf(node: NodeApi, host: HostView): TurnsFact | null {
-  return node.fact(rolloutStepsTopic, host.node)?.value ?? null;
-}
-
-const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
+const momentsOf = memoized((_: PlanInputs) => new Map<ObjectId, number | null>());
 
 /**
  * Returns when an operator last changed the service, ignoring scaling, or null if that change is no longer in the
  * history.
  */
 function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
-  const found = moments.get(inputs) ?? new Map<ObjectId, number | null>();
-  moments.set(inputs, found);
+  const found = momentsOf(inputs);
   const before = found.get(service);
   if (before !== undefined) return before;
   const { given } = inputs.services.find(({ id }) => id === service) ?? {};

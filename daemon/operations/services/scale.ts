@@ -4,7 +4,7 @@ import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { writtenFiles } from '../../../crdt/compose/written-files.ts';
 import type { LeafMap, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Range, Service } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
@@ -110,10 +110,10 @@ function pinnedError(service: Service, reason: string, count: Count): ClusterErr
 function refuseExclusive(node: NodeApi, service: Service): void {
   if (!isExclusive(node, service)) return;
   const { name, run } = service;
-  throw new ClusterError('CONFLICT', {
-    reason: `service ${name} is ${run === undefined ? 'exclusive' : 'a job'}, so it has exactly one instance`,
-    todo: `remove ${run === undefined ? '`exclusive` and `follows`' : '`run`'} first, or stop it with \`trellis service stop\``,
-  });
+  refuse(
+    `service ${name} is ${run === undefined ? 'exclusive' : 'a job'}, so it has exactly one instance`,
+    `remove ${run === undefined ? '`exclusive` and `follows`' : '`run`'} first, or stop it with \`trellis service stop\``,
+  );
 }
 
 /** Throws CONFLICT if a total count is set for a service that is scaled per host. */

@@ -28,6 +28,7 @@ import { allAwaitedFiles } from './awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { apply } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';
+import { notFound } from '../only-match.ts';
 
 /** The environment variables to set. A null value removes the variable. */
 const variablesParam = z
@@ -153,12 +154,7 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
   const { node } = world;
   const guarded = guardedServices(world);
   const row = displayedServiceRows(world).find((one) => one.name === service.name);
-  if (row === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'service',
-      name: service.name,
-      list: 'trellis service ls',
-    });
+  if (row === undefined) throw notFound('service', service.name);
   const names = hostNames(node);
   const { numbers } = node.envView();
   const change = latestRollouts(node, new Set([service.id])).get(service.name);

@@ -3,7 +3,7 @@
  * is certain, with the reason and the last log lines.
  */
 import { withMore } from '../../../crdt/listed.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
@@ -287,9 +287,7 @@ interface WaitState {
 function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
   const all = serviceStatuses(node).map(withoutPastRuns);
   const own = all.filter(({ row }) => services === null || services.includes(row.name));
-  const alive = node
-    .hosts()
-    .filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
+  const alive = node.hosts().filter(isOnline);
   const onPlan = alive.filter((host) => hasPlan(node, host));
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
   // A host that is busy only because it keeps retrying another service does not block this wait.

@@ -62,7 +62,7 @@ async function apply() {
       isApplied: true,
       files,
       variables: {},
-      call: async (name) => answers[name]!(),
+      call: async (name) => answers[name]!() as never,
       placeOf: () => ({
         project: { directory: dir, services: [], isOthers: false },
         refusal: null,

@@ -11,6 +11,7 @@ import { commands } from '../../../daemon/cli/table.ts';
 import { buildImages } from '../../../daemon/compose/build-images.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
+import type { TypedClient } from '../../../daemon/cli/client.ts';
 
 let dir: string;
 beforeEach(() => {
@@ -47,7 +48,7 @@ function laptop(text: string, env: Record<string, string>, found?: object) {
   });
   const { command, params } = parseArgs(commands, ['plan', '-f', file]);
   const options = { context: 'ci', isJson: false, isConfirmed: false, socket: '' };
-  const run: Run = { command, commands, params, options, terminal, client };
+  const run: Run = { command, commands, params, options, terminal, client: client as TypedClient };
   return { run, terminal, client };
 }
 

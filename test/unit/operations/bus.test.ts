@@ -16,17 +16,17 @@ import { silentLog } from '../../../daemon/logger.ts';
 import { systemClock } from '../../../daemon/clock.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { EditSession, NodeApi } from '../../../daemon/node-api.ts';
-import { AuditLog, firstBrokenLine } from '../../../daemon/operations/audit/audit-log.ts';
+import { AuditLog } from '../../../daemon/operations/audit/audit-log.ts';
 import type { AuditHead, AuditEntry } from '../../../daemon/operations/audit/audit-line.ts';
 import { auditedParams } from '../../../daemon/operations/audit/audited-params.ts';
-import { Bus } from '../../../daemon/operations/bus.ts';
-import type { BusOptions } from '../../../daemon/operations/bus.ts';
+import { Bus, type BusOptions } from '../../../daemon/operations/bus.ts';
 import type { Access, Caller, Operation } from '../../../daemon/operations/operation.ts';
 import type { Blobs } from '../../../plugins/api.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeNode } from './fake-node.ts';
 import { monitoringCommands } from '../../../daemon/cli/commands/monitoring.ts';
+import type { TypedCall } from '../../../daemon/operations/call.ts';
 
 const session: EditSession = {
   id: '0'.repeat(32) as never,
@@ -270,12 +270,18 @@ describe('running operations', () => {
     const operations = [
       operation('public', {
         run: (context) =>
-          context.remote('h1' as never, { group: 'test', command: 'viewer', params: {} }),
+          context.remote(
+            'h1' as never,
+            { group: 'test', command: 'viewer', params: {} } as TypedCall,
+          ),
       }),
       operation('viewer'),
       operation('local', {
         run: (context) =>
-          context.remote('h2' as never, { group: 'test', command: 'viewer', params: {} }),
+          context.remote(
+            'h2' as never,
+            { group: 'test', command: 'viewer', params: {} } as TypedCall,
+          ),
       }),
     ];
     const remote = { call: async (...given: unknown[]) => there.push(given[0]) };
@@ -421,9 +427,11 @@ describe('audit log', () => {
     ]);
     second.close();
     const text = readFileSync(join(dir, 'audit.jsonl'), 'utf8');
-    expect(firstBrokenLine(text)).toBeNull();
-    expect(firstBrokenLine(text.replace('"c2"', '"cX"'))).toBe(4);
-    expect(firstBrokenLine(text.split('\n').toSpliced(2, 1).join('\n'))).toBe(4);
+    expect(await second.fault([])).toBeNull();
+    writeFileSync(join(dir, 'audit.jsonl'), text.replace('"c2"', '"cX"'));
+    expect(await second.fault([])).toBe('line 4 was modified or removed');
+    writeFileSync(join(dir, 'audit.jsonl'), text.split('\n').toSpliced(2, 1).join('\n'));
+    expect(await second.fault([])).toBe('line 3 was modified or removed');
   });
 
   test('detects modification, rewriting and truncation by comparing with the heads that other hosts have seen', async () => {
@@ -478,7 +486,7 @@ describe('audit log', () => {
     log.close();
   });
 
-  test('discards a partially written last line and continues the chain', () => {
+  test('discards a partially written last line and continues the chain', async () => {
     const first = openLog();
     first.append(entry('a'));
     first.close();
@@ -487,7 +495,7 @@ describe('audit log', () => {
     second.append(entry('b'));
     second.close();
     const text = readFileSync(join(dir, 'audit.jsonl'), 'utf8');
-    expect(firstBrokenLine(text)).toBeNull();
+    expect(await second.fault([])).toBeNull();
     expect(text.trim().split('\n')).toHaveLength(2);
   });
 
