@@ -43,6 +43,9 @@ export interface Choices {
  */
 const commandSource = 'command';
 
+/** The Compose code checks its parameters itself, against the same definitions. */
+export const composeCall: ComposeClient['call'] = (name, params) => call(name, params as never);
+
 /** Prepares an edited Compose file for applying. `was` is the project's Compose file before the edit. */
 export async function prepareEditedFile(
   project: string,
@@ -72,7 +75,7 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile<'de
     isApplied: true,
     files,
     variables: {},
-    call,
+    call: composeCall,
     placeOf: (_ground, _made, services) => ({
       project: { directory: null, services, isOthers: false },
       refusal: null,

@@ -3,9 +3,8 @@
  * changes are written.
  */
 import { projectText } from '../../compose/compose-export.ts';
-import { prepareEditedFile } from '../add/prepare-file.ts';
+import { prepareEditedFile, composeCall } from '../add/prepare-file.ts';
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
-import { call } from '../data/api.ts';
 import { useLoaded } from '../data/requests.ts';
 import { Problem } from '../parts/status.tsx';
 import { at, route } from '../route.ts';
@@ -13,7 +12,9 @@ import { at, route } from '../route.ts';
 export default function ProjectEdit() {
   const name = route.value.path[1] ?? '';
   const missing = `${name} is not a Compose project; edit its services individually`;
-  const { value: was, problem } = useLoaded(name, missing, () => projectText({ call }, name));
+  const { value: was, problem } = useLoaded(name, missing, () =>
+    projectText({ call: composeCall }, name),
+  );
   return (
     <>
       <h1>

@@ -47,7 +47,7 @@ export default function Capacity() {
               rows={services}
               by="service"
             >
-              {(one) => serviceCells(one)}
+              {serviceCells}
             </ListTable>
           )}
           {roles?.length === 0 && (

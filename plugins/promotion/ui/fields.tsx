@@ -15,7 +15,7 @@ export function FieldTable({ fields, fieldCount }: Pick<ChangeDetails, 'fields' 
   return (
     <>
       <ListTable label="Fields" columns={columns} class="fields" rows={fields} by="path">
-        {(row) => cellsOf(row)}
+        {cellsOf}
       </ListTable>
       {fieldCount > fields.length && <p class="muted">And {fieldCount - fields.length} more</p>}
     </>

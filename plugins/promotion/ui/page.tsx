@@ -32,9 +32,9 @@ export default function Promotion() {
     <>
       <PageHead title="Promotion" of={polled}>
         {list?.previous != null && (
-          <OperatorButton
-            onClick={() => open({ verb: 'Promote', params: {} })}
-          >{`Promote from ${list.previous}`}</OperatorButton>
+          <OperatorButton onClick={() => open({ verb: 'Promote', params: {} })}>
+            Promote from {list.previous}
+          </OperatorButton>
         )}
       </PageHead>
       {list !== null && <Waiting list={list} />}

@@ -113,14 +113,9 @@ function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () =>
             </Button>
           )}
           {actionsFor(row).map(([label, action]) => (
-            <button
-              key={label}
-              type="button"
-              aria-label={action.title}
-              onClick={() => confirmAction(action)}
-            >
+            <Button key={label} aria-label={action.title} onClick={() => confirmAction(action)}>
               {label}
-            </button>
+            </Button>
           ))}
         </div>,
       ]}
