@@ -1,6 +1,6 @@
 /** Makes storage appear in `status`, `findings`, the alerts and the map. */
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { dataDiskProblems } from './operations/data-disk-problems.ts';
+import { dataDiskProblems } from './operations/problems.ts';
 import { lostWriteProblems, unconfirmedWrites } from './operations/lost-writes.ts';
 import { quarantineProblems } from './operations/quarantined-data.ts';
 import {
@@ -8,12 +8,11 @@ import {
   storageProgress,
   storageReplicas,
 } from './operations/replica-problems.ts';
-import { snapshotSpaceProblems } from './operations/snapshot-problems.ts';
+import { snapshotSpaceProblems } from './operations/problems.ts';
 import { storageRows } from './operations/storage-rows.ts';
 import { unreplicatedVolumeProblems } from './operations/unreplicated-volumes.ts';
-import { differenceProblems, unverifiedProblems } from './operations/verify-problems.ts';
-import { mountNotes, soleStorageCopies } from './operations/sole-copies.ts';
-import { soleImageVolumes } from './operations/sole-volumes.ts';
+import { differenceProblems, unverifiedProblems } from './operations/problems.ts';
+import { mountNotes, soleStorageCopies, soleImageVolumes } from './operations/sole-copies.ts';
 
 export default defineHooks({
   checks: [

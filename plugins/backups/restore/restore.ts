@@ -15,9 +15,8 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { stopStartCommands, usersOf, type KeptData } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
-import { chooseBackup, formatTime } from './choose.ts';
+import { chooseBackup, formatTime, findTarget, newStorage, type Target } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
-import { findTarget, newStorage, type Target } from './target.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
 
 export async function restore(

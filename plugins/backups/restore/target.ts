@@ -1,11 +1,11 @@
-/** Decides which storage and host receive a backup. */
+/** Decides which backup to restore, and which storage and host receive it. */
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { refuse } from '../../../daemon/errors.ts';
+import { refuse, ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { rememberedNumbers } from '../../../daemon/exclusive/storage-facts.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -16,6 +16,7 @@ import {
   stopStartCommands,
   usersOf,
 } from '../../storage/service.ts';
+import type { BackupList, BackupRow } from '../answers.ts';
 
 export interface Target {
   readonly host: HostView;
@@ -99,4 +100,37 @@ export function assertReplaceable(node: NodeApi, storage: Storage): void {
       `${name} is in use and not exclusive, so its services cannot be stopped automatically`,
       `run \`${stops.join(' && ')}\`, restore it, and run \`${starts.join(' && ')}\``,
     );
+}
+
+/** `from` is an ID or `latest`, which prefers this cluster's own backups and never guesses among other clusters. */
+export function chooseBackup(list: BackupList, name: string, from: string): BackupRow {
+  const backups = list.backups.filter(({ storage }) => storage === name);
+  const named = backups.find(({ id }) => from.startsWith(id));
+  if (named !== undefined) return named;
+  const [unreadable] = list.unreadable;
+  // That repository may have the named backup, or a newer one.
+  if (unreadable !== undefined)
+    throw new ClusterError('CONFLICT', {
+      reason: `cannot list the backups in ${unreadable.repository}: ${unreadable.reason}`,
+      todo: 'fix that, or name another repository with --repository',
+    });
+  const [newest] = backups;
+  if (from !== 'latest' || newest === undefined)
+    throw new ClusterError('NOT_FOUND', {
+      kind: 'backup',
+      name: from === 'latest' ? `of ${name}` : `${from} of ${name}`,
+      list: 'trellis backup ls',
+    });
+  const own = backups.find(({ isOwn }) => isOwn);
+  if (own !== undefined) return own;
+  const sources = Map.groupBy(backups, ({ cluster, env }) => `${cluster.slice(0, 8)}/${env}`);
+  if (sources.size === 1) return newest;
+  const choices = [...sources].map(
+    ([source, [row = newest]]) => `--from ${row.id} (${formatTime(row)}, cluster ${source})`,
+  );
+  throw new ClusterError('AMBIGUOUS', { name: `latest of ${name}`, kind: 'backup', choices });
+}
+
+export function formatTime({ at }: BackupRow): string {
+  return `${at.slice(0, 19).replace('T', ' ')} UTC`;
 }

@@ -28,10 +28,10 @@ import { Subvolumes } from './btrfs/subvolumes.ts';
 import { Disks, type Disk, type PathLocation } from './disks.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
-import { findLeftovers, isReplicaElsewhere, type Leftovers } from './leftovers.ts';
-import { failureOf } from './desired-storage.ts';
+import { findLeftovers, isReplicaElsewhere, type Leftovers } from './path-registry.ts';
 import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { relative } from 'node:path';
 
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */
@@ -363,4 +363,26 @@ function mountProblem(place: PathLocation): string | null {
   if (place.disk.point === place.path) return 'is a mount point: use a subdirectory of it instead';
   if (place.below === null) return null;
   return `contains the mount point ${place.below}, so a replica cannot replace it`;
+}
+
+/** Returns the paths within a storage that containers mount. */
+export function partsOf(
+  { path }: Pick<DesiredStorage, 'path'>,
+  instances: DesiredView['instances'],
+): readonly string[] {
+  const mounts = instances.flatMap((one) => one.mounts ?? []);
+  return mounts.flatMap(({ source, part }) =>
+    part?.storage === path && source !== path ? [relative(path, source)] : [],
+  );
+}
+
+export function failureOf(desired: DesiredStorage, error: unknown): ItemFailure {
+  const reason = reasonOf(error);
+  return {
+    item: `storage ${desired.name}`,
+    code: 'STORAGE_FAILED',
+    message: reason,
+    details: { storage: desired.name, reason },
+    isTransient: true,
+  };
 }

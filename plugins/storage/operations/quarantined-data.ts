@@ -20,7 +20,7 @@ interface Found {
 /** Maximum number of quarantined directories named per storage, largest first. */
 const namedMax = 3;
 
-/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` or `verify-problems.ts` reports is excluded. */
+/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` or `problems.ts` reports is excluded. */
 export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   const view = node.envView();
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));

@@ -290,3 +290,21 @@ export function mountNotes(node: NodeApi, self: HostView): readonly string[] {
         `unless another host takes over, the files of ${name} stay readable in ${path}, which /etc/fstab mounts from btrfs; keep the x-trellis lines in /etc/fstab and any btrfs image file that they refer to`,
     );
 }
+
+/** Finds the data in the volumes that images declare. Trellis does not replicate those volumes. */
+export async function soleImageVolumes(
+  host: HostView,
+  survey: CopySurvey,
+): Promise<readonly SoleCopy[]> {
+  const { value, ageMs } = await survey.own(instancesTopic);
+  return (value?.volumes ?? [])
+    .filter(({ hasData }) => hasData !== false)
+    .map(({ name, instance, path, hasData }) => ({
+      what: `the volume ${path} of ${instance}`,
+      details: hasData ? 'the container has written to it' : 'it has not been examined yet',
+      todo:
+        ageMs === null
+          ? `move the data into a storage, or stop the service and run \`trellis volume rm ${name} --host ${host.name}\``
+          : `bring ${host.name} back online`,
+    }));
+}

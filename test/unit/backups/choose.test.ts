@@ -1,7 +1,7 @@
 /** Tests which backup `trellis backup restore` picks. */
 import { describe, expect, test } from 'vitest';
 import type { BackupRow } from '../../../plugins/backups/answers.ts';
-import { chooseBackup } from '../../../plugins/backups/restore/choose.ts';
+import { chooseBackup } from '../../../plugins/backups/restore/target.ts';
 
 function row(id: string, cluster: string, storage = 'shop'): BackupRow {
   const rest = { repository: 'offsite', at: '2026-12-27T03:00:00.000Z', env: 'prod', root: null };

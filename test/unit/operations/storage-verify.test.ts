@@ -4,13 +4,13 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { verifySummary } from '../../../plugins/storage/cli/views.ts';
 import commands from '../../../plugins/storage/commands.ts';
 import { scratchServices } from '../../../plugins/storage/operations/scratch-services.ts';
-import { snapshotSpaceProblems } from '../../../plugins/storage/operations/snapshot-problems.ts';
+import { snapshotSpaceProblems } from '../../../plugins/storage/operations/problems.ts';
 import type { VerifyAnswer } from '../../../plugins/storage/operations/storage-answers.ts';
 import { storageOperations } from '../../../plugins/storage/operations/storage.ts';
 import {
   differenceProblems,
   unverifiedProblems,
-} from '../../../plugins/storage/operations/verify-problems.ts';
+} from '../../../plugins/storage/operations/problems.ts';
 import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 

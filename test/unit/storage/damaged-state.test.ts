@@ -8,7 +8,7 @@ import type { DesiredStorage, StatePlace } from '../../../plugins/api.ts';
 import { TaskRecords } from '../../../plugins/backups/tasks/records.ts';
 import { PoolFiles } from '../../../plugins/block/pool-files.ts';
 import { Layout } from '../../../plugins/storage/host/layout.ts';
-import { findLeftovers } from '../../../plugins/storage/host/leftovers.ts';
+import { findLeftovers } from '../../../plugins/storage/host/path-registry.ts';
 import { StoragePaths } from '../../../plugins/storage/host/storage-paths.ts';
 
 let dir: string;

@@ -1,9 +1,10 @@
-/** Reports replicas that differed from their primary, and replicas whose scheduled verification keeps failing. */
+/** Reports problems with the verification of replicas, and with the disks that storage is on. */
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { describeDifference } from '../verify-text.ts';
+import { firstOf, listed } from '../../../crdt/listed.ts';
 
 /** Returns a problem for each host that still has a replica which was quarantined because it differed. */
 export function differenceProblems(node: NodeApi): readonly Symptom[] {
@@ -39,4 +40,45 @@ export function unverifiedProblems(node: NodeApi): readonly Symptom[] {
       };
     }),
   );
+}
+
+const namedMax = 3;
+
+/** Reports storage with `dataDisk: recommended` that is not on a data disk. */
+export function dataDiskProblems(node: NodeApi): readonly Symptom[] {
+  return [...node.envView().storage.values()].flatMap((storage) => {
+    const { name, path, dataDisk } = storage;
+    if (dataDisk !== 'recommended') return [];
+    const found = reportsOn(node, storage).flatMap(({ host, row }) =>
+      row?.diskProblem === undefined || row.hasFiles !== true
+        ? []
+        : `on ${host.name} ${row.diskProblem}`,
+    );
+    if (found.length === 0) return [];
+    return {
+      subject: name,
+      objects: objectRefs('storage', [name]),
+      text: `storage ${name} should be on a data disk, but ${path} ${firstOf(found, namedMax)}`,
+      todo: `run \`trellis storage move ${name} --to DIRECTORY\`, or remove \`dataDisk\` from its definition`,
+    };
+  });
+}
+
+/** Reports a nearly full disk that has snapshots which only an operator may delete. */
+export function snapshotSpaceProblems(node: NodeApi): readonly Symptom[] {
+  return [...node.envView().storage.values()].flatMap((storage) => {
+    const { name } = storage;
+    const reports = reportsOn(node, storage).filter(
+      ({ host, row }) => host.liveness !== 'dead' && row?.snapshotsFillingDisk !== undefined,
+    );
+    const ids = [...new Set(reports.flatMap(({ row }) => row?.snapshotsFillingDisk ?? []))];
+    if (ids.length === 0) return [];
+    const hosts = listed(reports.map(({ host }) => host.name));
+    return {
+      subject: name,
+      objects: objectRefs('storage', [name]),
+      text: `the disk of ${name} on ${hosts} is nearly full, and has manual or before-rollback snapshots, which are never deleted automatically: ${firstOf(ids, namedMax)}`,
+      todo: `free other disk space, or review the snapshots with \`trellis storage snapshots ${name}\` and permanently delete the oldest with \`trellis storage snapshot ${name} --rm ${ids[0]}\``,
+    };
+  });
 }
