@@ -1,7 +1,7 @@
 /** The status that a host publishes about the ports that it forwards to services. */
 import { z } from 'zod';
 import { listOf, numberOrZero, optional, recordOf, textOrEmpty } from '../shapes.ts';
-import { defineFact, type FactOf } from './topic.ts';
+import { defineFact } from './topic.ts';
 
 export const namesTopic = defineFact(
   'names',
@@ -30,5 +30,3 @@ export const namesTopic = defineFact(
     open: optional(z.array(z.string())),
   }),
 );
-
-export type NamesFact = FactOf<typeof namesTopic>;

@@ -21,8 +21,7 @@ export const namesOperations: readonly Operation[] = [
     const node = nodeOf(context, given);
     const host = given.host === undefined ? null : findHost(node, given.host);
     if (host === null || host.id === node.self.host) return nameRows(node);
-    const call = callOf('names/show', {});
-    return runOn(context, host, call) as Promise<readonly NameRow[]>;
+    return runOn(context, host, callOf('names/show', {}));
   }),
 ];
 

@@ -11,6 +11,8 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../plugins/api.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 export interface NamesCall {
   readonly action: 'reconcile' | 'purge';
@@ -33,7 +35,9 @@ export function startNames(call: Pick<NamesCall, 'view' | 'config'>): Promise<Ru
   const { clusterId, hostId, env } = call.view;
   const context: PluginContext = {
     self: { clusterId, hostId, env },
-    clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
+    clock: systemClock,
+    timers: new Timers(systemClock),
+    reportDamage: console.error,
     log,
     stateDir: namesStateDir,
     requestReconcile: () => undefined,

@@ -25,7 +25,6 @@ import { nextNameServers, serversIn } from '../../plugins/names/host/name-server
 import { probability } from '../../plugins/names/host/balance.ts';
 import { restoreScript } from '../../plugins/names/host/restore-script.ts';
 import { chainsOf, jumpsOf, renderRules } from '../../plugins/names/host/rules.ts';
-import { parseState } from '../../plugins/names/host/state.ts';
 import {
   isIpv4,
   isSubnet,
@@ -221,11 +220,6 @@ describe('host network', () => {
 
 it('formats probabilities with the same rounding as the kernel', () => {
   expect([2, 3, 7].map(probability)).toEqual(['0.50000000000', '0.33333333349', '0.14285714272']);
-});
-
-it('ignores a corrupt state file', () => {
-  expect(parseState('{"v":1,"virtualAdd')).toBeNull();
-  expect(parseState('{"v":2}')).toBeNull();
 });
 
 it('takes the client of a connection from the first source address in a conntrack line', () => {

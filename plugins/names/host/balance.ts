@@ -44,12 +44,12 @@ export interface Entrance {
   readonly port: number;
   /** The iptables destination match, such as '-d 10.0.0.1/32', or '' for any address. */
   readonly destination: string;
-  /** Additional iptables matches, such as '-m addrtype --dst-type LOCAL', or '' for none. */
-  readonly match: string;
+  /** Additional iptables matches, such as '-m addrtype --dst-type LOCAL'. */
+  readonly match?: string;
 }
 
 export function balance(
-  { chain, port, destination, match }: Entrance,
+  { chain, port, destination, match = '' }: Entrance,
   route: UsableRoute,
   targets: readonly Target[],
 ): string[] {
@@ -85,6 +85,11 @@ export function spread(
   return rules;
 }
 
+/** Returns targets that keep the port of a connection. */
+export function samePort(addresses: readonly string[], isLocal: boolean): readonly Target[] {
+  return addresses.map((address) => ({ address, to: address, isLocal }));
+}
+
 /** Formats 1/left as the kernel stores it (a multiple of 2^-31) and as iptables-save prints it. */
 export function probability(left: number): string {
   const unit = 2 ** 31;
@@ -93,7 +98,7 @@ export function probability(left: number): string {
 
 /**
  * Builds the `leads` status field, which has a fingerprint of the target containers of each load-balanced port.
- * When one changes, load balancers drop their idle connections to the old containers. See `crdt/facts/leads-fact.ts`.
+ * When one changes, load balancers drop their idle connections to the old containers. See `crdt/facts/names-fact.ts`.
  */
 export function leadsOf({ routes, balanced = [] }: Pick<DesiredView, 'routes' | 'balanced'>): {
   readonly leads?: Readonly<Record<string, string>>;

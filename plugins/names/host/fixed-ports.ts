@@ -33,47 +33,31 @@ export interface PortCheck {
   readonly failures: readonly ItemFailure[];
 }
 
-interface Privileges {
-  readonly isAdmin: boolean;
-  readonly rules: boolean;
-  readonly loopback: boolean;
-}
-
 export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'> {
-  readonly #held = new ReservedPorts();
+  readonly reserved = new ReservedPorts();
   /** The ports that other programs were using at the last check. */
   readonly #taken = new Map<string, PortBinding>();
   /** Addresses that ports are configured on but that this host does not currently have. */
   #awaited: readonly string[] = [];
-  readonly #privileges: Privileges;
+  /** Whether the daemon may change the host's network (CAP_NET_ADMIN). */
+  readonly hasRight = hasNetAdmin();
+  readonly hasRules: boolean;
+  readonly isLoopbackLed: boolean;
 
-  private constructor(rights: Privileges) {
-    this.#privileges = rights;
+  private constructor(hasRules: boolean) {
+    this.hasRules = hasRules;
+    this.isLoopbackLed = hasRules && maySetInterfaces();
   }
 
   /** `program` is the iptables command from the plugin's configuration. */
   static async create(program: string): Promise<FixedPorts> {
-    const isAdmin = hasNetAdmin();
     // A daemon in a container may have NET_ADMIN but no nat table.
-    const rules = isAdmin && (await runTool(program, ['-t', 'nat', '-S', 'PREROUTING'])).code === 0;
-    return new FixedPorts({ isAdmin, rules, loopback: rules && maySetInterfaces() });
-  }
-
-  /** Whether the daemon may change the host's network (CAP_NET_ADMIN). */
-  get hasRight(): boolean {
-    return this.#privileges.isAdmin;
-  }
-
-  get isLoopbackLed(): boolean {
-    return this.#privileges.loopback;
-  }
-
-  get hasRules(): boolean {
-    return this.#privileges.rules;
+    const args = ['-t', 'nat', '-S', 'PREROUTING'];
+    return new FixedPorts(hasNetAdmin() && (await runTool(program, args)).code === 0);
   }
 
   canForward(port: FixedPort, advertise: string): boolean {
-    return isOnLoopback(port, advertise) ? this.#privileges.loopback : this.#privileges.rules;
+    return isOnLoopback(port, advertise) ? this.isLoopbackLed : this.hasRules;
   }
 
   async takenBy(
@@ -81,23 +65,23 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     { protocol, advertise }: { protocol: 'tcp' | 'udp'; advertise: string },
   ): Promise<string | null> {
     const place = bindingOf(port, protocol, advertise);
-    if (await this.#held.isFree(place)) return null;
+    if (await this.reserved.isFree(place)) return null;
     this.#taken.set(openKey(port, protocol), place);
     return (await ownerOf(protocol, port.number)).name;
   }
 
-  async look(ports: readonly OpenPort[], situation: PortContext): Promise<PortCheck> {
+  async look(ports: readonly OpenPort[], context: PortContext): Promise<PortCheck> {
     const open: OpenPort[] = [];
     const failures: ItemFailure[] = [];
     const isOurs = ({ container }: PortOwner, key: string): boolean => {
-      const address = container ?? situation.engineTarget(key);
-      return address !== null && situation.bridges.some(({ subnet }) => contains(subnet, address));
+      const address = container ?? context.engineTarget(key);
+      return address !== null && context.bridges.some(({ subnet }) => contains(subnet, address));
     };
     for (const port of ports) {
       const { route, fixed, key } = port;
       const { protocol } = route.port;
-      const place = bindingOf(fixed, protocol, situation.advertise);
-      const isOpen = await this.#held.isFree(place);
+      const place = bindingOf(fixed, protocol, context.advertise);
+      const isOpen = await this.reserved.isFree(place);
       const owner = isOpen ? null : await ownerOf(protocol, fixed.number);
       // Forward the port if it is free, or if Docker holds it for a Trellis container. An earlier release, or a Docker
       // daemon that was killed, may have left it published.
@@ -106,9 +90,9 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
         continue;
       }
       this.#taken.set(key, place);
-      const isServed = situation.served.has(key);
+      const isServed = context.served.has(key);
       if (isServed) open.push(port);
-      failures.push(portConflict(port, { owner: owner.name, isServed, host: situation.hostName }));
+      failures.push(portConflict(port, { owner: owner.name, isServed, host: context.hostName }));
     }
     return { open, failures };
   }
@@ -121,7 +105,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     if (this.#awaited.some(isHere)) return true;
     const before = this.#taken.size;
     for (const [key, place] of this.#taken)
-      if (await this.#held.isFree(place)) this.#taken.delete(key);
+      if (await this.reserved.isFree(place)) this.#taken.delete(key);
     return this.#taken.size < before;
   }
 
@@ -136,20 +120,12 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
         ways,
       })),
     );
-    this.#held.keepOnly(places.map(({ place }) => place));
+    this.reserved.keepOnly(places.map(({ place }) => place));
     this.#awaited = places.flatMap(({ place }) =>
       place.isAlone === true && !isHere(place.address) ? [place.address] : [],
     );
     // If another program takes the port first, the next check finds it.
-    for (const { place, ways } of places) await this.#held.hold(place, ways);
-  }
-
-  resetProxied(target: string): void {
-    this.#held.resetProxied(target);
-  }
-
-  release(): void {
-    this.#held.keepOnly([]);
+    for (const { place, ways } of places) await this.reserved.hold(place, ways);
   }
 }
 

@@ -8,9 +8,9 @@
  */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { FixedPort, RoutePort } from '../../api.ts';
-import { balance, inboundTargetsOf, targetsOf, type Target } from './balance.ts';
+import { balance, inboundTargetsOf, targetsOf, type Target, type Entrance } from './balance.ts';
 import type { OpenPort, RuleInputs, ChainRules } from './rule-inputs.ts';
-import { isIpv4, type UsableRoute } from './usable-routes.ts';
+import { isIpv4, type UsableRoute, isLoopback } from './usable-routes.ts';
 import { isPort } from '../../shared/network-rules.ts';
 
 /**
@@ -80,11 +80,7 @@ export function fixedRules(
   return rules;
 }
 
-interface FixedEntrance {
-  readonly destination: string;
-  readonly match: string;
-  readonly targets: readonly Target[];
-}
+type FixedEntrance = Omit<Entrance, 'chain' | 'port'> & { readonly targets: readonly Target[] };
 
 /** Returns the host addresses that a port is open on, with the targets for each. */
 function entrancesOf(
@@ -108,16 +104,12 @@ function entrancesOf(
     if (own.length === ways.length) return [{ ...toLocal, destination: '' }];
     // The kernel does not route packets from 127.0.0.1 to other hosts, so only local targets apply (see
     // `reserved-ports.ts`).
-    const loopback = { destination: '-d 127.0.0.0/8', match: '', targets: own };
+    const loopback = { destination: '-d 127.0.0.0/8', targets: own };
     return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }, ...(own.length > 0 ? [loopback] : [])];
   }
   if (isAdvertiseLocal || isLoopback(advertise))
     return [advertise, tunnel ?? []]
       .flat()
-      .map((one) => ({ destination: `-d ${one}/32`, match: '', targets: ways }));
+      .map((one) => ({ destination: `-d ${one}/32`, targets: ways }));
   return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }];
-}
-
-function isLoopback(address: string): boolean {
-  return address.startsWith('127.');
 }

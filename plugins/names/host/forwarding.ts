@@ -30,7 +30,6 @@ import {
 import { refreshNameServers } from './name-servers.ts';
 import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
 import { chainsOf, renderRules, type Chains } from './rules.ts';
-import type { StateFile } from './state.ts';
 import {
   isChosen,
   keyOf,
@@ -38,8 +37,10 @@ import {
   type UsableRoute,
   type OtherPorts,
 } from './usable-routes.ts';
-import { Watch } from './watch.ts';
+import { watchHost } from './watch.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
+import type { StateFile } from '../../shared/state.ts';
+import type { NamesState } from './state.ts';
 
 export interface Found {
   readonly routes: readonly UsableRoute[];
@@ -62,7 +63,7 @@ const nothing: Forwarded = { changes: [], failures: [], open: [] };
 export interface ForwardingParts {
   readonly context: PluginContext;
   readonly iptables: string;
-  readonly state: StateFile;
+  readonly state: StateFile<NamesState>;
   readonly fixed: FixedPorts;
   readonly projectBridges: ProjectBridges;
 }
@@ -70,17 +71,11 @@ export interface ForwardingParts {
 export class Forwarding {
   readonly #parts: ForwardingParts;
   readonly #chains: Chains;
-  readonly #watch: Watch;
+  #isWatching = false;
 
   constructor(parts: ForwardingParts) {
     this.#parts = parts;
     this.#chains = chainsOf(parts.context.self.hostId);
-    this.#watch = new Watch({
-      program: parts.iptables,
-      chains: this.#chains,
-      isAnyFreed: () => parts.fixed.isAnyFreed(),
-      onChange: (what) => parts.context.requestReconcile(what),
-    });
   }
 
   /** Applies the forwarding rules. If it rejects, the old rules may still be active. */
@@ -148,7 +143,8 @@ export class Forwarding {
       nameServers,
       hasEngineRules: isMissing ? isEngineFlushed : hadEngineRules || hasEngineRules(tables),
     });
-    this.#watch.start();
+    if (!this.#isWatching) watchHost(context, iptables, fixed);
+    this.#isWatching = true;
     return {
       changes: hasChanged ? [`updated forwarding rules for ${routes.length} ports`] : [],
       failures: [...checked.failures, ...(isEngineFlushed ? [engineFlushed] : [])],
@@ -156,14 +152,8 @@ export class Forwarding {
     };
   }
 
-  stop(): void {
-    this.#watch.stop();
-    this.#parts.fixed.release();
-  }
-
   /** Removes the rules and the boot files. Throws a PluginError on failure. */
   async purge(signal: AbortSignal): Promise<void> {
-    this.stop();
     for (const name of [restoreScriptName, restoreRulesName, restoreRoutesName])
       await rm(join(this.#parts.context.stateDir, name), { force: true });
     await purgeRules(this.#parts.iptables, this.#chains, signal);

@@ -31,8 +31,12 @@ export async function readInterfaces(signal?: AbortSignal): Promise<Interface[]>
     }));
 }
 
+export function addressesIn(interfaces: readonly Interface[]): readonly string[] {
+  return interfaces.flatMap((link) => link.addresses.map(({ address }) => address));
+}
+
 export function hasAddress(interfaces: readonly Interface[], address: string): boolean {
-  return interfaces.some((link) => link.addresses.some((own) => own.address === address));
+  return addressesIn(interfaces).includes(address);
 }
 
 /** Adds the virtual address to lo with host scope, so that it is never announced or used as the source for other hosts. */
@@ -87,11 +91,11 @@ export function subnetOf(address: string, prefixLength: number): string {
  * read-only, as in a container, it uses the `bridge` command.
  */
 export async function setHairpin(
-  bridges: readonly string[],
+  bridges: readonly { readonly name: string }[],
   signal?: AbortSignal,
 ): Promise<string[]> {
   const changed: string[] = [];
-  for (const bridge of bridges) {
+  for (const { name: bridge } of bridges) {
     const dir = `/sys/class/net/${bridge}/brif`;
     // Containers and bridges may disappear during the scan.
     const ports = await readdir(dir).catch(ifMissing<string[]>([]));

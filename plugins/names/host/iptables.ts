@@ -9,6 +9,7 @@ import { createHash } from 'node:crypto';
 import { PluginError } from '../../api.ts';
 import { restoreText, type Chains, type Jump, type RuleSet } from './rules.ts';
 import { mustRunTool } from '../../shared/tools.ts';
+import { hasEngineJump } from './engine-rules.ts';
 
 /** Fingerprints of the applied rules, which persist across daemon restarts. */
 export interface AppliedRules {
@@ -21,11 +22,6 @@ export interface AppliedRules {
 /** How many seconds to wait for another program that holds the iptables lock. */
 const lockWaitSeconds = '5';
 
-export interface ApplyResult {
-  readonly applied: AppliedRules;
-  readonly hasChanged: boolean;
-}
-
 /**
  * Applies the rules if they differ from the current `tables`. `program` is 'iptables', 'iptables-nft' or
  * 'iptables-legacy'. Throws a PluginError on failure.
@@ -35,7 +31,7 @@ export async function applyRules(
   rules: RuleSet,
   { last, tables }: { readonly last: AppliedRules | null; readonly tables: Tables },
   signal?: AbortSignal,
-): Promise<ApplyResult> {
+): Promise<{ readonly applied: AppliedRules; readonly hasChanged: boolean }> {
   const desired = hashOf(rules.nat, rules.filter);
   const edits = jumpEdits(rules.jumps, tables);
   const isSame =
@@ -176,7 +172,7 @@ export function jumpEdits(
 function forwardEdits(rules: readonly string[], to: string): string[] {
   const ours = rules.indexOf(`-A FORWARD -j ${to}`);
   const user = rules.indexOf('-A FORWARD -j DOCKER-USER');
-  const isolation = rules.findIndex((rule) => / -j DOCKER(?!-USER)/.test(rule));
+  const isolation = rules.findIndex(hasEngineJump);
   const isAfterIsolation = (index: number): boolean => isolation >= 0 && index > isolation;
   const removal = ours < 0 ? [] : [`-D FORWARD -j ${to}`];
   if (user < 0) {

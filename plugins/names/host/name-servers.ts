@@ -4,7 +4,7 @@
  * current ones.
  */
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
-import { isIpv4 } from './usable-routes.ts';
+import { isIpv4, isLoopback } from './usable-routes.ts';
 import { readText } from '../../shared/atomic-file.ts';
 
 export interface NameServers {
@@ -55,8 +55,4 @@ export function serversIn(text: string): readonly string[] {
     const server = /^\s*nameserver\s+(\S+)/.exec(line)?.[1] ?? '';
     return isIpv4(server) ? [server] : [];
   });
-}
-
-function isLoopback(address: string): boolean {
-  return address.startsWith('127.');
 }

@@ -36,7 +36,7 @@ import {
   syncServiceAddresses,
   removeVirtualAddress,
   setHairpin,
-  type Interface,
+  addressesIn,
 } from './host-network.ts';
 import { renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { purgeRules, readTables } from './iptables.ts';
@@ -53,9 +53,11 @@ import {
 } from './usable-routes.ts';
 import { entryPointsOf, type EntryPoint } from './entry-points.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { openState } from './state.ts';
+import { namesState, type NamesState } from './state.ts';
 import { leadsOf } from './balance.ts';
 import { runTool } from '../../shared/tools.ts';
+import { StateFile } from '../../shared/state.ts';
+import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 
 export interface NamesConfig {
   /** The iptables command. Use 'iptables-nft' or 'iptables-legacy' if it must match the engine's backend. */
@@ -72,7 +74,7 @@ export function namesPlugin(
   return {
     name: portForwarder,
     async start(context) {
-      const state = await openState(context);
+      const state = new StateFile<NamesState>(namesState, context);
       const fixed = await FixedPorts.create(config.iptables);
       return new RunningNames({ ...config, context, state, fixed, projectBridges });
     },
@@ -149,7 +151,7 @@ export class RunningNames implements RunningPlugin {
     // container on the host network.
     const chosen = new Set(routes.filter(isChosen).map(keyOf));
     const taken = new Set([...listening].filter((key) => !chosen.has(key)));
-    for (const route of routes) noteTaken(run, view, route, taken);
+    run.failures.push(...routes.flatMap((route) => takenFailure(view, route, taken) ?? []));
     const found = { routes, otherPorts, interfaces, taken };
     await run.step('address', () => this.#keepAddresses(run, view, found, signal));
     const kept = await run.step('rules', () => this.#rules.keep(view, found, signal));
@@ -157,23 +159,24 @@ export class RunningNames implements RunningPlugin {
     if (kept !== null) this.#leads = leadsOf(view);
     run.changes.push(...(kept?.changes ?? []));
     run.failures.push(...(kept?.failures ?? []));
-    await run.step('hairpin', () => keepHairpin(run, containers, interfaces, signal));
+    await run.step('hairpin', async () => {
+      const changed = await setHairpin(bridgesOf(interfaces, containers), signal);
+      if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
+    });
     await run.step('hosts-file', () => this.#keepHostsBlock(run, renderHostsBlock(view)));
     // Clear connections only if the new rules are active. Otherwise the next packet would reach the old target again.
     if (kept !== null) {
-      const own = interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
-      const ways = entryPointsOf(view, { routes, own, open: kept.open });
-      const places = {
-        stable: [view.virtualAddress, view.advertise, view.tunnel?.address ?? []].flat(),
-        own,
-        chosen: new Set(routes.filter(isChosen).map(({ port }) => port.number)),
-      };
-      await run.step('udp-flows', () => this.#forgetFlows(ways, places, signal));
-      await run.step('connections', () => this.#closeStaleConnections(ways, view, signal));
+      const entryPoints = entryPointsOf(view, {
+        routes,
+        own: addressesIn(interfaces),
+        open: kept.open,
+      });
+      await run.step('udp-flows', () => this.#forgetFlows(entryPoints, view, found, signal));
+      await run.step('connections', () => this.#closeStaleConnections(entryPoints, view, signal));
       await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
-      await run.step('connections', () => this.#redirectAttempts(routes, otherPorts, signal));
+      await run.step('connections', () => this.#redirectAttempts(found, signal));
     }
-    this.#parts.context.publish('names', {
+    this.#parts.context.publish(namesTopic, {
       virtualAddress: view.virtualAddress,
       ports: routes.length,
       ...this.#leads,
@@ -194,11 +197,12 @@ export class RunningNames implements RunningPlugin {
    * program that takes one.
    */
   async stop(): Promise<void> {
-    this.#rules.stop();
+    this.#parts.fixed.reserved.keepOnly([]);
   }
 
   async purge(signal: AbortSignal): Promise<void> {
     const run = new Run([], this.#parts.fixed.hasRight);
+    await this.stop();
     await run.step('rules', () => this.#rules.purge(signal));
     await run.step('address', () => this.#dropAddress(signal));
     await run.step('hosts-file', () => this.#keepHostsBlock(run, ''));
@@ -273,18 +277,15 @@ export class RunningNames implements RunningPlugin {
    * stale flows forever.
    */
   async #forgetFlows(
-    ways: readonly EntryPoint[],
-    places: {
-      readonly stable: readonly string[];
-      readonly own: readonly string[];
-      /** The cluster-wide port numbers that are also published as host ports, and are therefore open on all addresses. */
-      readonly chosen: ReadonlySet<number>;
-    },
+    entryPoints: readonly EntryPoint[],
+    view: DesiredView,
+    { routes, interfaces }: Found,
     signal: AbortSignal,
   ): Promise<void> {
     const before = this.#parts.state.now.udp;
     const udp: Record<string, readonly string[]> = {};
-    for (const { protocol, key, targets } of ways) if (protocol === 'udp') udp[key] = targets;
+    for (const { protocol, key, targets } of entryPoints)
+      if (protocol === 'udp') udp[key] = targets;
     const all = [...new Set([...Object.keys(udp), ...Object.keys(before)])].filter(
       (key) => String(udp[key] ?? []) !== String(before[key] ?? []),
     );
@@ -292,10 +293,13 @@ export class RunningNames implements RunningPlugin {
     const changed = all.filter((key) => !key.includes(':'));
     const ports = changed.map(Number);
     const numbers = ports.filter(isServiceNumber);
-    const others = ports.filter((port) => !isServiceNumber(port) || places.chosen.has(port));
+    // Cluster-wide port numbers that are also published as host ports are open on all addresses.
+    const chosen = new Set(routes.filter(isChosen).map(({ port }) => port.number));
+    const others = ports.filter((port) => !isServiceNumber(port) || chosen.has(port));
+    const stable = [view.virtualAddress, view.advertise, view.tunnel?.address ?? []].flat();
     let isDone =
-      (await flushUdp(places.stable, numbers, signal)) &&
-      (await flushUdp(places.own, others, signal));
+      (await flushUdp(stable, numbers, signal)) &&
+      (await flushUdp(addressesIn(interfaces), others, signal));
     for (const key of all.filter((one) => one.includes(':'))) {
       const [address = '', port] = key.split(':');
       isDone &&= await flushUdp([address], [Number(port)], signal);
@@ -309,14 +313,14 @@ export class RunningNames implements RunningPlugin {
    * until their own timeout.
    */
   async #closeStaleConnections(
-    ways: readonly EntryPoint[],
+    entryPoints: readonly EntryPoint[],
     { tunnel }: DesiredView,
     signal: AbortSignal,
   ): Promise<void> {
     const plain = (target: string): string =>
       target.replace(/^[\d.]+/, (one) => tunnel?.advertised[one] ?? one);
     const exclusive: Record<string, readonly string[]> = {};
-    for (const { key, protocol, port, addresses, targets, isExclusive } of ways) {
+    for (const { key, protocol, port, addresses, targets, isExclusive } of entryPoints) {
       if (protocol !== 'tcp' || !isExclusive) continue;
       const before = this.#parts.state.now.exclusive[key] ?? [];
       // While the service has no instance, keep remembering its previous targets and leave their connections open,
@@ -329,7 +333,7 @@ export class RunningNames implements RunningPlugin {
       exclusive[key] = targets.length === 0 ? before : current;
       if (targets.length === 0) continue;
       for (const gone of before.filter((target) => !current.includes(target))) {
-        this.#parts.fixed.resetProxied(gone);
+        this.#parts.fixed.reserved.resetProxied(gone);
         const isDone = await closeConnections(addresses, String(port), gone, signal);
         if (!isDone) this.#parts.context.log.info('names.conntrack-missing', { ports: 1 });
       }
@@ -340,11 +344,7 @@ export class RunningNames implements RunningPlugin {
   }
 
   /** Lets clients that are still connecting to a service's previous hosts reach its current ones. */
-  async #redirectAttempts(
-    routes: readonly UsableRoute[],
-    otherPorts: readonly OtherPorts[],
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #redirectAttempts({ routes, otherPorts }: Found, signal: AbortSignal): Promise<void> {
     const remote = new Map<string, readonly string[]>([
       ...routes.map((route) => [keyOf(route), route.port.remote] as const),
       ...otherPorts.map((one) => [one.address, one.remote] as const),
@@ -431,39 +431,20 @@ class Run {
   }
 }
 
-/** `isDisputed` means that another program holds the item's published port, so the firewall must leave it alone. */
-function publishedFault({ item, code, message, details }: ItemFailure): object {
+function publishedFault({ item, code, message, details }: ItemFailure) {
   return { item, code, message, isDisputed: details?.['isDisputed'] === true };
 }
 
-function noteTaken(
-  run: Run,
+function takenFailure(
   view: DesiredView,
   route: UsableRoute,
   taken: ReadonlySet<string>,
-): void {
+): ItemFailure | null {
   const { protocol, number, local } = route.port;
-  if (local.length === 0 || !taken.has(`${protocol}/${number}`)) return;
+  if (local.length === 0 || !taken.has(keyOf(route))) return null;
   const details = { port: number, host: view.hostName, owner: 'another program' };
   const message = `port ${number}/${protocol} is in use by another program: other hosts cannot reach ${itemOf(route)} on this host`;
-  run.failures.push({
-    item: itemOf(route),
-    code: 'PORT_TAKEN',
-    message,
-    details,
-    isTransient: true,
-  });
-}
-
-async function keepHairpin(
-  run: Run,
-  containers: readonly string[],
-  interfaces: readonly Interface[],
-  signal: AbortSignal,
-): Promise<void> {
-  const bridges = bridgesOf(interfaces, containers).map(({ name }) => name);
-  const changed = await setHairpin(bridges, signal);
-  if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
+  return { item: itemOf(route), code: 'PORT_TAKEN', message, details, isTransient: true };
 }
 
 /** Returns the TCP ports that the planner should avoid. Ephemeral ports are left out, because they change often. */

@@ -15,7 +15,7 @@ export interface PortBinding {
   /** An address of this host, or '0.0.0.0' for all of them. */
   readonly address: string;
   /** Set if the port is reserved only on this address, alongside other addresses with the same port number. */
-  readonly isAlone?: true;
+  readonly isAlone?: true | undefined;
   /** Set if another service uses this port on ::1. */
   readonly isWithoutIpv6?: true;
   /** Set if another service uses this port on a different IPv6 address, so that only ::1 is available. */
@@ -217,11 +217,6 @@ function openUdp({ port, address }: PortBinding): Promise<Close | string> {
   });
 }
 
-function keyOf({
-  protocol,
-  port,
-  address,
-  isAlone,
-}: Omit<PortBinding, 'isAlone'> & { readonly isAlone?: true | undefined }): string {
+function keyOf({ protocol, port, address, isAlone }: PortBinding): string {
   return `${protocol}/${port}${isAlone === true ? ` ${address}` : ''}`;
 }

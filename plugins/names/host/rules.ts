@@ -16,7 +16,7 @@
  * same applies within a project's network (see `engine-rules.ts`).
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import { balance, inboundOf, inboundTargetsOf, probability, targetsOf } from './balance.ts';
+import { balance, inboundOf, inboundTargetsOf, targetsOf, spread, samePort } from './balance.ts';
 import { fixedRules } from './fixed-rules.ts';
 import { serviceAddressRules } from './service-address-rules.ts';
 import type { Bridge, RuleInputs } from './rule-inputs.ts';
@@ -73,7 +73,6 @@ export function renderRules(inputs: RuleInputs): RuleSet {
   const ours = `-m conntrack --ctstate DNAT --ctorigdst ${virtualAddress}`;
   const fixed = fixedRules(chains, inputs);
   const own = serviceAddressRules(chains, inputs);
-  const nat: string[] = [];
   const forward = [
     ...(inputs.projectBridges ?? []).flatMap((name) => projectNetworkRules(chains.forward, name)),
     ...(inputs.closed ?? [])
@@ -82,20 +81,13 @@ export function renderRules(inputs: RuleInputs): RuleSet {
     ...own.forward,
     `-A ${chains.forward} ${ours} -j ACCEPT`,
   ];
-  for (const route of routes) {
-    const entrance = { chain: chains.nat, port: route.port.number, match: '' };
-    const destination = `-d ${virtualAddress}/32`;
-    nat.push(...balance({ ...entrance, destination }, route, targetsOf(route.port)));
-  }
-  for (const route of inputs.tunnel === undefined ? [] : routes) {
-    const entrance = {
-      chain: chains.nat,
-      port: route.port.number,
-      match: '',
-      destination: `-d ${inputs.tunnel}/32`,
-    };
-    nat.push(...balance(entrance, route, inboundTargetsOf(route.port)));
-  }
+  const numberRules = (address: string, targets: typeof targetsOf): string[] =>
+    routes.flatMap((route) => {
+      const entrance = { chain: chains.nat, destination: `-d ${address}/32` };
+      return balance({ ...entrance, port: route.port.number }, route, targets(route.port));
+    });
+  const tunneled = inputs.tunnel === undefined ? [] : numberRules(inputs.tunnel, inboundTargetsOf);
+  const nat = [...numberRules(virtualAddress, targetsOf), ...tunneled];
   const origin = inputs.isAdvertiseLocal ? ` --ctorigdst ${advertise}` : '';
   for (const route of routes.filter((one) => hasInbound(inputs, one))) {
     nat.push(...inboundRules(chains.nat, inputs, route));
@@ -164,15 +156,15 @@ function nameServerRules(
   bridges: readonly Bridge[],
   { nameServers: { now, former } }: RuleInputs,
 ): string[] {
+  const targets = samePort(now, false);
   return bridges.flatMap(({ subnet }) =>
     former.flatMap((server) =>
       ['udp', 'tcp'].flatMap((protocol) =>
-        now.map((target, i) => {
-          const left = now.length - i;
-          const share =
-            left === 1 ? '' : `-m statistic --mode random --probability ${probability(left)} `;
-          return `-A ${chain} -s ${subnet} -d ${server}/32 -p ${protocol} -m ${protocol} --dport 53 ${share}-j DNAT --to-destination ${target}`;
-        }),
+        spread(
+          chain,
+          [`-s ${subnet} -d ${server}/32 -p ${protocol} -m ${protocol} --dport 53`],
+          targets,
+        ),
       ),
     ),
   );
@@ -188,17 +180,14 @@ function egressRules(chain: string, { name, isLetOut }: Bridge): string[] {
 
 function inboundRules(chain: string, inputs: RuleInputs, route: UsableRoute): string[] {
   const entrance = inputs.isAdvertiseLocal
-    ? { destination: `-d ${inputs.advertise}/32`, match: '' }
+    ? { destination: `-d ${inputs.advertise}/32` }
     : { destination: '', match: '-m addrtype --dst-type LOCAL' };
   const { number } = route.port;
   return balance({ chain, port: number, ...entrance }, route, inboundTargetsOf(route.port));
 }
 
 /** Whether other hosts can reach this host's instances through the port's cluster-wide number. */
-function hasInbound(
-  inputs: Pick<RuleInputs, 'advertise' | 'taken'>,
-  { port }: UsableRoute,
-): boolean {
+function hasInbound(inputs: RuleInputs, { port }: UsableRoute): boolean {
   if (!isIpv4(inputs.advertise) || inputs.advertise.startsWith('127.')) return false;
   return inboundOf(port).length > 0 && !inputs.taken.has(`${port.protocol}/${port.number}`);
 }

@@ -11,7 +11,7 @@
  * Traffic without a target must not reach a host process, so it goes to the NONE chain and from there to a closed port.
  */
 import { linkLocalNetwork } from '../../../crdt/addresses/service-address.ts';
-import { balance, targetsOf, spread, type Target } from './balance.ts';
+import { balance, targetsOf, spread, samePort } from './balance.ts';
 import type { RuleInputs, ChainRules } from './rule-inputs.ts';
 import type { UsableRoute, OtherPorts } from './usable-routes.ts';
 import {
@@ -47,14 +47,10 @@ export function serviceAddressRules(
     const destination = `-d ${address}/32`;
     const rules = parts.get(part) ?? [];
     parts.set(part, rules);
-    for (const route of ports)
-      rules.push(
-        ...balance(
-          { chain, port: route.port.container, destination, match: '' },
-          route,
-          targetsOf(route.port),
-        ),
-      );
+    for (const route of ports) {
+      const entrance = { chain, port: route.port.container, destination };
+      rules.push(...balance(entrance, route, targetsOf(route.port)));
+    }
     const { local = [], remote = [] } = undeclared.get(address) ?? {};
     const targets = [...samePort(local, true), ...samePort(remote, false)];
     rules.push(
@@ -113,10 +109,6 @@ function tunnelRules(
     ),
     chains: [any],
   };
-}
-
-function samePort(addresses: readonly string[], isLocal: boolean): readonly Target[] {
-  return addresses.map((address) => ({ address, to: address, isLocal }));
 }
 
 /** Groups routes by service address, sorted by address. If a container port has several names, the first is used. */

@@ -88,6 +88,10 @@ export function isIpv4(text: string): boolean {
   return octetsOf(text) !== null;
 }
 
+export function isLoopback(address: string): boolean {
+  return address.startsWith('127.');
+}
+
 export function isLinkLocal(address: string): boolean {
   return isIpv4(address) && address.startsWith('169.254.');
 }
