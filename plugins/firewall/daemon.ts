@@ -4,21 +4,20 @@ import { dockerKey, type RunningDocker } from '../docker/plugin.ts';
 import { firewallName, firewallPlugin } from './host/plugin.ts';
 import { firewallOperations } from './operations/firewall.ts';
 import { connect } from 'node:net';
-import { fieldsOf, numberOr } from '../../crdt/facts/fact-fields.ts';
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
-import type { HostId, NodeId } from '../../crdt/ids.ts';
+import type { NodeId } from '../../crdt/ids.ts';
 import { instanceOf } from '../docker/network/address-keys.ts';
-import type { FirewallPorts } from './host/ports.ts';
+import { type FirewallPorts, firewallTopic } from './host/ports.ts';
 import { leaseTopic } from '../../daemon/exclusive/facts.ts';
 import type { LocalMember } from '../../daemon/member/local-member.ts';
 import { FirewallFirst } from './firewall-first.ts';
 import { natAddresses } from '../../daemon/member/peer-addresses.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
 
 export default definePlugin({
   operations: firewallOperations,
   host: (host) => {
-    const first = new FirewallFirst(host.clock, () =>
+    const first = new FirewallFirst(host.timers, () =>
       host.requestReconcile((plugin) => plugin !== firewallName),
     );
     return {
@@ -27,7 +26,6 @@ export default definePlugin({
         if (plugin.name === firewallName) return first.firewall(running);
         return opens === undefined ? running : first.opener(running, opens);
       },
-      background: first,
     };
   },
 });
@@ -39,14 +37,12 @@ function firewallPorts(
   { node, network, ownFact }: LocalMember,
   docker: () => Pick<RunningDocker, 'addresses' | 'sharedBridges'> | null,
 ): FirewallPorts {
-  const factOf = (owner: NodeId): HostFact | undefined =>
-    node.fact(hostTopic, owner)?.value as HostFact | undefined;
-  const others = () =>
-    node.hosts().filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
+  const factOf = (owner: NodeId) => node.fact(hostTopic, owner)?.value;
+  const others = () => envMembers(node).filter(({ id }) => id !== node.self.host);
   const portsOf = (owner: NodeId): readonly number[] => [
     factOf(owner)?.peerPort ?? 0,
     factOf(owner)?.apiPort ?? 0,
-    numberOr(fieldsOf(node.fact(leaseTopic, owner)?.value)['leasePort']),
+    node.fact(leaseTopic, owner)?.value.leasePort ?? 0,
   ];
   return {
     peers: () =>
@@ -56,22 +52,18 @@ function firewallPorts(
         seenAt: network.seenAt(owner),
       })),
     said: () => {
-      const facts = node.facts(firewallName);
+      const facts = node.facts(firewallTopic);
       const hosts = new Map(facts.length === 0 ? [] : others().map((one) => [one.node, one.id]));
       return facts.flatMap(({ owner, value }) => {
         const host = hosts.get(owner);
         return host === undefined ? [] : [{ host, fact: value }];
       });
     },
-    knock: (host: HostId) => {
-      const owner = others().find(({ id }) => id === host)?.node;
-      const fact = owner === undefined ? undefined : factOf(owner);
-      const isKnown = fact !== undefined && fact.advertise !== '' && fact.peerPort !== 0;
-      if (!isKnown) return Promise.resolve(false);
-      return knock(
-        natAddresses(node, { id: host, node: owner! }).at(-1) ?? fact.advertise,
-        fact.peerPort,
-      );
+    knock: async (host) => {
+      const peer = others().find(({ id }) => id === host);
+      const { advertise = '', peerPort = 0 } = (peer && factOf(peer.node)) ?? {};
+      if (peer === undefined || advertise === '' || peerPort === 0) return false;
+      return await knock(natAddresses(node, peer).at(-1) ?? advertise, peerPort);
     },
     ownPorts: () => {
       // Include the ports of other members on the same machine, because their traffic passes through the same firewall

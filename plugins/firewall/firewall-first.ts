@@ -5,25 +5,25 @@
  */
 import type { DesiredView, RunningPlugin } from '../api.ts';
 import type { DesiredRule } from './schema/desired.ts';
-import type { Clock, Timer } from '../../daemon/ports.ts';
 import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
+import type { Timers } from '../timers.ts';
 
 const waitMsMax = 10_000;
 
 export class FirewallFirst {
-  readonly #clock: Clock;
+  readonly #timers: Timers;
   readonly #onPassed: () => void;
   /**
    * The ports with source restrictions that the firewall has already processed, or null if no firewall plugin is
    * running.
    */
   #passed: ReadonlySet<string> | null = null;
-  #limit: Timer | null = null;
+  #cancelLimit: (() => void) | null = null;
   #isOverdue = false;
 
   /** `onPassed` is called when the waiting plugins may run. */
-  constructor(clock: Clock, onPassed: () => void) {
-    this.#clock = clock;
+  constructor(timers: Timers, onPassed: () => void) {
+    this.#timers = timers;
     this.#onPassed = onPassed;
   }
 
@@ -46,7 +46,7 @@ export class FirewallFirst {
       );
       if (!isAhead || this.#isOverdue || view.isEarly === true)
         return await running.reconcile(view, signal);
-      this.#limit ??= this.#clock.setTimer(waitMsMax, () => {
+      this.#cancelLimit ??= this.#timers.after(waitMsMax, () => {
         this.#isOverdue = true;
         this.#onPassed();
       });
@@ -54,16 +54,12 @@ export class FirewallFirst {
     });
   }
 
-  stop(): void {
-    this.#limit?.cancel();
-    this.#limit = null;
-  }
-
   #pass(view: DesiredView): void {
     this.#passed = new Set(restrictedRules(view).map(keyOf));
     this.#isOverdue = false;
-    if (this.#limit === null) return;
-    this.stop();
+    if (this.#cancelLimit === null) return;
+    this.#cancelLimit();
+    this.#cancelLimit = null;
     this.#onPassed();
   }
 }

@@ -1,12 +1,10 @@
 /** What other plugins may ask of this host's firewall. */
 import { ClusterError } from '../../daemon/errors.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
-import { PluginError, type PluginKey } from '../api.ts';
+import { PluginError } from '../api.ts';
 import { firewallName, type RunningFirewall } from './host/plugin.ts';
 
 type FirewallService = Pick<RunningFirewall, 'neverClosed' | 'openings'>;
-
-const firewallKey: PluginKey<FirewallService> = firewallName;
 
 /**
  * Runs a firewall query, and returns an empty list if the firewall is disabled or failing. Firewall failures are
@@ -17,7 +15,7 @@ export async function queryFirewall<T>(
   ask: (firewall: FirewallService) => readonly T[] | Promise<readonly T[]>,
 ): Promise<readonly T[]> {
   try {
-    return await ask(tools.plugin(firewallKey));
+    return await ask(tools.plugin(firewallName));
   } catch (error) {
     if (error instanceof ClusterError || error instanceof PluginError) return [];
     throw error;

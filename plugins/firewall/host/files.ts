@@ -1,14 +1,10 @@
 /** The firewall plugin's files: the rules to load at boot, and the state that persists across daemon restarts. */
-import { join } from 'node:path';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
-import type { HostId } from '../../../crdt/ids.ts';
-import type { PluginContext } from '../../api.ts';
-import { readText } from '../../shared/atomic-file.ts';
-import { reasonOf } from '../../shared/reason.ts';
+import { z } from 'zod';
 import { keepDomainLine } from '../../shared/selinux.ts';
-import { validEntries, type AllowlistEntry, type Listener, type Allowlist } from './allowlist.ts';
-import { JsonStateFile } from '../../shared/state-file.ts';
-import { readOutgoing, type OutgoingLimits } from '../schema/outgoing.ts';
+import { validEntries } from './allowlist.ts';
+import { type OutgoingLimits, validLimits } from '../schema/outgoing.ts';
+import { defineState } from '../../shared/state.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
 
 export const bootRulesName = 'kept.nft';
 export const bootScriptName = 'restore.sh';
@@ -20,74 +16,45 @@ ${keepDomainLine}
 exec nft -f "$here/${bootRulesName}"
 `;
 
-export interface State {
+const port = z.int();
+const protocol = z.enum(['tcp', 'udp']);
+const texts = z.array(z.string());
+const entry = z.object({ protocol, first: port, last: port, from: texts.nullable() });
+const listener = z.object({ protocol, port, program: z.string() });
+const limits = z.object({ deny: texts, allow: texts }).transform(validLimits);
+/** `zone` is the firewalld zone, or '' for ufw. */
+const opening = z.object({ tool: z.enum(['ufw', 'firewalld']), port, zone: z.string() });
+
+const shape = z.object({
   /** The last allowlist that was confirmed not to lock anyone out. */
-  readonly kept: Allowlist;
+  kept: z.array(entry).transform(validEntries).nullable(),
   /** The confirmed restrictions on outgoing traffic. */
-  readonly outgoing?: OutgoingLimits | undefined;
+  outgoing: limits.optional(),
   /** The processes that were listening when the `closed` policy was applied, or null under any other policy. */
-  readonly taken: readonly Listener[] | null;
+  taken: z.array(listener).nullable(),
   /** For each member, the addresses that it last reported and those that its connections came from, newest first. */
-  readonly members: Readonly<Record<HostId, { said: readonly string[]; seen: readonly string[] }>>;
-  readonly sshPorts: readonly number[];
+  members: z.record(z.string(), z.object({ said: texts, seen: texts })).default({}),
+  sshPorts: z.array(port).default([]),
   /**
    * The bridges of shared container networks. They are saved because containers keep running while the engine is
    * unresponsive.
    */
-  readonly sharedBridges: readonly string[];
+  sharedBridges: texts.default([]),
   /** The ports that Trellis has opened in another firewall. */
-  readonly opened: readonly Opening[];
-}
+  opened: z.array(opening).default([]),
+});
 
-export interface Opening {
-  readonly tool: 'ufw' | 'firewalld';
-  readonly port: number;
-  /** The firewalld zone, or '' for ufw. */
-  readonly zone: string;
-}
-
-const empty: State = {
-  kept: null,
-  taken: null,
-  members: {},
-  sshPorts: [],
-  sharedBridges: [],
-  opened: [],
+export type Opening = Parsed<typeof opening>;
+export type State = Omit<Parsed<typeof shape>, 'outgoing'> & {
+  readonly outgoing?: OutgoingLimits | undefined;
 };
 
-export type StateFile = JsonStateFile<State>;
-
-/**
- * Loads the state. A damaged file is treated as missing. A host with the `closed` policy then rebuilds its allowlist
- * from the ports currently in use, and the resulting rules must be confirmed again.
- */
-export async function openState({ stateDir, log }: PluginContext): Promise<StateFile> {
-  const path = join(stateDir, 'state.json');
-  try {
-    return new JsonStateFile(path, empty, stateOf(JSON.parse((await readText(path)) ?? '{}')));
-  } catch (error) {
-    log.warn('firewall.state-damaged', { error: reasonOf(error) });
-    return new JsonStateFile(path, empty);
-  }
-}
-
-function stateOf(value: unknown): State {
-  const stored = fieldsOf(value);
-  const listOf = <T>(list: unknown): readonly T[] | null => (Array.isArray(list) ? list : null);
-  const kept = listOf<AllowlistEntry>(stored['kept']);
-  const { deny, allow } = readOutgoing((key) => fieldsOf(stored['outgoing'])[key]);
-  const members = Object.entries(fieldsOf(stored['members'])).map(([host, one]) => {
-    const { said: named, seen } = fieldsOf(one);
-    return [host, { said: listOf<string>(named) ?? [], seen: listOf<string>(seen) ?? [] }] as const;
-  });
-  return {
-    ...stored,
-    kept: kept && validEntries(kept),
-    outgoing: stored['outgoing'] === undefined ? undefined : { deny, allow },
-    taken: listOf(stored['taken']),
-    members: Object.fromEntries(members),
-    sshPorts: listOf(stored['sshPorts']) ?? [],
-    sharedBridges: listOf(stored['sharedBridges']) ?? [],
-    opened: listOf(stored['opened']) ?? [],
-  };
-}
+export const firewallState = defineState({
+  name: 'state.json',
+  shape: shape.loose(),
+  empty: { kept: null, taken: null, members: {}, sshPorts: [], sharedBridges: [], opened: [] },
+  ifDamaged: {
+    report:
+      'the `closed` firewall policy now allows all ports that were in use, and ports that Trellis opened in ufw or firewalld stay open; check `trellis firewall show`',
+  },
+});

@@ -6,11 +6,12 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { PluginContext } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
-import type { State, StateFile } from './files.ts';
+import type { State } from './files.ts';
 import { listeningMark, sshPortsOf } from './listeners.ts';
 import type { Machine } from './machine.ts';
 import type { HostState } from './policy.ts';
 import type { FirewallPorts } from './ports.ts';
+import type { StateFile } from '../../shared/state.ts';
 
 /**
  * How often to check whether the host's listening sockets have changed. SSH ports are detected again when they have, or
@@ -25,10 +26,15 @@ export class HostInspector {
   readonly #context: PluginContext;
   readonly #machine: Machine;
   readonly #ports: FirewallPorts;
-  readonly #state: StateFile;
+  readonly #state: StateFile<State>;
   #ssh = { mark: '', markedMs: -Infinity, askedMs: -Infinity };
 
-  constructor(context: PluginContext, machine: Machine, ports: FirewallPorts, state: StateFile) {
+  constructor(
+    context: PluginContext,
+    machine: Machine,
+    ports: FirewallPorts,
+    state: StateFile<State>,
+  ) {
     this.#context = context;
     this.#machine = machine;
     this.#ports = ports;

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
-import { errorOf, isMissing, mustRun, run, type Machine } from './machine.ts';
+import { errorOf, mustRun, run, type Machine } from './machine.ts';
 import { Monitor } from './monitor.ts';
 import { baseChain, loadText, removalText, type Table } from './table-text.ts';
 
@@ -44,7 +44,7 @@ export function tableNameOf({ clusterId, hostId }: TableOwner): string {
 /** Removes a table. Succeeds if it does not exist, or if nft is not installed, since there can be no table then. */
 export async function removeTable(machine: Machine, name: string): Promise<void> {
   const ended = await run(machine, ['nft', removalText(name).replace('\n', '; ')]);
-  if (ended.code !== 0 && !isMissing(ended)) throw errorOf('nft', ended);
+  if (ended.code !== 0 && !ended.isMissing) throw errorOf('nft', ended);
 }
 
 export class KernelTable {
@@ -64,7 +64,7 @@ export class KernelTable {
     this.name = tableNameOf(context.self);
     this.#context = context;
     this.#machine = machine;
-    this.#monitor = new Monitor(machine, this.name, (handle) => {
+    this.#monitor = new Monitor(context, machine, this.name, (handle) => {
       this.#highestDeleted = Math.max(this.#highestDeleted, handle ?? 0);
       this.#seenMs = -Infinity;
       context.requestReconcile('firewall rules may have been deleted');
@@ -85,22 +85,16 @@ export class KernelTable {
     try {
       const known = this.#loaded;
       const found = this.isTrusted ? known?.stamp : await this.#intactStamp();
-      if (found === stamp) {
-        this.#loaded = { stamp, numbered: table.numbered };
-        this.#monitor.start();
-        return 'same';
-      }
       const isKnown = known !== null && found === known.stamp;
-      const load = {
-        name: this.name,
-        table,
-        stamp,
-        formerNumbered: isKnown ? known.numbered : null,
-      };
-      await this.#load(loadText({ ...load, trialMs: trial?.leftMs() ?? 0 }), atBoot);
-      if (!isKnown) this.#highestDeleted = 0;
+      if (found !== stamp) {
+        const formerNumbered = isKnown ? known.numbered : null;
+        const load = { name: this.name, table, stamp, formerNumbered };
+        await this.#load(loadText({ ...load, trialMs: trial?.leftMs() ?? 0 }), atBoot);
+        if (!isKnown) this.#highestDeleted = 0;
+      }
       this.#loaded = { stamp, numbered: table.numbered };
       this.#monitor.start();
+      if (found === stamp) return 'same';
       return isKnown ? 'swapped' : 'made';
     } catch (error) {
       // Recreate the table on the next attempt, because the kernel may be rejecting the in-place update.
@@ -160,7 +154,7 @@ export class KernelTable {
   async #readStamp(): Promise<{ stamp: string; firstHandle: number } | null> {
     const words = ['nft', '-a', 'list', 'chain', 'inet', this.name, baseChain];
     const ended = await run(this.#machine, words);
-    if (isMissing(ended) || ended.code === null) throw errorOf('nft', ended);
+    if (ended.isMissing || ended.code === null) throw errorOf('nft', ended);
     const [, stamp, handle] = /comment "(\w+)" # handle (\d+)/.exec(ended.stdout) ?? [];
     return stamp === undefined ? null : { stamp, firstHandle: Number(handle) };
   }

@@ -1,10 +1,8 @@
 /** The firewall plugin's access to the host: its tools, its interfaces, and the privilege to change its network. */
 import { networkInterfaces } from 'node:os';
 import { PluginError } from '../../api.ts';
-import { launch, type CommandResult } from '../../shared/launcher.ts';
-import { timeoutFactor } from '../../shared/timeout-factor.ts';
 import { checkVersion } from '../../shared/installation.ts';
-import { notFound, toolMissing } from '../../shared/tools.ts';
+import { toolMissing, runTool, type ToolResult } from '../../shared/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
 
@@ -15,7 +13,6 @@ export interface Machine {
   interfaces(): readonly Interface[];
 }
 
-const limits = { timeoutMs: 20_000 * (timeoutFactor() ?? 1), charsMax: 64 << 20 };
 const reasonCharsMax = 300;
 
 export function thisMachine(): Machine {
@@ -33,12 +30,8 @@ export function thisMachine(): Machine {
 }
 
 /** Runs a tool and never rejects. English is forced because the output is parsed, and ufw prefers LANGUAGE to LC_ALL. */
-export function run({ enter }: Machine, words: readonly string[]): Promise<CommandResult> {
-  return launch('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words], limits);
-}
-
-export function isMissing({ code }: CommandResult): boolean {
-  return code === notFound;
+export function run({ enter }: Machine, words: readonly string[]): Promise<ToolResult> {
+  return runTool('env', ['LC_ALL=C', 'LANGUAGE=C', ...enter, ...words]);
 }
 
 /** Runs a tool and resolves to its output. Rejects with TOOL_MISSING, COMMAND_FAILED or, if it is too old, CONFLICT. */
@@ -49,8 +42,8 @@ export async function mustRun(machine: Machine, words: readonly string[]): Promi
   throw errorOf(words[0] ?? '', ended);
 }
 
-export function errorOf(tool: string, ended: CommandResult): PluginError {
-  if (isMissing(ended)) return toolMissing(tool);
+export function errorOf(tool: string, ended: ToolResult): PluginError {
+  if (ended.isMissing) return toolMissing(tool);
   const firstLine = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';
   const reason = firstLine.slice(0, reasonCharsMax) || `exit code ${ended.code}`;
   return new PluginError('COMMAND_FAILED', { command: tool, reason }, `${tool} failed: ${reason}`);

@@ -1,6 +1,8 @@
 /** Follows `nft monitor` to detect immediately when Trellis rules are deleted by a flush, a firewall reload or a user. */
-import { spawn, type ChildProcess } from 'node:child_process';
 import type { Machine } from './machine.ts';
+import type { PluginContext } from '../../api.ts';
+import { backoff } from '../../timers.ts';
+import { startProgram, type StartedProgram } from '../../shared/start-program.ts';
 
 const restartMsMin = 200;
 const restartMsMax = 30_000;
@@ -15,17 +17,21 @@ const lineCharsMax = 1_000;
 /** A wrapper that stops the monitor when its stdin closes, so that a killed daemon leaves no monitor behind. */
 const script = 'exec 3<&0; (read _ <&3; kill 0) >/dev/null & exec "$@"';
 
+/** Receives the highest handle of the deleted rules, or null if events may have been missed. */
+type OnNews = (handle: number | null) => void;
+
 export class Monitor {
+  readonly #context: PluginContext;
   readonly #machine: Machine;
   readonly #deleted: RegExp;
-  readonly #onNews: (handle: number | null) => void;
-  #child: ChildProcess | null = null;
-  #timer: NodeJS.Timeout | undefined = undefined;
+  readonly #onNews: OnNews;
+  #child: StartedProgram['child'] | null = null;
+  #cancelTimer = (): void => {};
   #isWanted = false;
-  #restartMs = restartMsMin;
+  #failures = 0;
 
-  /** `onNews` receives the highest handle of the deleted rules, or null if events may have been missed. */
-  constructor(machine: Machine, table: string, onNews: (handle: number | null) => void) {
+  constructor(context: PluginContext, machine: Machine, table: string, onNews: OnNews) {
+    this.#context = context;
     this.#machine = machine;
     this.#deleted = new RegExp(`^delete rule inet ${table} \\w+ handle (\\d+)`, 'gm');
     this.#onNews = onNews;
@@ -40,25 +46,25 @@ export class Monitor {
 
   stop(): void {
     this.#isWanted = false;
-    clearTimeout(this.#timer);
+    this.#cancelTimer();
     this.#child?.stdin?.destroy();
     this.#child = null;
   }
 
   #spawn(): void {
     const words = [...this.#machine.enter, 'nft', 'monitor', 'destroy', 'rules'];
-    const child = spawn('/bin/sh', ['-c', script, 'sh', ...words], {
+    const { child } = startProgram('/bin/sh', ['-c', script, 'sh', ...words], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
     });
-    const startMs = performance.now();
+    const startMs = this.#context.clock.monotonicMs();
     const ended = (): void => {
       child.stdin.destroy();
       if (this.#child !== child) return;
       this.#child = null;
-      const hasLasted = performance.now() - startMs > restartMsMax;
-      this.#restartMs = hasLasted ? restartMsMin : Math.min(restartMsMax, this.#restartMs * 2);
-      this.#later(this.#restartMs, () => this.#spawn());
+      const hasLasted = this.#context.clock.monotonicMs() - startMs > restartMsMax;
+      this.#failures = hasLasted ? 0 : this.#failures + 1;
+      this.#later(backoff(this.#failures + 1, restartMsMin, restartMsMax), () => this.#spawn());
     };
     this.#child = child;
     child.on('error', ended).on('exit', ended);
@@ -87,7 +93,7 @@ export class Monitor {
   }
 
   #later(afterMs: number, work: () => void): void {
-    clearTimeout(this.#timer);
-    this.#timer = setTimeout(work, afterMs).unref();
+    this.#cancelTimer();
+    this.#cancelTimer = this.#context.timers.after(afterMs, work);
   }
 }

@@ -3,9 +3,11 @@
  * drops, so ports are opened and closed again with the ufw or firewalld commands. An administrator's own rule for such
  * a port is left unchanged.
  */
+import { isDeepStrictEqual } from 'node:util';
 import { defaultRouteInterfaces } from '../../shared/uplinks.ts';
-import type { Opening, StateFile } from './files.ts';
-import { isMissing, mustRun, run, type Machine } from './machine.ts';
+import type { Opening, State } from './files.ts';
+import { mustRun, run, type Machine } from './machine.ts';
+import type { StateFile } from '../../shared/state.ts';
 
 const comment = 'trellis';
 
@@ -27,21 +29,21 @@ interface Wanted {
  */
 export async function keepOpened(
   machine: Machine,
-  state: StateFile,
+  state: StateFile<State>,
   wanted: Wanted,
 ): Promise<Opened> {
   const changes: string[] = [];
+  const without = (one: Opening) => state.now.opened.filter((old) => !isDeepStrictEqual(old, one));
   for (const one of state.now.opened.filter(({ port }) => !wanted.ports.includes(port))) {
     await revertOpening(machine, one);
-    await state.save({ opened: state.now.opened.filter((other) => other !== one) });
+    await state.save({ opened: without(one) });
     changes.push(`rule for port ${one.port}/tcp removed from ${one.tool}`);
   }
   if (wanted.ports.length === 0) return { changes, denied: [] };
   const ufw = await closedByUfw(machine, wanted.ports);
   for (const one of [...ufw.closed, ...(await closedByFirewalld(machine, wanted))]) {
     // Record the port before opening it, because an unrecorded rule would never be removed.
-    const others = state.now.opened.filter((old) => JSON.stringify(old) !== JSON.stringify(one));
-    await state.save({ opened: [...others, one] });
+    await state.save({ opened: [...without(one), one] });
     for (const words of openingCommands(one)) await mustRun(machine, words);
     changes.push(`port ${one.port}/tcp opened in ${one.tool}`);
   }
@@ -51,11 +53,8 @@ export async function keepOpened(
 /** Returns the commands that `keepOpened` would run, for display. Changes nothing. */
 export async function openingsFor(machine: Machine, wanted: Wanted): Promise<readonly string[]> {
   const { closed } = await closedByUfw(machine, wanted.ports);
-  return [...closed, ...(await closedByFirewalld(machine, wanted))].flatMap((one) =>
-    openingCommands(one)
-      .slice(0, 1)
-      .map((words) => words.join(' ')),
-  );
+  const all = [...closed, ...(await closedByFirewalld(machine, wanted))];
+  return all.map((one) => openingCommands(one)[0]!.join(' '));
 }
 
 function openingCommands({ tool, port, zone }: Opening): readonly (readonly string[])[] {
@@ -74,7 +73,7 @@ async function revertOpening(machine: Machine, { tool, port, zone }: Opening): P
     return;
   }
   const state = await run(machine, ['firewall-cmd', '--state']);
-  if (isMissing(state)) return;
+  if (state.isMissing) return;
   const words = [`--zone=${zone}`, `--remove-port=${port}/tcp`];
   if (state.code !== 0) return void (await mustRun(machine, ['firewall-offline-cmd', ...words]));
   await mustRun(machine, ['firewall-cmd', ...words]);

@@ -18,7 +18,7 @@ import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { describeActive, describePreview } from './describe.ts';
 import { readText } from '../../shared/atomic-file.ts';
-import { bootRulesName, openState } from './files.ts';
+import { bootRulesName, firewallState, type State } from './files.ts';
 import { FirewallReconciler, type Parts } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
 import { HostInspector } from './host-inspector.ts';
@@ -30,6 +30,8 @@ import { Trials } from './trial.ts';
 import { Witness } from './witness.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import { blocksMore } from './outgoing.ts';
+import { StateFile } from '../../shared/state.ts';
+import { oneAtATime } from '../../shared/one-at-a-time.ts';
 
 export const firewallName: PluginKey<RunningFirewall> = 'firewall';
 
@@ -51,7 +53,8 @@ export function firewallPlugin(
   return {
     name: firewallName,
     async start(context) {
-      const [machine, state] = [given ?? thisMachine(), await openState(context)];
+      const machine = given ?? thisMachine();
+      const state = new StateFile<State>(firewallState, context);
       const parts = {
         context,
         machine,
@@ -61,10 +64,8 @@ export function firewallPlugin(
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
-      return new RunningFirewall(
-        parts,
-        (await readText(join(context.stateDir, bootRulesName))) !== null,
-      );
+      const keptRules = await readText(join(context.stateDir, bootRulesName));
+      return new RunningFirewall(parts, keptRules !== null);
     },
   };
 }
@@ -72,7 +73,6 @@ export function firewallPlugin(
 export class RunningFirewall implements RunningPlugin {
   readonly #parts: Parts;
   readonly #reconciler: FirewallReconciler;
-  readonly #timer: NodeJS.Timeout;
   #desired: DesiredFirewall | undefined = undefined;
   #mark = '';
   /** Why the table does not match the desired state, or null if it does. */
@@ -82,7 +82,7 @@ export class RunningFirewall implements RunningPlugin {
    * Makes `keep` (the `trellis firewall keep` command) and reconciles run one at a time. At most one of each is ever
    * waiting.
    */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #inTurn = oneAtATime();
   #isStopped = false;
   #isBusy = false;
   #retries = 0;
@@ -92,7 +92,7 @@ export class RunningFirewall implements RunningPlugin {
   constructor(parts: Parts, hasKeptRules: boolean) {
     this.#parts = parts;
     this.#reconciler = new FirewallReconciler(parts, hasKeptRules);
-    this.#timer = setInterval(() => this.#tick(), tickMs).unref();
+    parts.context.timers.every(tickMs, () => this.#tick());
   }
 
   reconcile(view: DesiredView): Promise<ReconcileOutcome> {
@@ -196,7 +196,6 @@ export class RunningFirewall implements RunningPlugin {
   /** Stops the plugin. The nftables table stays loaded, and unconfirmed rules expire on their own. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    clearInterval(this.#timer);
     await this.#serialized(() => Promise.resolve(this.#parts.table.stop()));
   }
 
@@ -211,13 +210,10 @@ export class RunningFirewall implements RunningPlugin {
   }
 
   #serialized<T>(work: () => Promise<T>): Promise<T> {
-    const marked = (): Promise<T> => {
+    return this.#inTurn(() => {
       this.#isBusy = true;
       return work().finally(() => (this.#isBusy = false));
-    };
-    const done = this.#queue.then(marked, marked);
-    this.#queue = done;
-    return done;
+    });
   }
 
   async #removePreviousTables(): Promise<readonly string[]> {

@@ -2,8 +2,22 @@
  * What the firewall plugin needs from the rest of the daemon. Everything except `knock` is called every second and must
  * be cheap.
  */
+import { z } from 'zod';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostState } from './policy.ts';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import { orNull, listOf, recordOf } from '../../../crdt/shapes.ts';
+
+/** See `witness.ts`. */
+export const firewallTopic = defineFact(
+  'firewall',
+  z.object({
+    /** The host's unconfirmed rules, and the members that it asks to test them. */
+    trial: orNull(z.object({ id: z.string().regex(/^\w{1,32}$/), asks: listOf(z.string()) })),
+    /** The ID of the trial that the host has tested, for each host that it has reached. */
+    reached: recordOf(z.string()),
+  }),
+);
 
 export interface Peer {
   readonly host: HostId;
@@ -16,7 +30,7 @@ export interface FirewallPorts {
   /** Returns the other members of the cluster. */
   peers(): readonly Peer[];
   /** Returns the firewall status that each of the other hosts last published. */
-  said(): readonly { readonly host: HostId; readonly fact: unknown }[];
+  said(): readonly { readonly host: HostId; readonly fact: FactOf<typeof firewallTopic> }[];
   /** Opens a new connection to a member's daemon, and returns whether it succeeded. Never rejects. */
   knock(host: HostId): Promise<boolean>;
   /** Returns the TCP ports on which the Trellis processes on this machine listen. */

@@ -6,7 +6,6 @@ import type { PluginContext } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { connectionsOf, closeConnection, closedMax, type Connection } from './connections.ts';
-import type { StateFile } from './files.ts';
 import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';
 import type { HostInspector } from './host-inspector.ts';
@@ -19,11 +18,13 @@ import { isNarrower, unmanagedListeners, buildAllowlist, type Allowlist } from '
 import type { Witness } from './witness.ts';
 import { blocksMore, outgoingChains } from './outgoing.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
+import type { StateFile } from '../../shared/state.ts';
+import type { State } from './files.ts';
 
 export interface Parts {
   readonly context: PluginContext;
   readonly machine: Machine;
-  readonly state: StateFile;
+  readonly state: StateFile<State>;
   readonly table: KernelTable;
   readonly lookout: HostInspector;
   readonly trials: Trials;

@@ -6,10 +6,11 @@
  */
 import { randomBytes } from 'node:crypto';
 import type { PluginContext } from '../../api.ts';
-import type { StateFile } from './files.ts';
 import { isNarrower, type Allowlist } from './allowlist.ts';
 import type { OutgoingLimits } from '../schema/outgoing.ts';
 import { blocksMore } from './outgoing.ts';
+import type { StateFile } from '../../shared/state.ts';
+import type { State } from './files.ts';
 
 export interface Trial {
   readonly id: string;
@@ -33,14 +34,14 @@ const repeatFactor = 10;
 
 export class Trials {
   readonly #clock: PluginContext['clock'];
-  readonly #state: StateFile;
+  readonly #state: StateFile<State>;
   readonly #trialMs: number;
   #trial: Trial | null = null;
   #lapsed: { readonly wall: string; readonly atMs: number } | null = null;
   /** Why the current or most recently reverted new rules might lock someone out, or null if no risk is known yet. */
   doubt: LockoutRisk | null = null;
 
-  constructor(clock: PluginContext['clock'], state: StateFile, trialMs: number) {
+  constructor(clock: PluginContext['clock'], state: StateFile<State>, trialMs: number) {
     this.#clock = clock;
     this.#state = state;
     this.#trialMs = trialMs;

@@ -3,10 +3,9 @@
  * names a few members in the status that it publishes. Each of them opens a new connection to the host and reports the
  * success in its own status.
  */
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { PluginContext } from '../../api.ts';
-import type { FirewallPorts } from './ports.ts';
+import { type FirewallPorts, firewallTopic } from './ports.ts';
 
 const askedMax = 3;
 /** The maximum number of other hosts whose new firewall rules this host tests at the same time. */
@@ -34,10 +33,8 @@ export class Witness {
     const { hostId } = this.#context.self;
     // Pick the members that follow this host in ID order, so that hosts do not all ask the same ones.
     const alive = this.#ports.peers().flatMap(({ host, isAlive }) => (isAlive ? [host] : []));
-    const [after, before] = [
-      alive.filter((one) => one > hostId),
-      alive.filter((one) => one < hostId),
-    ];
+    const after = alive.filter((one) => one > hostId);
+    const before = alive.filter((one) => one < hostId);
     const asks = [...after.toSorted(), ...before.toSorted()].slice(0, askedMax);
     this.#trial = id === null ? null : { id, asks };
     this.#publish();
@@ -50,18 +47,15 @@ export class Witness {
   isReached(id: string): boolean {
     const { hostId } = this.#context.self;
     if (this.#ports.peers().length === 0) return true;
-    return this.#ports
-      .said()
-      .some(({ fact }) => fieldsOf(fieldsOf(fact)['reached'])[hostId] === id);
+    return this.#ports.said().some(({ fact }) => fact.reached[hostId] === id);
   }
 
   /** Connects to the hosts that have asked for a test. A failed connection is retried on the next call. */
   answer(): void {
     const asking = new Set<HostId>();
     for (const { host, fact } of this.#ports.said()) {
-      const { id, asks } = fieldsOf(fieldsOf(fact)['trial']);
-      const isAsked = Array.isArray(asks) && asks.includes(this.#context.self.hostId);
-      if (!isAsked || typeof id !== 'string' || !/^\w{1,32}$/.test(id)) continue;
+      if (fact.trial?.asks.includes(this.#context.self.hostId) !== true) continue;
+      const { id } = fact.trial;
       if (asking.add(host).size > answeredMax) break;
       if (this.#reached.get(host) !== id && !this.#trying.has(host))
         void this.#testConnection(host, id);
@@ -81,7 +75,7 @@ export class Witness {
   }
 
   #publish(): void {
-    this.#context.publish('firewall', {
+    this.#context.publish(firewallTopic, {
       trial: this.#trial,
       reached: Object.fromEntries(this.#reached),
     });

@@ -15,7 +15,7 @@ import { liveInstances } from '../../../daemon/operations/hosts/live-instances.t
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
+import type { FirewallAnswer } from './firewall-answers.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
@@ -32,15 +32,13 @@ export function firewallOperations(tools: HostTools): readonly Operation[] {
       const node = nodeOf(context, { env });
       const host = name === undefined ? selfHost(node) : findHost(node, name);
       if (host.id === node.self.host) return show(node, plugin(), as);
-      const call = callOf('firewall/show', as === undefined ? {} : { as });
-      return runOn(context, host, call) as Promise<FirewallAnswer>;
+      return runOn(context, host, callOf('firewall/show', as === undefined ? {} : { as }));
     }),
     handle(commands['firewall keep'], async (context, { env, host: name }) => {
       const node = nodeOf(context, { env });
       const host = name === undefined ? selfHost(node) : findHost(node, name);
       if (host.id === node.self.host) return { host: host.name, outcome: await plugin().keep() };
-      const call = callOf('firewall/keep', {});
-      return (await runOn(context, host, call)) as FirewallKeptAnswer;
+      return await runOn(context, host, callOf('firewall/keep', {}));
     }),
     handle(commands['firewall allow'], async (context, given) =>
       setHostPort(context, given, given.from, await neverClosed()),

@@ -21,7 +21,6 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
 import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
-import type { FirewallAnswer } from './firewall-answers.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
 
 type PortGiven = ParamsOf<(typeof commands)['firewall close']>;
@@ -155,8 +154,7 @@ async function unknownPortWarnings(
       ? node.hosts().find(({ id }) => id === node.self.host)
       : findHost(node, given.host);
   if (host?.liveness !== 'alive') return [];
-  const call = callOf('firewall/show', {});
-  const answer = (await runOn(context, host, call).catch(() => null)) as FirewallAnswer | null;
+  const answer = await runOn(context, host, callOf('firewall/show', {})).catch(() => null);
   const ranges = (answer?.rows ?? []).flatMap(({ port }) => readPortRange(port) ?? []);
   if (ranges.length === 0 || ranges.some((one) => overlap(one, range))) return [];
   const others = given.host === undefined ? '; other hosts were not checked' : '';

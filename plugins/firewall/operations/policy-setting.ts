@@ -128,8 +128,7 @@ async function previewHost(
     };
   let answer: FirewallAnswer;
   try {
-    const call = callOf('firewall/show', { as: policy });
-    answer = (await runOn(context, host, call)) as FirewallAnswer;
+    answer = await runOn(context, host, callOf('firewall/show', { as: policy }));
   } catch (error) {
     return {
       warnings: [`could not check which connections ${host.name} would block: ${reasonOf(error)}`],

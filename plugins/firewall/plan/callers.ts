@@ -9,18 +9,14 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 import { numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
-
-const knownCallers = new WeakMap<PlanInputs, ReadonlyMap<string, readonly string[]>>();
-const knownHosts = new WeakMap<PlanInputs, ReadonlyMap<string, readonly HostId[]>>();
+import { memoized } from '../../../crdt/memoized.ts';
 
 /**
  * Returns the services that may connect to each port, sorted and keyed by '<service>/<port>': the service itself,
  * services that list it in `dependsOn`, and services that share a network with it (which can reach it on the same host
  * anyway). The callers of a service's undeclared ports are keyed by its name.
  */
-export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly string[]> {
-  const found = knownCallers.get(inputs);
-  if (found !== undefined) return found;
+export const callersOf = memoized((inputs: PlanInputs): ReadonlyMap<string, readonly string[]> => {
   const needs = Map.groupBy(
     inputs.services.flatMap((caller) => caller.dependsOn.map((need) => ({ caller, need }))),
     ({ need }) => need.service,
@@ -34,7 +30,7 @@ export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly stri
     port: { name: '' },
     key: service.name,
   }));
-  const callers = new Map(
+  return new Map(
     [...numberedPorts(inputs), ...undeclared].map(({ service, port, key }) => {
       const all = [
         { caller: service },
@@ -51,9 +47,7 @@ export function callersOf(inputs: PlanInputs): ReadonlyMap<string, readonly stri
       return [key, [...new Set(names)].toSorted(compareText)];
     }),
   );
-  knownCallers.set(inputs, callers);
-  return callers;
-}
+});
 
 function networksOf({ networks = {} }: Service): readonly string[] {
   return Object.keys(networks);
@@ -72,10 +66,8 @@ export function hostsOfServices(world: FirewallInputs): (service: string) => rea
   ];
 }
 
-function potentialHosts(inputs: PlanInputs): ReadonlyMap<string, readonly HostId[]> {
-  const found = knownHosts.get(inputs);
-  if (found !== undefined) return found;
-  const hosts = new Map(
+const potentialHosts = memoized((inputs: PlanInputs): ReadonlyMap<string, readonly HostId[]> => {
+  return new Map(
     inputs.services.map((service) => {
       const { policy, hosts: pins = [] } = service.placement;
       const possible = inputs.hosts.filter(
@@ -84,6 +76,4 @@ function potentialHosts(inputs: PlanInputs): ReadonlyMap<string, readonly HostId
       return [service.name, possible.map(({ id }) => id)];
     }),
   );
-  knownHosts.set(inputs, hosts);
-  return hosts;
-}
+});

@@ -8,10 +8,10 @@ import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import type { FactEntry } from '../../../daemon/node-api.ts';
 import { isRoutable } from '../../../daemon/plan/render/render-settings.ts';
-import type { Listener } from '../../../daemon/plan/plan-hooks.ts';
+import type { Listener, RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredTunnel } from '../../api.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export interface FirewallInputs {
   readonly clusterId: ClusterId;
@@ -29,7 +29,7 @@ export interface FirewallInputs {
   /** The services that are reachable on undeclared ports. */
   readonly otherPorts?: readonly { readonly service: string; readonly address: string }[];
   readonly listeners: readonly Listener[];
-  readonly facts: (topic: string) => readonly FactEntry[];
+  readonly facts: RenderContext['facts'];
 }
 
 export interface NumberedPort {
@@ -40,15 +40,11 @@ export interface NumberedPort {
   readonly number: number;
 }
 
-const known = new WeakMap<PlanInputs, readonly NumberedPort[]>();
-
 /**
  * Returns the service ports that have forwarding rules, including ports declared only by an image, sorted by port
  * number.
  */
-export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
-  const found = known.get(inputs);
-  if (found !== undefined) return found;
+export const numberedPorts = memoized((inputs: PlanInputs): readonly NumberedPort[] => {
   const numbers = new Map(inputs.numbers);
   const images = new Map(inputs.images?.map((image) => [image.reference, image]));
   const ports = inputs.services.filter(isRoutable).flatMap((service) =>
@@ -58,10 +54,8 @@ export function numberedPorts(inputs: PlanInputs): readonly NumberedPort[] {
       return number === undefined ? [] : [{ service, port, key, number }];
     }),
   );
-  ports.sort((a, b) => a.number - b.number);
-  known.set(inputs, ports);
-  return ports;
-}
+  return ports.toSorted((a, b) => a.number - b.number);
+});
 
 /**
  * Whether a service publishes a port under the same number that hosts use to reach it within the cluster. External

@@ -5,7 +5,6 @@
 import { firstOf } from '../../../crdt/listed.ts';
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredFirewall, DesiredRule } from '../schema/desired.ts';
 import { callersOf, hostsOfServices } from './callers.ts';
@@ -13,6 +12,7 @@ import { isChosen, numberedPorts } from './firewall-inputs.ts';
 import type { FirewallInputs, NumberedPort } from './firewall-inputs.ts';
 import { aliasOf, tunnelInterfaceOf } from '../../../crdt/addresses/tunnel-address.ts';
 import { isOlderPortDispute } from '../../../crdt/older-reasons.ts';
+import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 
 /** The index of the host group that contains all cluster members. */
 const membersGroup = 0;
@@ -73,15 +73,12 @@ interface OthersPorts {
  */
 function othersPorts({ self, hosts, facts }: FirewallInputs): OthersPorts {
   const node = hosts.find(({ id }) => id === self)?.node;
-  const reported = fieldsOf(facts('names').find(({ owner }) => owner === node)?.value);
-  const listOf = (name: string): readonly unknown[] =>
-    Array.isArray(reported[name]) ? reported[name] : [];
-  const taken = new Set(listOf('taken'));
-  const open = new Set(listOf('open').map((key) => String(key).split(' ')[0]));
+  const reported = facts(namesTopic).find(({ owner }) => owner === node)?.value;
+  const taken = new Set(reported?.taken);
+  const open = new Set(reported?.open?.map((key) => key.split(' ')[0]));
   const disputed = new Set(
-    listOf('faults')
-      .map(fieldsOf)
-      .filter(({ isDisputed, message }) => isDisputed ?? isOlderPortDispute(String(message)))
+    reported?.faults
+      .filter(({ isDisputed, message }) => isDisputed ?? isOlderPortDispute(message))
       .map(({ item }) => item),
   );
   return {

@@ -2,7 +2,6 @@
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../../crdt/addresses/virtual-address.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { readHostFact } from '../../../crdt/facts/host-fact.ts';
 import {
   firewallDefaults,
   portRangeText,
@@ -22,7 +21,7 @@ import { callersOf } from './callers.ts';
 import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
 import { outgoingOf } from './outgoing.ts';
-import { tunnelTopic, type TunnelFact } from '../../../crdt/facts/tunnel-fact.ts';
+import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
@@ -92,19 +91,13 @@ function ownAddressOf(
  * still be running.
  */
 function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] {
-  const declared = new Map(facts(hostTopic).map(({ owner, value }) => [owner, value]));
-  const tunnels = new Map(
-    facts(tunnelTopic).map(({ owner, value }) => [owner, (value as TunnelFact).address]),
-  );
+  const declared = new Map(facts(hostTopic).map(({ owner, value }) => [owner, value.addresses]));
+  const tunnels = new Map(facts(tunnelTopic).map(({ owner, value }) => [owner, value.address]));
   return hosts
     .filter(({ liveness }) => liveness !== 'left')
     .toSorted((a, b) => compareText(a.id, b.id))
     .map(({ id, node, name, address }) => {
-      const all = [
-        address ?? [],
-        tunnels.get(node) ?? [],
-        readHostFact(declared.get(node))?.addresses ?? [],
-      ].flat();
+      const all = [address, tunnels.get(node), declared.get(node)].flatMap((one) => one ?? []);
       return { host: id, name, addresses: [...new Set(all)].toSorted(compareText) };
     });
 }

@@ -22,9 +22,12 @@ export function readOutgoing(get: (key: string) => unknown): OutgoingSettings {
   const [deny = [], allow = [], role = []] = outgoingKeys
     .map(get)
     .map((value) => (isTexts(value) ? value : []));
+  return { ...validLimits({ deny, allow }), role };
+}
+
+export function validLimits(given: Record<'deny' | 'allow', readonly string[]>): OutgoingLimits {
   return {
-    deny: trafficKinds.filter((kind) => deny.includes(kind)),
-    allow: allow.filter(isNetwork).slice(0, outgoingNetworksMax),
-    role,
+    deny: trafficKinds.filter((kind) => given.deny.includes(kind)),
+    allow: given.allow.filter(isNetwork).slice(0, outgoingNetworksMax),
   };
 }

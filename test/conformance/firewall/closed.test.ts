@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import type { DesiredFirewall, DesiredHostPort } from '../../../plugins/firewall/schema/desired.ts';
-import type { FirewallPorts } from '../../../plugins/firewall/host/ports.ts';
+import { type FirewallPorts, firewallTopic } from '../../../plugins/firewall/host/ports.ts';
 import { eventually } from '../../await.ts';
 import {
   desired,
@@ -21,6 +21,7 @@ import {
 import { expectConnections } from './expect-connections.ts';
 import { both, responseTimeoutMs, Rig, dropTimeoutMs, connection } from './rig.ts';
 import type { Daemon } from './rig.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 let rig: Rig;
 const soon = { withinMs: 30_000 };
@@ -142,7 +143,9 @@ test('confirms trial rules once a member connects, and only then terminates exis
   rig.host.sh('iptables -A INPUT -m conntrack --ctstate INVALID');
   await rig.lan.ask('hold', 'struck', connection(outsider.v4, 3000));
   let fact: unknown = { reached: { [selfId]: 'an earlier trial' } };
-  const daemon = await rig.start({ ports: { ...mute, said: () => [{ host: memberId, fact }] } });
+  const daemon = await rig.start({
+    ports: { ...mute, said: () => [{ host: memberId, fact: readFact(firewallTopic, fact)! }] },
+  });
   expect((await daemon.want(closed(said(3000, false)))).failures).toEqual([]);
   await expectConnections(rig.lan, { closed: both(outsider, 3000) });
   expect(await stateOf(daemon)).toBe('trial');
@@ -165,7 +168,9 @@ test("confirms another member's trial only after connecting to it successfully",
   let knocks = 0;
   const fact = { trial: { id: 'abc', asks: [selfId] } };
   const knock = (): Promise<boolean> => Promise.resolve(++knocks > 1);
-  const daemon = await rig.start({ ports: { said: () => [{ host: memberId, fact }], knock } });
+  const daemon = await rig.start({
+    ports: { said: () => [{ host: memberId, fact: readFact(firewallTopic, fact)! }], knock },
+  });
   await eventually(() => daemon.fact, soon);
   expect([knocks, daemon.fact]).toEqual([2, { trial: null, reached: { [memberId]: 'abc' } }]);
 });

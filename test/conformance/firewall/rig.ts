@@ -30,6 +30,8 @@ import {
   virtualAddress,
 } from './desired.ts';
 import type { DualStackAddress } from './desired.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const self = { clusterId, hostId: selfId, env: 'default' };
 export const bridge = bridgeNameOf(self);
@@ -239,11 +241,13 @@ export class Daemon {
   ): Promise<void> {
     const context = {
       self,
-      clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
+      clock: systemClock,
+      timers: new Timers(systemClock),
+      reportDamage: quiet,
       log: { debug: quiet, info: quiet, warn: quiet, error: quiet },
       stateDir,
       requestReconcile: () => void (this.#isDue || this.#reconcile()),
-      publish: (value) => void (this.fact = value),
+      publish: (_topic, value) => void (this.fact = value),
     } satisfies Omit<PluginContext, 'blobs'>;
     const alone: FirewallPorts = {
       peers: () => [],
@@ -255,6 +259,12 @@ export class Daemon {
     };
     const plugin = firewallPlugin({ ...alone, ...ports }, machine, trialMs);
     this.plugin = await plugin.start(context as unknown as PluginContext);
+    // The real daemon stops a plugin's timers first.
+    const stop = this.plugin.stop.bind(this.plugin);
+    this.plugin.stop = () => {
+      context.timers.stop();
+      return stop();
+    };
   }
 
   want(firewall: DesiredFirewall | undefined, isEarly = false): Promise<ReconcileOutcome> {

@@ -20,6 +20,7 @@ import type { DesiredFirewall } from '../../../plugins/firewall/schema/desired.t
 import { idMaker, MemoryDocument } from '../../property/plan/arbitraries.ts';
 import { declaredListeners } from '../../../daemon/plan/listeners.ts';
 import { sha256 } from '../../property/plan/plan-arbitraries.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const roles = { w1: 'web', w2: 'web', d1: 'data', d2: 'data', l1: 'lb' };
 type Name = keyof typeof roles;
@@ -114,8 +115,10 @@ function firewallOn(
       slot: '0',
       host: host as HostId,
     })),
-    facts: (topic) =>
-      topic === 'names' ? [{ owner: self as NodeId, topic, value: names, ageMs: 0 }] : [],
+    facts: (topic) => {
+      const value = topic === 'names' ? readFact(topic, names) : null;
+      return value === null ? [] : [{ owner: self as NodeId, topic, value, ageMs: 0 }];
+    },
   });
 }
 

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { DesiredView, RunningPlugin } from '../../../plugins/api.ts';
 import { ManualClock } from './manual-clock.ts';
 import { FirewallFirst } from '../../../plugins/firewall/firewall-first.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 const { signal } = new AbortController();
 const viewOf = (rule: object, policy = 'own'): DesiredView =>
@@ -17,7 +18,7 @@ function host(hasFirewall = true) {
     ({
       reconcile: async () => (done.push(name), { changes: [], failures: [] }),
     }) as unknown as RunningPlugin;
-  const first = new FirewallFirst(clock, () => done.push('again'));
+  const first = new FirewallFirst(new Timers(clock), () => done.push('again'));
   const balancer = first.opener(plugin('balancer'), ['site']);
   const firewall = hasFirewall ? first.firewall(plugin('firewall')) : plugin('none');
   return { clock, done, balancer, firewall };
