@@ -1,9 +1,7 @@
 /** What the sites plugin offers to other plugins. */
-import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { needsOf } from './certificates/status.ts';
-import { isOrdered } from './schema/certificate-id.ts';
+import { orderingHosts } from './certificates/status.ts';
 import type { PluginKey } from '../api.ts';
 import { balancerTopic } from './schema/balancer-fact.ts';
 import { resolveSites, type ResolvedSite } from './schema/resolve.ts';
@@ -35,10 +33,7 @@ export function parseHookVariables(
 }
 
 /** Returns the load balancers that order certificates, and may therefore run the DNS hook. */
-export const orderingBalancers = memoized(
-  (inputs: PlanInputs): ReadonlySet<HostId> =>
-    new Set([...needsOf(inputs).values()].flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : []))),
-);
+export const orderingBalancers = memoized((inputs: PlanInputs) => orderingHosts(inputs));
 
 /** The number of requests for each site since this host's load balancer started. */
 export const requestCounts: PluginKey<{

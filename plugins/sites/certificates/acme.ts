@@ -7,7 +7,6 @@ import { KeyObject, webcrypto } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
-import { setTimeout as pause } from 'node:timers/promises';
 import { getCACertificates } from 'node:tls';
 import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
@@ -15,6 +14,8 @@ import { reasonOf } from '../../../daemon/errors.ts';
 import { loadX509 } from '../../../daemon/trust/certificates.ts';
 import { runHook, waitForRecord, type DnsHook } from './dns-hook.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
+import type { Timers } from '../../timers.ts';
+import { oneAtATime } from '../../shared/one-at-a-time.ts';
 
 export interface Order {
   readonly directory: string;
@@ -30,6 +31,7 @@ export interface Order {
    */
   readonly replaces: string | null;
   readonly signal: AbortSignal;
+  readonly timers: Timers;
   /** Called if the challenge's DNS record could not be removed afterward. */
   onLeftOver(reason: string): void;
 }
@@ -45,7 +47,7 @@ const trustFiles = [
   '/etc/ssl/ca-bundle.pem',
 ];
 
-let tail: Promise<unknown> = Promise.resolve();
+const inTurn = oneAtATime();
 
 /** Orders a certificate and returns its chain and key as PEM. Throws an `OrderError`, or the signal's abort reason. */
 export function orderCertificate(order: Order): Promise<string> {
@@ -58,8 +60,8 @@ export function orderCertificate(order: Order): Promise<string> {
       if (authorization.status !== 'valid')
         await completeChallenge(client, placed, authorization, order);
     const { keyPem, request } = await signingRequest(order.domain);
-    await client.finalizeOrder(await waitForStatus(client, placed, 'ready', order.signal), request);
-    const done = await waitForStatus(client, placed, 'valid', order.signal);
+    await client.finalizeOrder(await waitForStatus(client, placed, 'ready', order), request);
+    const done = await waitForStatus(client, placed, 'valid', order);
     return `${await client.getCertificate(done)}\n${keyPem}`;
   });
 }
@@ -105,8 +107,9 @@ async function completeChallenge(
   client: acme.Client,
   placed: acme.Order,
   { challenges, identifier }: acme.Authorization,
-  { dnsHook, signal, ...order }: Order,
+  order: Order,
 ): Promise<void> {
+  const { dnsHook, signal, timers } = order;
   const type = dnsHook === null ? 'http-01' : 'dns-01';
   const challenge = challenges.find((one) => one.type === type);
   if (challenge === undefined)
@@ -119,10 +122,10 @@ async function completeChallenge(
   try {
     if (dnsHook !== null) {
       await runHook(dnsHook, 'present', record, signal);
-      await waitForRecord(record, signal);
+      await waitForRecord(record, timers, signal);
     }
     await client.completeChallenge(challenge);
-    await waitForStatus(client, placed, 'ready', signal);
+    await waitForStatus(client, placed, 'ready', order);
   } finally {
     if (dnsHook !== null)
       await runHook(dnsHook, 'cleanup', record).catch((error) => order.onLeftOver(reasonOf(error)));
@@ -134,7 +137,7 @@ async function waitForStatus(
   client: acme.Client,
   placed: acme.Order,
   status: 'ready' | 'valid',
-  signal: AbortSignal,
+  { timers, signal }: Order,
 ): Promise<acme.Order> {
   for (let waitMs = pollMsMin; ; waitMs = Math.min(pollMsMax, waitMs * 1.5)) {
     const now = await client.getOrder(placed);
@@ -146,7 +149,7 @@ async function waitForStatus(
         `the certificate authority reported: ${detailOf(problem) || 'the order is invalid'}`,
       );
     }
-    await pause(waitMs, undefined, { signal });
+    await timers.sleep(waitMs, signal);
   }
 }
 
@@ -213,7 +216,7 @@ async function renewalId(pem: string): Promise<string | null> {
 }
 
 function withAcmeClient<T>(signal: AbortSignal, talk: () => Promise<T>): Promise<T> {
-  const done = tail.then(async () => {
+  return inTurn(async () => {
     try {
       setUpClient(await trustingAgent());
       acme.axios.defaults.signal = signal;
@@ -225,8 +228,6 @@ function withAcmeClient<T>(signal: AbortSignal, talk: () => Promise<T>): Promise
         : new OrderError(reasonOf(error).slice(0, messageCharsMax));
     }
   });
-  tail = done.catch(() => null);
-  return done;
 }
 
 /**

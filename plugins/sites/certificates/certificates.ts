@@ -2,37 +2,21 @@
  * Manages the TLS certificates of this host's sites. It stores them, copies them from other hosts, orders them when
  * this host is responsible, and publishes their metadata without the keys. See `daemon/docs/reference/certificates.md`.
  */
-import { certificatesTopic, type CertificatesFact } from '../schema/certificates-fact.ts';
+import { certificatesTopic } from '../schema/certificates-fact.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import type { Symptom } from '../../../daemon/health/problem.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
-import type { WithLease } from '../../../daemon/exclusive/hold.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { Clock, Log, Timer } from '../../../daemon/ports.ts';
 import { CertificateSync } from './sync.ts';
-import { serveKeys, type KeyStreams } from './exchange.ts';
+import { serveKeys } from './exchange.ts';
 import { checkDomain } from './domain-check.ts';
 import { Orders } from './orders.ts';
 import type { SiteCertificate } from './pem.ts';
 import { certificateStatuses } from './status.ts';
 import { CertificateStore, claimOf } from './store.ts';
 import { certificateProblems } from './alerts.ts';
-import type { PluginKey } from '../../api.ts';
-import type { SecretSource } from '../../secrets-api.ts';
-
-export interface CertificatesOptions {
-  readonly node: NodeApi;
-  readonly streams: KeyStreams;
-  readonly withLease: WithLease;
-  readonly secrets: Pick<SecretSource, 'credential'>;
-  readonly dir: string;
-  readonly clock: Clock;
-  readonly log: Log;
-  /** Whether the daemon has learned which certificates the other hosts have. False for a short time after startup. */
-  hasHeardAll(): boolean;
-  /** Called when the stored certificates change, so that the load balancer can load them. */
-  onHeld(): void;
-}
+import { type PluginKey, secretSource } from '../../api.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { balancerTopic } from '../schema/balancer-fact.ts';
 
 /** The delay before checking certificates after any cluster change. Without changes, they are checked every `idleMs`. */
 const soonMs = 200;
@@ -45,11 +29,11 @@ export const certificatesKey: PluginKey<Pick<Certificates, 'upload' | 'renew'>> 
 
 export class Certificates {
   readonly store: CertificateStore;
-  readonly #options: CertificatesOptions;
+  readonly #host: HostContext;
   readonly #copies: CertificateSync;
   readonly #orders: Orders;
   readonly #ending = new AbortController();
-  #timer: Timer | null = null;
+  #cancelCheck = (): void => {};
   #dueMs = Number.POSITIVE_INFINITY;
   #stopListening = (): void => {};
   #isCopying = false;
@@ -62,17 +46,16 @@ export class Certificates {
   readonly #repaired = new Map<string, number>();
   #problems: readonly Symptom[] = [];
 
-  constructor(options: CertificatesOptions) {
-    const { node, streams, log } = options;
-    this.#options = options;
-    const store = (this.store = new CertificateStore(options.dir));
-    const self = node.self.host;
-    const copies = (this.#copies = new CertificateSync({ node, self, streams, store, log }));
+  constructor(host: HostContext) {
+    const { member, clock, timers, log } = (this.#host = host);
+    const store = (this.store = new CertificateStore(host.store.pluginDir('certificates')));
+    const parts = { node: member.node, self: member.node.self.host, store, clock, timers, log };
+    this.#copies = new CertificateSync({ ...parts, streams: member.network });
     this.#orders = new Orders({
-      ...options,
-      self,
-      store,
-      copies,
+      ...parts,
+      copies: this.#copies,
+      withLease: (...given) => host.leases.holds.withLease(...given),
+      secrets: { credential: (name) => host.find(secretSource)!.credential(name) },
       look: checkDomain,
       onChange: () => this.#publish(),
     });
@@ -80,8 +63,8 @@ export class Certificates {
   }
 
   start(): void {
-    const { node, streams } = this.#options;
-    serveKeys(streams, node, this.store);
+    const { node, network } = this.#host.member;
+    serveKeys(network, node, this.store, this.#host.timers);
     this.#hasPublished = node.fact(certificatesTopic, node.self.node) !== null;
     this.#stopListening = node.onChange(() => this.#scheduleCheck(soonMs));
     this.#publish();
@@ -91,14 +74,17 @@ export class Certificates {
   stop(): void {
     this.#ending.abort(new Error('the daemon is stopping'));
     this.#stopListening();
-    this.#timer?.cancel();
+  }
+
+  purge(): void {
+    this.store.purge();
   }
 
   /** Stores an uploaded certificate. Call this before adding the certificate to the configuration. Throws DISK_FULL. */
   upload(name: string, certificate: SiteCertificate): void {
     const id = certificateId(name, '');
     this.store.put({ ...certificate, id, origin: '' });
-    this.#copies.noteUpload(id, this.#options.clock.wallMs());
+    this.#copies.noteUpload(id, this.#host.clock.wallMs());
     this.#publish();
   }
 
@@ -116,11 +102,11 @@ export class Certificates {
   }
 
   #scheduleCheck(delayMs: number): void {
-    const { clock } = this.#options;
+    const { clock, timers } = this.#host;
     if (this.#ending.signal.aborted || clock.monotonicMs() + delayMs >= this.#dueMs) return;
-    this.#timer?.cancel();
+    this.#cancelCheck();
     this.#dueMs = clock.monotonicMs() + delayMs;
-    this.#timer = clock.setTimer(delayMs, () => {
+    this.#cancelCheck = timers.after(delayMs, () => {
       this.#dueMs = Number.POSITIVE_INFINITY;
       void this.#check().catch((error: unknown) => this.#failed(error));
     });
@@ -131,19 +117,19 @@ export class Certificates {
    * certificate authority.
    */
   async #check(): Promise<void> {
-    const { node, clock } = this.#options;
+    const { node } = this.#host.member;
     const { sites, siteSettings } = node.envView();
     const isConcerned = sites.size > 0 || siteSettings !== undefined || this.#hasPublished;
     if (!isConcerned || node.exclusion() !== null) return;
     this.#scheduleCheck(idleMs);
-    if (this.#isCopying || !this.#options.hasHeardAll()) return;
+    if (this.#isCopying || !this.#host.isSynced()) return;
     this.#isCopying = true;
     try {
       await this.#copies.fetch(certificateStatuses(node));
       if (this.#ending.signal.aborted) return;
       this.#publish();
       const statuses = certificateStatuses(node);
-      this.#copies.dropSpare(statuses, clock.wallMs());
+      this.#copies.dropSpare(statuses, this.#host.clock.wallMs());
       this.#publish();
       this.#problems = [...this.#fileProblems(statuses), ...this.#orderProblems(statuses)];
     } finally {
@@ -163,17 +149,17 @@ export class Certificates {
 
   #failed(error: unknown): void {
     if (!this.#ending.signal.aborted)
-      this.#options.log.warn('certificates.failed', { reason: reasonOf(error) });
+      this.#host.log.warn('certificates.failed', { reason: reasonOf(error) });
   }
 
   #orderProblems(statuses: ReturnType<typeof certificateStatuses>): readonly Symptom[] {
-    const { node, clock } = this.#options;
+    const { node } = this.#host.member;
     const alive = new Set(
       node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])),
     );
     return certificateProblems(statuses.values(), {
       self: node.self.host,
-      nowMs: clock.wallMs(),
+      nowMs: this.#host.clock.wallMs(),
       settings: node.envView().siteSettings ?? {},
       isAlive: (host) => alive.has(host),
     });
@@ -181,7 +167,7 @@ export class Certificates {
 
   #fileProblems(statuses: ReturnType<typeof certificateStatuses>): readonly Symptom[] {
     const { store } = this;
-    const nowMs = this.#options.clock.monotonicMs();
+    const nowMs = this.#host.clock.monotonicMs();
     if (nowMs - this.#repairedMs >= repairIntervalMs) {
       this.#repairedMs = nowMs;
       for (const path of store.repair()) this.#repaired.set(path, nowMs);
@@ -219,17 +205,15 @@ export class Certificates {
       return renewMs === null ? claim : { ...claim, renewMs };
     });
     const { account } = store;
-    const fact: CertificatesFact = {
+    this.#host.member.node.publishFact(certificatesTopic, {
       v: 1,
       stamp: store.stamp,
-      account:
-        account === null ? null : { thumbprint: account.thumbprint, sinceMs: account.sinceMs },
+      account: account && { thumbprint: account.thumbprint, sinceMs: account.sinceMs },
       held,
       tries,
-    };
-    this.#options.node.publishFact(certificatesTopic, fact);
+    });
     if (store.stamp === this.#stamp) return;
     this.#stamp = store.stamp;
-    this.#options.onHeld();
+    this.#host.requestReconcile((plugin) => plugin === balancerTopic);
   }
 }

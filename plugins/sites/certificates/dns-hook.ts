@@ -3,13 +3,13 @@ import { Resolver } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
-import { launch } from '../../shared/launcher.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
 import type { SecretSource } from '../../secrets-api.ts';
 import { Masker } from '../../shared/masker.ts';
 import { parseHookVariables } from '../service.ts';
+import { runTool } from '../../shared/tools.ts';
+import type { Timers } from '../../timers.ts';
 
 const hookMsMax = 300_000;
 /**
@@ -18,7 +18,6 @@ const hookMsMax = 300_000;
  */
 const propagationMsMax = 60_000;
 const pollMs = 1_000;
-const notFound = 127;
 
 export interface DnsRecord {
   readonly name: string;
@@ -54,22 +53,17 @@ export async function runHook(
   signal?: AbortSignal,
 ): Promise<void> {
   await assertProtected(hook);
-  const limits = {
-    env: variables,
-    timeoutMs: hookMsMax,
-    charsMax: 1 << 20,
-    ...(signal === undefined ? {} : { signal }),
-  };
-  const { code, stderr, stdout } = await launch(hook, [step, name, value], limits);
+  const limits = { env: variables, timeoutMs: hookMsMax, charsMax: 1 << 20 };
+  const options = { ...limits, ...(signal && { signal }) };
+  const { code, stderr, stdout, isMissing } = await runTool(hook, [step, name, value], options);
   if (code === 0) return;
   const output = new Masker(Object.values(variables)).mask(stderr.trim() || stdout.trim());
   const lastLine = output.split('\n').at(-1)?.slice(0, 200) ?? '';
-  const how =
-    code === notFound
-      ? 'was not found'
-      : code === null
-        ? 'did not finish'
-        : `exited with code ${code}`;
+  const how = isMissing
+    ? 'was not found'
+    : code === null
+      ? 'did not finish'
+      : `exited with code ${code}`;
   throw new Error(`\`${hook} ${step}\` ${how}: ${lastLine}`);
 }
 
@@ -97,12 +91,12 @@ async function assertProtected(hook: string): Promise<void> {
 /** Waits until the DNS record is visible. On timeout it resolves instead of throwing. */
 export async function waitForRecord(
   { name, value }: DnsRecord,
+  timers: Timers,
   signal: AbortSignal,
 ): Promise<void> {
-  for (const endMs = performance.now() + propagationMsMax; performance.now() < endMs;) {
+  await timers.poll({ everyMs: pollMs, timeoutMs: propagationMsMax, signal }, async () => {
     const resolver = new Resolver({ timeout: pollMs, tries: 1 });
     const records = await resolver.resolveTxt(name).catch(() => []);
-    if (records.some((parts) => parts.join('') === value)) return;
-    await pause(pollMs, undefined, { signal });
-  }
+    return records.some((parts) => parts.join('') === value);
+  });
 }

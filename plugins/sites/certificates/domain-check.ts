@@ -9,6 +9,7 @@ import { get } from 'node:http';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
+import type { Timers } from '../../timers.ts';
 
 export interface DomainCheck {
   /** Why the certificate authority would fail to validate the domain, or null if no problem was found. */
@@ -48,6 +49,7 @@ export async function addressesOf(domain: string): Promise<readonly string[] | n
 export async function checkDomain(
   domain: string,
   { thumbprint, hasProxy }: { readonly thumbprint: string; readonly hasProxy: boolean },
+  timers: Timers,
 ): Promise<DomainCheck> {
   const addresses = await addressesOf(domain);
   if (addresses === null)
@@ -56,7 +58,7 @@ export async function checkDomain(
     return { obstacle: `${domain} has no DNS address record yet`, doubt: null };
   const token = `trellis-${randomBytes(8).toString('hex')}`;
   const answers = await Promise.all(
-    addresses.map((address) => requestChallenge(address, domain, token)),
+    addresses.map((address) => requestChallenge(address, domain, token, timers.timeout(askMsMax))),
   );
   const isOther = (answer: ChallengeResponse | null): boolean =>
     answer !== null &&
@@ -86,10 +88,10 @@ function requestChallenge(
   address: string,
   domain: string,
   token: string,
+  signal: AbortSignal,
 ): Promise<ChallengeResponse | null> {
   return new Promise((resolve) => {
     const path = `/.well-known/acme-challenge/${token}`;
-    const signal = AbortSignal.timeout(askMsMax);
     get({ host: address, path, headers: { host: domain }, agent: false, signal }, (response) => {
       let text = '';
       response.setEncoding('utf8').on('data', (part: string) => {

@@ -3,10 +3,10 @@
  * of the deployment plan shows that the requesting host serves a site that uses the key.
  */
 import type { NodeId } from '../../../crdt/ids.ts';
-import { isOrdered } from '../schema/certificate-id.ts';
 import type { PeerNetwork } from '../../../daemon/net/peer-network.ts';
-import { needsOf, type NodeOfSites } from './status.ts';
+import { needsOf, type NodeOfSites, orderingHosts } from './status.ts';
 import { accountText, serializeCertificate, type CertificateStore } from './store.ts';
+import type { Timers } from '../../timers.ts';
 
 export type KeyStreams = Pick<PeerNetwork, 'openStream' | 'onStream'>;
 
@@ -15,9 +15,14 @@ export const accountId = 'account';
 export const askedMax = 200;
 const exchangeMsMax = 15_000;
 
-export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: CertificateStore): void {
+export function serveKeys(
+  streams: KeyStreams,
+  node: NodeOfSites,
+  store: CertificateStore,
+  timers: Timers,
+): void {
   streams.onStream(async (from, stream) => {
-    const timer = setTimeout(() => stream.abort('timed out'), exchangeMsMax);
+    const cancel = timers.after(exchangeMsMax, () => stream.abort('timed out'));
     try {
       const asked = await stream.messages[Symbol.asyncIterator]().next();
       const ids =
@@ -27,7 +32,7 @@ export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: Certifi
         if (text !== null) await stream.send(Buffer.from(text));
       }
     } finally {
-      clearTimeout(timer);
+      cancel();
     }
   }, 'keys');
 }
@@ -35,10 +40,9 @@ export function serveKeys(streams: KeyStreams, node: NodeOfSites, store: Certifi
 function mayHave(node: NodeOfSites, asker: NodeId, id: string): boolean {
   const host = node.hosts().find((one) => one.node === asker && one.liveness !== 'left');
   if (host === undefined) return false;
-  const needs = needsOf(node.committedPlan()?.inputs);
-  const meant =
-    id === accountId ? [...needs.values()].filter((one) => isOrdered(one.id)) : [needs.get(id)];
-  return meant.some((need) => need?.hosts.includes(host.id) === true);
+  const inputs = node.committedPlan()?.inputs;
+  if (id === accountId) return orderingHosts(inputs).has(host.id);
+  return needsOf(inputs).get(id)?.hosts.includes(host.id) === true;
 }
 
 function serializeEntry({ account, held }: CertificateStore, id: string): string | null {
@@ -52,8 +56,9 @@ export async function fetchKeys(
   streams: KeyStreams,
   from: NodeId,
   ids: readonly string[],
+  timers: Timers,
 ): Promise<readonly string[]> {
-  const signal = AbortSignal.timeout(exchangeMsMax);
+  const signal = timers.timeout(exchangeMsMax);
   const stream = await streams.openStream(from, { signal, purpose: 'keys' });
   const abort = (): void => stream.abort('timed out');
   signal.addEventListener('abort', abort);

@@ -3,7 +3,7 @@
  * copy the result. It holds a lease while ordering, so that the two sides of a partition do not both order. Without a
  * quorum nothing is ordered, which is tolerable because renewal starts weeks before expiry.
  */
-import { balancerTopic, readBalancerFact } from '../schema/balancer-fact.ts';
+import { balancerTopic, type BalancerFact } from '../schema/balancer-fact.ts';
 import { attemptsMax, type OrderAttempt } from '../schema/certificates-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -34,6 +34,7 @@ import { claimOf, shortFingerprint, type CertificateStore } from './store.ts';
 import { formatUtcMinute } from './alerts.ts';
 import type { SecretSource } from '../../secrets-api.ts';
 import { hookVariables, type DnsHook } from './dns-hook.ts';
+import type { Timers } from '../../timers.ts';
 
 interface Parts {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
@@ -44,6 +45,7 @@ interface Parts {
   readonly look: typeof checkDomain;
   readonly secrets: Pick<SecretSource, 'credential'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
+  readonly timers: Timers;
   readonly log: Log;
   /** Called when the stored certificates or the order attempts change. */
   readonly onChange: () => void;
@@ -153,11 +155,7 @@ export class Orders {
   #shouldOrder(status: CertificateStatus): boolean {
     const { clock, self } = this.#parts;
     const nowMs = clock.wallMs();
-    const ownMs =
-      this.#attempts.get(status.id)?.terms === termsOf(this.#parts.node.envView())
-        ? this.#ownNextMs(status)
-        : 0;
-    if (nowMs < Math.max(orderDueMs(status, this.#settings), ownMs)) {
+    if (nowMs < Math.max(orderDueMs(status, this.#settings), this.#ownNextMs(status))) {
       this.#dueSinceMs.delete(status.id);
       return false;
     }
@@ -180,7 +178,8 @@ export class Orders {
    */
   #ownNextMs({ id }: CertificateStatus): number {
     const own = this.#attempts.get(id);
-    return own?.origin === originOf(this.#settings) ? own.nextMs : 0;
+    if (own?.terms !== termsOf(this.#parts.node.envView())) return 0;
+    return own.origin === originOf(this.#settings) ? own.nextMs : 0;
   }
 
   /**
@@ -206,8 +205,8 @@ export class Orders {
     return (need?.hosts ?? []).flatMap((id) => hosts.find((host) => host.id === id) ?? []);
   }
 
-  #balancerFact(host: HostView): ReturnType<typeof readBalancerFact> {
-    return readBalancerFact(this.#parts.node.fact(balancerTopic, host.node)?.value);
+  #balancerFact(host: HostView): BalancerFact | undefined {
+    return this.#parts.node.fact(balancerTopic, host.node)?.value;
   }
 
   /** Whether a load balancer has loaded the current sites and the ACME account, so that it can answer HTTP challenges. */
@@ -258,7 +257,8 @@ export class Orders {
         doubt: null,
       });
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
-    return this.#parts.look(domain, { thumbprint, hasProxy: this.#settings.trust !== undefined });
+    const hasProxy = this.#settings.trust !== undefined;
+    return this.#parts.look(domain, { thumbprint, hasProxy }, this.#parts.timers);
   }
 
   /** Orders one certificate. Returns the reason for a failure, or null if there is a new certificate. */
@@ -301,7 +301,7 @@ export class Orders {
   }
 
   async #underLease(status: CertificateStatus, hold: Hold): Promise<void> {
-    const { node, store, copies, self, log, onChange } = this.#parts;
+    const { node, store, copies, self, timers, log, onChange } = this.#parts;
     const { id } = status;
     // Before ordering, try to copy the certificate from the other load balancers. One of them may have just obtained it
     // without this host knowing yet.
@@ -319,7 +319,8 @@ export class Orders {
       domain,
       dnsHook: this.#hookWithVariables(status),
       replaces: held?.origin === origin ? held.pem : null,
-      signal: AbortSignal.any([hold.signal, AbortSignal.timeout(orderMsMax)]),
+      signal: timers.timeout(orderMsMax, hold.signal),
+      timers,
       onLeftOver: (reason) => log.warn('certificates.record-left', { domain, reason }),
     });
     const read = readCertificate(text);

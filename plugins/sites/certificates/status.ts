@@ -2,7 +2,7 @@
  * Pure functions that determine which certificates an environment's sites need, and the status of each according to all
  * hosts' reports.
  */
-import { readCertificatesFact, certificatesTopic } from '../schema/certificates-fact.ts';
+import { certificatesTopic } from '../schema/certificates-fact.ts';
 import type { CertificatesFact, Claim, OrderAttempt } from '../schema/certificates-fact.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostId } from '../../../crdt/ids.ts';
@@ -13,6 +13,7 @@ import { domainsOf, resolveSites, balancersOf } from '../schema/resolve.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export interface Need {
   readonly id: string;
@@ -41,14 +42,18 @@ export interface CertificateStatus {
 
 export type NodeOfSites = Pick<NodeApi, 'env' | 'hosts' | 'facts' | 'committedPlan' | 'envView'>;
 
-const knownNeeds = new WeakMap<PlanInputs, ReadonlyMap<string, Need>>();
-const knownFacts = new WeakMap<object, CertificatesFact | null>();
-
 /** Returns the certificates that the plan's sites need, keyed by certificate ID. */
 export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Need> {
-  if (inputs === undefined) return new Map();
-  const known = knownNeeds.get(inputs);
-  if (known !== undefined) return known;
+  return inputs === undefined ? new Map() : computeNeeds(inputs);
+}
+
+/** Returns the load balancers that order certificates. */
+export function orderingHosts(inputs: PlanInputs | undefined): ReadonlySet<HostId> {
+  const needs = [...needsOf(inputs).values()];
+  return new Set(needs.flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : [])));
+}
+
+const computeNeeds = memoized((inputs: PlanInputs) => {
   const needs = new Map<string, Need>();
   for (const one of resolveSites(inputs).filter(({ tls }) => tls !== 'off'))
     for (const domain of domainsOf(one)) {
@@ -61,20 +66,15 @@ export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Nee
         hosts: [...new Set([...hosts, ...balancersOf(one, inputs.hosts).map((host) => host.id)])],
       });
     }
-  knownNeeds.set(inputs, needs);
   return needs;
-}
+});
 
 /** Returns the certificate status that each host in this environment last published, including hosts that are offline. */
 export function reportsOf(node: NodeOfSites): readonly Report[] {
   const hosts = new Map(node.hosts().map((host) => [host.node, host]));
   return node.facts(certificatesTopic).flatMap(({ owner, value }) => {
     const host = hosts.get(owner);
-    if (host === undefined || host.liveness === 'left') return [];
-    if (typeof value !== 'object' || value === null) return [];
-    const fact = knownFacts.get(value) ?? readCertificatesFact(value);
-    knownFacts.set(value, fact);
-    return fact === null ? [] : [{ host, fact }];
+    return host === undefined || host.liveness === 'left' ? [] : [{ host, fact: value }];
   });
 }
 

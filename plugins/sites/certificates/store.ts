@@ -5,16 +5,24 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { heldMax, readAttempts } from '../schema/certificates-fact.ts';
+import { heldMax, orderAttempts } from '../schema/certificates-fact.ts';
 import type { Claim, OrderAttempt } from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { writeSecretFile } from '../../../daemon/trust/secret-file.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
-import { readJson } from '../../shared/atomic-file.ts';
+import { defineState, readState } from '../../shared/state.ts';
 
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
+
+/** Without it, an order is repeated early once, and the certificate authority states its rate limit again. */
+const triesState = defineState({
+  name: 'tries.json',
+  shape: orderAttempts,
+  empty: [],
+  ifDamaged: 'recompute',
+});
 
 const printDigits = 16;
 /** The maximum number of domain names per uploaded certificate that a host lists in its published status. */
@@ -136,11 +144,11 @@ export class CertificateStore {
    * certificate authority each time.
    */
   readTries(): readonly OrderAttempt[] {
-    return readAttempts(readJson(join(this.#dir, 'tries.json')));
+    return readState(triesState, { stateDir: this.#dir });
   }
 
   keepTries(tries: readonly OrderAttempt[]): void {
-    writeSecretFile(join(this.#dir, 'tries.json'), JSON.stringify(tries));
+    writeSecretFile(join(this.#dir, triesState.name), JSON.stringify(tries));
   }
 
   purge(): void {

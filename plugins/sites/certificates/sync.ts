@@ -9,16 +9,18 @@ import { reasonOf } from '../../../daemon/errors.ts';
 import type { Log } from '../../../daemon/ports.ts';
 import { isBetterAccount } from './account.ts';
 import { accountId, askedMax, fetchKeys, type KeyStreams } from './exchange.ts';
-import { isBetter, needsOf, reportsOf } from './status.ts';
+import { isBetter, reportsOf, orderingHosts } from './status.ts';
 import type { NodeOfSites, Report, CertificateStatus } from './status.ts';
 import { accountFromText, claimOf, parseStoredCertificate, shortFingerprint } from './store.ts';
 import type { CertificateStore } from './store.ts';
+import type { Timers } from '../../timers.ts';
 
 interface Parts {
   readonly node: NodeOfSites;
   readonly self: HostId;
   readonly streams: KeyStreams;
   readonly store: CertificateStore;
+  readonly timers: Timers;
   readonly log: Log;
 }
 
@@ -68,9 +70,9 @@ export class CertificateSync {
 
   /** Fetches certificates from a host and stores those that are preferable to the local ones. Never throws. */
   async take(host: HostView, ids: readonly string[]): Promise<void> {
-    const { node, store, streams, log } = this.#parts;
+    const { node, store, streams, timers, log } = this.#parts;
     try {
-      for (const text of await fetchKeys(streams, host.node, ids)) {
+      for (const text of await fetchKeys(streams, host.node, ids, timers)) {
         const account = ids.includes(accountId) ? accountFromText(text) : null;
         if (account !== null && isBetterAccount(account, store.account)) store.putAccount(account);
         const read = parseStoredCertificate(text);
@@ -94,16 +96,11 @@ export class CertificateSync {
     const all = reportsOf(node).filter(
       ({ host, fact }) => host.liveness !== 'dead' && fact.account !== null,
     );
-    const ordering = this.#orderingHosts();
+    const ordering = orderingHosts(node.committedPlan()?.inputs);
     const ofBalancers = all.filter(({ host }) => ordering.has(host.id));
     return (ofBalancers.length > 0 ? ofBalancers : all).filter(({ fact }) =>
       isBetterAccount(fact.account!, store.account),
     );
-  }
-
-  #orderingHosts(): ReadonlySet<HostId> {
-    const needs = [...needsOf(this.#parts.node.committedPlan()?.inputs).values()];
-    return new Set(needs.flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : [])));
   }
 
   /**
@@ -126,7 +123,7 @@ export class CertificateSync {
         isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
       if ((isPassedOn && !isNewer && !this.#isFresh(held.id, nowMs)) || isOver) store.drop(held.id);
     }
-    const ordering = this.#orderingHosts();
+    const ordering = orderingHosts(node.committedPlan()?.inputs);
     const hasAccount = ({ host, fact }: Report): boolean =>
       ordering.has(host.id) && fact.account !== null;
     if (store.account !== null && !ordering.has(self) && reportsOf(node).some(hasAccount))

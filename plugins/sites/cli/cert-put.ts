@@ -1,15 +1,14 @@
 /** Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line. */
 import { readFile, stat } from 'node:fs/promises';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { progressHooks, show } from '../../../daemon/cli/show.ts';
+import { show, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 
 const fileBytesMax = 100_000;
 
 export async function run(run: Run): Promise<number> {
   const files = await Promise.all((run.params['chain'] as readonly string[]).map(pemIn));
-  const texts = { chain: files.join('\n') };
-  show(run, await run.client.call('cert/put', { ...run.params, ...texts }, progressHooks(run)));
+  show(run, await callOperation(run, { ...run.params, chain: files.join('\n') }));
   return 0;
 }
 

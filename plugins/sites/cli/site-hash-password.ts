@@ -3,13 +3,13 @@
  * the command line.
  */
 import { ClusterError } from '../../../daemon/errors.ts';
-import { show } from '../../../daemon/cli/show.ts';
+import { show, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import type { Terminal } from '../../../daemon/cli/terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const password = await readPassword(run.terminal);
-  show(run, await run.client.call('site/hash-password', { ...run.params, password }));
+  show(run, await callOperation(run, { ...run.params, password }, {}));
   return 0;
 }
 

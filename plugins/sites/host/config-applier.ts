@@ -2,7 +2,6 @@
  * Applies the desired configuration to this host's haproxy. Uses runtime commands where possible, and otherwise writes
  * a new set of configuration files and reloads haproxy.
  */
-import { setTimeout as pause } from 'node:timers/promises';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { ConfigValidator, type Draft, type BalancerInput } from './config-validator.ts';
@@ -32,7 +31,7 @@ export interface ApplyResult {
 }
 
 interface Parts {
-  readonly context: Pick<PluginContext, 'clock' | 'log'>;
+  readonly context: Pick<PluginContext, 'clock' | 'timers' | 'log'>;
   readonly control: Control;
   readonly generations: Generations;
   readonly process: BalancerProcess;
@@ -186,7 +185,7 @@ export class ConfigApplier {
       if (running !== null && running.pid !== before?.pid) return running;
       if (context.clock.monotonicMs() - beganMs > upMsMax) break;
       if (polls % pollsPerLogCheck === 0 && (await process.lastAlert()).includes(cannotBind)) break;
-      await pause(Math.min(250, pollMs * Math.ceil(polls / 20)), undefined, { signal });
+      await context.timers.sleep(Math.min(250, pollMs * Math.ceil(polls / 20)), signal);
     }
     const what = before === null ? 'failed to start' : 'is still using its previous configuration';
     const alert = await process.lastAlert();

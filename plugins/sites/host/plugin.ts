@@ -11,6 +11,7 @@ import {
   balancerTopic,
   type BalancerFact,
   type BalancerTrial,
+  balancerOff,
 } from '../schema/balancer-fact.ts';
 import { PluginError, type PluginKey } from '../../api.ts';
 import type {
@@ -40,18 +41,14 @@ import { programStamp } from '../../shared/find-program.ts';
 import { findHaproxy, type Program } from './program.ts';
 import { tryOut, type Trial } from './dry-run.ts';
 import { Installation } from '../../shared/installation.ts';
+import type { CertificateStore } from '../certificates/store.ts';
 
 /** What the load balancer plugin needs from the daemon in addition to the desired state. */
 interface BalancerPorts {
   /** The directory for sockets. Its path must be short, and it is cleared on reboot. */
   readonly runDir: string;
   readonly caPem?: string;
-  /** Returns the key and chain of the certificate with this `certificateId`, or null if this host does not have it. */
-  certificate(id: string): string | null;
-  /** Returns a fingerprint of all the certificates that this host currently has. */
-  stamp(): string;
-  /** Returns the key thumbprint of the cluster's ACME account, or null if there is no account yet. */
-  thumbprint(): string | null;
+  readonly certificates: CertificateStore;
 }
 
 export const balancerKey: PluginKey<RunningBalancer> = balancerTopic;
@@ -74,22 +71,6 @@ const watchMs = 2_000;
 const eagerMs = 150;
 const eagerPollsMax = 20;
 
-const off: BalancerFact = {
-  v: 1,
-  state: 'off',
-  reason: '',
-  todo: '',
-  adopted: '',
-  version: '',
-  plan: '',
-  certificates: '',
-  taken: [],
-  leftOut: [],
-  empty: [],
-  down: [],
-  failing: [],
-};
-
 export class RunningBalancer implements RunningPlugin {
   readonly #context: PluginContext;
   readonly #ports: BalancerPorts;
@@ -101,7 +82,7 @@ export class RunningBalancer implements RunningPlugin {
   readonly #applier: ConfigApplier;
   readonly #streaks = new ErrorStreaks();
   #wanted: DesiredBalancer | null = null;
-  #fact = off;
+  #fact = balancerOff;
   /**
    * A fingerprint of the haproxy binary and the administrator's configuration files, and haproxy's process ID, as of
    * the last reconcile.
@@ -114,9 +95,8 @@ export class RunningBalancer implements RunningPlugin {
    */
   #activeCertificates: ReadonlyMap<string, string> | null = null;
   #eagerPolls = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #again: NodeJS.Timeout | undefined;
-  #isStopped = false;
+  #cancelWatch = (): void => {};
+  #cancelReload = (): void => {};
 
   constructor(context: PluginContext, ports: BalancerPorts) {
     const { stateDir } = context;
@@ -144,7 +124,7 @@ export class RunningBalancer implements RunningPlugin {
       if (program !== null)
         return await this.#apply({ ...view, balancer: view.balancer }, program, signal);
       this.#installation.begin();
-      this.#publish({ ...off, state: 'installing' });
+      this.#publish({ ...balancerOff, state: 'installing' });
       return { changes: [], failures: [], pending: ['installing haproxy'] };
     } catch (error) {
       return { changes: [], failures: [await this.#failed(error)] };
@@ -200,7 +180,7 @@ export class RunningBalancer implements RunningPlugin {
     const { adopted } = balancer;
     const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
     this.#pid = running?.pid;
-    const certificates = this.#ports.stamp();
+    const certificates = this.#ports.certificates.stamp;
     const wish = await this.#buildInput(balancer, program, new Set(taken.keys()));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
     const config = 'text' in read ? read.text : (wish.lastGood ?? '');
@@ -214,10 +194,9 @@ export class RunningBalancer implements RunningPlugin {
       ...refusalFailures(draft, adopted),
     ];
     if (waitMs !== null) {
-      clearTimeout(this.#again);
-      this.#again = setTimeout(
-        () => this.#context.requestReconcile('haproxy reload pending'),
-        waitMs,
+      this.#cancelReload();
+      this.#cancelReload = this.#context.timers.after(waitMs, () =>
+        this.#context.requestReconcile('haproxy reload pending'),
       );
       return { changes, failures, pending: ['haproxy reload pending'] };
     }
@@ -232,7 +211,7 @@ export class RunningBalancer implements RunningPlugin {
     if (now !== null && (await this.#process.lacksLogSocket(now.pid))) failures.push(logFailure);
     this.#eagerPolls = eagerPollsMax;
     this.#publish({
-      ...off,
+      ...balancerOff,
       state: 'running',
       version: now?.version ?? '',
       adopted: adopted ?? '',
@@ -278,7 +257,7 @@ export class RunningBalancer implements RunningPlugin {
     taken: Set<number>,
   ): Promise<BalancerInput> {
     const active = (this.#activeCertificates ??= await this.#generations.certificates());
-    const { caPem } = this.#ports;
+    const { caPem, certificates } = this.#ports;
     const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
     return {
       balancer,
@@ -288,8 +267,8 @@ export class RunningBalancer implements RunningPlugin {
           ? program.stamp
           : `${program.stamp} ${await this.#administrator.filesStamp(balancer.adopted)}`,
       held: {
-        pem: (file, id) => this.#ports.certificate(id) ?? active.get(file) ?? null,
-        thumbprint: this.#ports.thumbprint(),
+        pem: (file, id) => certificates.held.get(id)?.pem ?? active.get(file) ?? null,
+        thumbprint: certificates.account?.thumbprint ?? null,
         isHere,
       },
       lastGood: balancer.adopted === null ? null : await this.#administrator.lastGood(),
@@ -298,14 +277,14 @@ export class RunningBalancer implements RunningPlugin {
 
   async #remove(): Promise<readonly string[]> {
     const { stateDir } = this.#context;
-    if (this.#fact !== off) this.#publish(off);
+    if (this.#fact !== balancerOff) this.#publish(balancerOff);
     if (!existsSync(this.#generations.current) && !this.#process.isSetUp) return [];
     await this.#process.remove();
     const isBack = await this.#administrator.giveBack();
     for (const name of await readdir(stateDir))
       await rm(join(stateDir, name), { recursive: true, force: true });
     this.#activeCertificates = null;
-    this.#publish(off);
+    this.#publish(balancerOff);
     return [
       'load balancer stopped',
       ...(isBack ? ["re-enabled the distribution's haproxy service"] : []),
@@ -314,13 +293,13 @@ export class RunningBalancer implements RunningPlugin {
 
   #publish(fact: BalancerFact): void {
     this.#fact = fact;
-    this.#context.publish('balancer', fact);
+    this.#context.publish(balancerTopic, fact);
   }
 
   #watchIn(delayMs: number): void {
-    clearTimeout(this.#timer);
-    if (this.#isStopped || this.#wanted === null) return;
-    this.#timer = setTimeout(() => {
+    this.#cancelWatch();
+    if (this.#wanted === null) return;
+    this.#cancelWatch = this.#context.timers.after(delayMs, () => {
       void this.#watch()
         .catch((error: unknown) => {
           this.#context.log.debug('balancer.not-watched', { reason: reasonOf(error) });
@@ -329,7 +308,7 @@ export class RunningBalancer implements RunningPlugin {
           const isEager = this.#fact.empty.length > 0 && this.#eagerPolls-- > 0;
           this.#watchIn(isEager ? eagerMs : watchMs);
         });
-    }, delayMs).unref();
+    });
   }
 
   /**
@@ -382,15 +361,9 @@ export class RunningBalancer implements RunningPlugin {
     return tryOut(this.#context.stateDir, trial);
   }
 
-  stop(): Promise<void> {
-    this.#isStopped = true;
-    clearTimeout(this.#timer);
-    clearTimeout(this.#again);
-    return Promise.resolve();
-  }
+  async stop(): Promise<void> {}
 
   async purge(): Promise<void> {
-    await this.stop();
     await this.#remove();
   }
 }

@@ -86,7 +86,7 @@ async function balancerSteps(
   const ports = listenPorts(one);
   const call = callOf('lb/look', { ports });
   const { answers, unheard } = await askHosts(context, balancers, call, probeMsMax);
-  const probes = (answers as readonly BalancerLook[]).map((look) => ({
+  const probes = answers.map((look) => ({
     ...look,
     taken: look.taken.filter(({ port }) => !takeover.some(({ host }) => host === port)),
   }));

@@ -22,7 +22,6 @@ import { queryFirewall } from '../../firewall/service.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { commit, editAndPlan, propose } from '../../../daemon/operations/planning/planning.ts';
-import { roundedSeconds } from '../../../daemon/operations/format-time.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.ts';
@@ -183,12 +182,10 @@ export async function waitForBalancers(
       }
       return behind().length === 0 ? true : null;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: `waiting for the load balancer on ${behind().join(', ')}`,
-        seconds: roundedSeconds(timeoutMs),
-        todo: 'the change was saved; run `trellis lb show` to check its progress',
-      }),
+    timedOut: () => ({
+      what: `waiting for the load balancer on ${behind().join(', ')}`,
+      todo: 'the change was saved; run `trellis lb show` to check its progress',
+    }),
   });
 }
 
@@ -199,8 +196,7 @@ async function configuration(
 ): Promise<BalancerConfig> {
   const node = nodeOf(context, given);
   const asked = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  const call = callOf('lb/config', {});
-  if (asked.id !== node.self.host) return (await runOn(context, asked, call)) as BalancerConfig;
+  if (asked.id !== node.self.host) return await runOn(context, asked, callOf('lb/config', {}));
   const found = await tools.plugin(balancerKey).configuration();
   if (found !== null) return { host: asked.name, ...found };
   throw new ClusterError('CONFLICT', {
@@ -289,8 +285,7 @@ async function adoptActions(
   on: Parameters<typeof runOn>[1],
   file: string,
 ): Promise<{ readonly actions: readonly string[]; readonly warnings: readonly string[] }> {
-  const call = callOf('lb/try', { adopted: file });
-  const trial = (await runOn(context, on, call)) as BalancerTrial;
+  const trial = await runOn(context, on, callOf('lb/try', { adopted: file }));
   const reason =
     trial.refusals.map((one) => one.reason).join('; ') ||
     (trial.isTried ? '' : 'haproxy is not installed');

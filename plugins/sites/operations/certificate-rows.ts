@@ -1,5 +1,5 @@
 /** Builds the API rows for certificates. */
-import { balancerTopic, readBalancerFact } from '../schema/balancer-fact.ts';
+import { balancerTopic } from '../schema/balancer-fact.ts';
 import { certificateId, certificateName, isOrdered } from '../schema/certificate-id.ts';
 import type { SiteSettings } from '../schema/site.ts';
 import { orderDueMs } from '../certificates/schedule.ts';
@@ -82,7 +82,6 @@ export function isSettled(node: NodeApi, row: CertificateRow | null): boolean {
     .every(
       (host) =>
         row.hosts.includes(host.name) &&
-        readBalancerFact(node.fact(balancerTopic, host.node)?.value)?.certificates ===
-          stamps.get(host.id),
+        node.fact(balancerTopic, host.node)?.value.certificates === stamps.get(host.id),
     );
 }

@@ -16,7 +16,6 @@ import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import { roundedSeconds } from '../../../daemon/operations/format-time.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
@@ -135,12 +134,10 @@ function waitUntilActive(
       const row = certificateRows(node, context.clock.wallMs()).get(id);
       return row?.state === 'valid' && isSettled(node, row) ? row : null;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: 'distributing the certificate to the load balancers',
-        seconds: roundedSeconds(timeoutMs),
-        todo: 'it continues in the background; run `trellis cert ls` and `trellis lb show` to check its progress',
-      }),
+    timedOut: () => ({
+      what: 'distributing the certificate to the load balancers',
+      todo: 'it continues in the background; run `trellis cert ls` and `trellis lb show` to check its progress',
+    }),
   });
 }
 
@@ -199,6 +196,5 @@ async function renew(
       reason: `no load balancer for ${name} is online`,
       todo: 'run `trellis lb show` for details',
     });
-  const call = callOf('cert/renew', { name, timeoutMs: given.timeoutMs });
-  return (await runOn(context, balancer, call)) as CertificateRow;
+  return await runOn(context, balancer, callOf('cert/renew', { name, timeoutMs: given.timeoutMs }));
 }

@@ -1,6 +1,6 @@
 /** Finds sites by name, and computes the status of each site in the active plan from the reports of its load balancers. */
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
-import { balancerTopic, readBalancerFact, type BalancerFact } from '../schema/balancer-fact.ts';
+import { balancerTopic, type BalancerFact } from '../schema/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { certificateId } from '../schema/certificate-id.ts';
@@ -77,7 +77,7 @@ export function balancerReports(node: NodeApi): ReadonlyMap<string, BalancerRepo
   const members = node.hosts().filter(({ liveness }) => liveness !== 'left');
   return new Map(
     members.map((host) => {
-      const fact = readBalancerFact(node.fact(balancerTopic, host.node)?.value);
+      const fact = node.fact(balancerTopic, host.node)?.value ?? null;
       return [host.id, { host, fact, isOfNow: fact !== null && fact.plan === plan }];
     }),
   );

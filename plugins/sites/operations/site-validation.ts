@@ -12,7 +12,6 @@ import { portClashes } from '../plan/site-warnings.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { BalancerTrial } from '../schema/balancer-fact.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
@@ -93,10 +92,10 @@ async function refusedLines(
   const asked = nodeOf(context)
     .hosts()
     .filter(({ id, liveness }) => ids.has(id) && liveness === 'alive');
-  const params = { sites: sites.map(({ site }) => ({ name: site.name, include: site.include })) };
+  const params = { sites: sites.map(({ site }) => ({ name: site.name, include: site.include! })) };
   const call = callOf('lb/try', params);
   const { answers } = await askHosts(context, asked.slice(0, askedMax), call, trialMsMax);
-  const refusals = (answers as readonly BalancerTrial[]).flatMap((trial) => trial.refusals);
+  const refusals = answers.flatMap((trial) => trial.refusals);
   return [
     ...new Set(
       refusals.map(

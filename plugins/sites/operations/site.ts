@@ -21,7 +21,7 @@ import { certificateRows } from './certificate-rows.ts';
 import { certificateOperations } from './certificate.ts';
 import { namesInDns } from './dns-records.ts';
 import { hashPasswordOperation } from './hash-password.ts';
-import type { BalancerLook, SiteDetails } from './site-answers.ts';
+import type { SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
 
@@ -61,9 +61,7 @@ async function show(
     others.length === balancers.length ? [] : inspectLocalBalancer(node, tools, { site: name }),
     askHosts(context, others, callOf('lb/look', { site: name }), countMsMax),
   ]);
-  const counts = new Map(
-    ([own, ...answers].flat() as BalancerLook[]).map((look) => [look.host, look.counts[0]]),
-  );
+  const counts = new Map([own, ...answers].flat().map((look) => [look.host, look.counts[0]]));
   const failing = balancers.flatMap(
     ({ fact }) => fact?.down.filter(({ pool }) => pool === poolKey(one)) ?? [],
   );

@@ -2,7 +2,6 @@
 import { ClusterError } from '../../../daemon/errors.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { roundedSeconds } from '../../../daemon/operations/format-time.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';
 import { reportStep } from '../../../daemon/operations/progress.ts';
@@ -62,12 +61,10 @@ export async function waitForSites(
       }
       return missing.length === 0 ? true : null;
     },
-    timedOut: () =>
-      new ClusterError('TIMED_OUT', {
-        what: `waiting for site ${missing[0]?.site}`,
-        seconds: roundedSeconds(timeoutMs),
-        todo: `${missing[0]?.reason}; the change was saved; ${missing[0]?.todo ?? 'it continues in the background'}`,
-      }),
+    timedOut: () => ({
+      what: `waiting for site ${missing[0]?.site}`,
+      todo: `${missing[0]?.reason}; the change was saved; ${missing[0]?.todo ?? 'it continues in the background'}`,
+    }),
   });
 }
 

@@ -1,6 +1,5 @@
 /** The backend of a site with `service: trellis`. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
-import { readHostFact } from '../../../crdt/facts/host-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredPool } from '../schema/desired.ts';
@@ -22,7 +21,7 @@ export function apiPool(around: RenderContext): DesiredPool {
     .filter((host) => !isRented(host) && !isWitness(host))
     .toSorted((a, b) => isDead(a) - isDead(b) || (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0))
     .flatMap(({ id: host, node, name, address, liveness }) => {
-      const port = readHostFact(facts.get(node))?.apiPort ?? 0;
+      const port = facts.get(node)?.apiPort ?? 0;
       if (liveness === 'left' || !address || port === 0) return [];
       return { host, name, address, port, serving: 0, leads: '' };
     })

@@ -3,7 +3,6 @@
  * functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { readLeads } from '../../../crdt/facts/leads-fact.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -28,6 +27,7 @@ import { hash32 } from '../../../crdt/hash32.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { unverifiedRepositoryHosts } from '../../backups/service.ts';
 import { apiPool } from './api-pool.ts';
+import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -94,7 +94,7 @@ function poolsOf(
   const routes = new Map(around.view.routes.map((route) => [route.service, route]));
   const live = Map.groupBy(around.live, ({ service }) => service);
   const reported = new Map(
-    around.facts('names').map(({ owner, value }) => [owner, readLeads(value)]),
+    around.facts(namesTopic).map(({ owner, value }) => [owner, value.leads]),
   );
   const pools = new Map<string, DesiredPool>();
   for (const one of sites) {

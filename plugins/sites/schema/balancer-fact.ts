@@ -1,83 +1,47 @@
 /** The status that a host publishes about its load balancer, and its responses to other hosts' queries. */
-import { fieldsOf, textOr, enumOr } from '../../../crdt/facts/fact-fields.ts';
+import { z } from 'zod';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import { textOrEmpty, listOf } from '../../../crdt/shapes.ts';
 
-export const balancerTopic = 'balancer';
 /** The maximum length of each list in the status that a host publishes about its load balancer. */
 export const balancerListMax = 200;
 
-export interface BalancerFact {
-  readonly v: 1;
+const failedCheck = z.object({ pool: textOrEmpty, host: textOrEmpty, answer: textOrEmpty });
+
+const shape = z.object({
+  v: z.literal(1).catch(1),
   /** The load balancer's state. `off` means that the host serves no sites. */
-  readonly state: 'off' | 'installing' | 'running' | 'failed';
+  state: z.string().pipe(z.enum(['off', 'installing', 'running', 'failed']).catch('running')),
   /** Why the load balancer is not running or not using the latest configuration. Empty if there is no problem. */
-  readonly reason: string;
+  reason: textOrEmpty,
   /** The suggested next step for the problem in `reason`. */
-  readonly todo: string;
+  todo: textOrEmpty,
   /** The path of a preexisting, hand-written haproxy configuration that Trellis has taken over, or '' if there is none. */
-  readonly adopted: string;
+  adopted: textOrEmpty,
   /** The haproxy version. */
-  readonly version: string;
+  version: textOrEmpty,
   /**
    * Identifies the plan (the version of the cluster's desired state) that the load balancer is configured from, or ''
    * if it has not applied one yet.
    */
-  readonly plan: string;
+  plan: textOrEmpty,
   /** An identifier for the set of active certificates. It changes whenever they change. */
-  readonly certificates: string;
+  certificates: textOrEmpty,
   /** Ports that are in use by another process. */
-  readonly taken: readonly { readonly port: number; readonly by: string }[];
+  taken: listOf(z.object({ port: z.int().catch(0), by: textOrEmpty }), balancerListMax),
   /** Sites whose configuration haproxy rejected. They respond with status 503. */
-  readonly leftOut: readonly { readonly site: string; readonly reason: string }[];
+  leftOut: listOf(z.object({ site: textOrEmpty, reason: textOrEmpty }), balancerListMax),
   /** Backend pools in which no host passes the health check, as '<service>/<port>'. */
-  readonly empty: readonly string[];
+  empty: listOf(textOrEmpty, balancerListMax),
   /** Hosts that run an instance but fail the health check, with the last check result. */
-  readonly down: readonly {
-    readonly pool: string;
-    readonly host: string;
-    readonly answer: string;
-  }[];
+  down: listOf(failedCheck, balancerListMax),
   /** Sites whose recent responses all had a 5xx status although their service passes the health check. */
-  readonly failing: readonly string[];
-}
+  failing: listOf(textOrEmpty, balancerListMax),
+});
 
-/**
- * Parses the status that a host published about its load balancer. Returns null if it is invalid, which callers treat
- * as no status.
- */
-export function readBalancerFact(value: unknown): BalancerFact | null {
-  const reported = fieldsOf(value);
-  if (typeof reported['state'] !== 'string') return null;
-  const list = (name: string): readonly unknown[] =>
-    Array.isArray(reported[name]) ? (reported[name] as unknown[]).slice(0, balancerListMax) : [];
-  return {
-    v: 1,
-    state: enumOr(reported['state'], ['off', 'installing', 'running', 'failed'], 'running'),
-    reason: textOr(reported['reason']),
-    todo: textOr(reported['todo']),
-    adopted: textOr(reported['adopted']),
-    version: textOr(reported['version']),
-    plan: textOr(reported['plan']),
-    certificates: textOr(reported['certificates']),
-    taken: list('taken')
-      .map(fieldsOf)
-      .map(({ port, by }) => ({
-        port: Number.isInteger(port) ? (port as number) : 0,
-        by: textOr(by),
-      })),
-    leftOut: list('leftOut')
-      .map(fieldsOf)
-      .map(({ site, reason }) => ({ site: textOr(site), reason: textOr(reason) })),
-    empty: list('empty').map((pool) => textOr(pool)),
-    failing: list('failing').map((site) => textOr(site)),
-    down: list('down')
-      .map(fieldsOf)
-      .map(({ pool, host, answer }) => ({
-        pool: textOr(pool),
-        host: textOr(host),
-        answer: textOr(answer),
-      })),
-  };
-}
+export const balancerTopic = defineFact('balancer', shape);
+export type BalancerFact = FactOf<typeof balancerTopic>;
+export const balancerOff: BalancerFact = shape.parse({ state: 'off' });
 
 export interface BalancerTrial {
   /** Whether the configuration was validated. False if the host has no haproxy. */

@@ -1,127 +1,80 @@
-/**
- * Parses the status that a host publishes about its TLS certificates and its attempts to obtain them. The status
- * contains no private keys.
- */
+/** The status that a host publishes about its TLS certificates and its attempts to obtain them. It has no private keys. */
+import { z } from 'zod';
 import { isCertificateId } from './certificate-id.ts';
-import { fieldsOf, numberOr, textOr, enumOr } from '../../../crdt/facts/fact-fields.ts';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
+import {
+  type Parsed,
+  textOrEmpty,
+  numberOrZero,
+  listOf,
+  optional,
+  orNull,
+} from '../../../crdt/shapes.ts';
 
-export const certificatesTopic = 'certificates';
 /** The maximum number of certificates that one host reports, to keep its published status small. */
 export const heldMax = 1_000;
 export const attemptsMax = 100;
 const namesMax = 100;
 
-export interface CertificatesFact {
-  readonly v: 1;
-  /** An identifier for the host's set of certificates. Its load balancer reports the same value once it has loaded them. */
-  readonly stamp: string;
-  /** The host's ACME account, or null if it has no account key. */
-  readonly account: AccountClaim | null;
-  readonly held: readonly Claim[];
-  readonly tries: readonly OrderAttempt[];
-}
+/** Clamped to the range that JavaScript dates support. */
+const validTime = z.number().transform((ms) => Math.min(8.64e15, Math.max(0, ms)));
+const timestamp = validTime.catch(0);
+const account = z.object({ thumbprint: z.string(), sinceMs: numberOrZero });
 
-export interface AccountClaim {
-  readonly thumbprint: string;
-  readonly sinceMs: number;
-}
-
-export interface Claim {
-  readonly id: string;
+const claim = z.object({
+  id: z.string().refine(isCertificateId),
   /** The first 16 digits of the certificate's fingerprint. */
-  readonly print: string;
-  readonly fromMs: number;
-  readonly untilMs: number;
-  readonly issuer: string;
+  print: z.string(),
+  fromMs: timestamp,
+  untilMs: timestamp,
+  issuer: textOrEmpty,
   /** Identifies the ACME directory that the certificate was ordered from, or '' if it was uploaded. */
-  readonly origin: string;
+  origin: textOrEmpty,
   /** The domain names that an uploaded certificate covers. */
-  readonly names?: readonly string[];
+  names: optional(z.array(textOrEmpty).transform((all) => all.slice(0, namesMax))),
   /** The renewal time suggested by the certificate authority. Omitted if this host has received no suggestion. */
-  readonly renewMs?: number;
-}
+  renewMs: optional(validTime),
+});
 
 /** The latest unsuccessful attempt to obtain a certificate. */
-export interface OrderAttempt {
-  readonly id: string;
+const attempt = z.object({
+  id: z.string().refine(isCertificateId),
   /**
    * The outcome of the attempt. `waiting`: the domain does not point to the cluster yet. `blocked`: this host could not
    * get the lease that allows it to order certificates. `limited`: the certificate authority asked to retry later.
    */
-  readonly state: 'waiting' | 'blocked' | 'failed' | 'limited';
+  state: z.enum(['waiting', 'blocked', 'failed', 'limited']).catch('failed'),
   /** Why the attempt failed, using the certificate authority's message if there is one. */
-  readonly reason: string;
+  reason: textOrEmpty,
   /** The number of consecutive failures. */
-  readonly failures: number;
-  readonly sinceMs: number;
-  readonly atMs: number;
-  readonly nextMs: number;
+  failures: numberOrZero,
+  sinceMs: timestamp,
+  atMs: timestamp,
+  nextMs: timestamp,
   /** The fingerprint (`print`) of the certificate that was to be replaced, or '' if there was none. */
-  readonly after: string;
+  after: textOrEmpty,
   /** Identifies the ACME directory that the order was sent to. */
-  readonly origin: string;
+  origin: textOrEmpty,
   /** Identifies the settings, other than the ACME directory, with which the certificate was ordered. */
-  readonly terms: string;
-}
+  terms: textOrEmpty,
+});
 
-/**
- * Parses the status that a host published about its certificates. Returns null if it is invalid, which callers treat as
- * no status.
- */
-export function readCertificatesFact(value: unknown): CertificatesFact | null {
-  const { stamp, account, held, tries } = fieldsOf(value);
-  if (!Array.isArray(held)) return null;
-  const { thumbprint, sinceMs } = fieldsOf(account);
-  return {
-    v: 1,
-    stamp: textOr(stamp),
-    account: typeof thumbprint === 'string' ? { thumbprint, sinceMs: numberOr(sinceMs) } : null,
-    held: held.slice(0, heldMax).flatMap(readClaim),
-    tries: readAttempts(tries),
-  };
-}
+export const orderAttempts = listOf(attempt, attemptsMax);
 
-/** Clamps a timestamp to the range that JavaScript dates support. */
-function timestampOf(value: unknown): number {
-  return Math.min(8.64e15, Math.max(0, numberOr(value)));
-}
+export const certificatesTopic = defineFact(
+  'certificates',
+  z.object({
+    v: z.literal(1).catch(1),
+    /** An identifier for the host's set of certificates. Its load balancer reports the same value once it has loaded them. */
+    stamp: textOrEmpty,
+    /** The host's ACME account, or null if it has no account key. */
+    account: orNull(account),
+    held: z.custom(Array.isArray).pipe(listOf(claim, heldMax)),
+    tries: orderAttempts,
+  }),
+);
 
-function readClaim(value: unknown): readonly Claim[] {
-  const { id, print, fromMs, untilMs, issuer, origin, names, renewMs } = fieldsOf(value);
-  if (!isCertificateId(id) || typeof print !== 'string') return [];
-  return [
-    {
-      id,
-      print,
-      fromMs: timestampOf(fromMs),
-      untilMs: timestampOf(untilMs),
-      issuer: textOr(issuer),
-      origin: textOr(origin),
-      ...(Array.isArray(names)
-        ? { names: names.slice(0, namesMax).map((one) => textOr(one)) }
-        : {}),
-      ...(typeof renewMs === 'number' ? { renewMs: timestampOf(renewMs) } : {}),
-    },
-  ];
-}
-
-export function readAttempts(value: unknown): readonly OrderAttempt[] {
-  return (Array.isArray(value) ? value.slice(0, attemptsMax) : []).flatMap((one: unknown) => {
-    const reported = fieldsOf(one);
-    if (!isCertificateId(reported['id'])) return [];
-    return [
-      {
-        id: reported['id'],
-        state: enumOr(reported['state'], ['waiting', 'blocked', 'failed', 'limited'], 'failed'),
-        reason: textOr(reported['reason']),
-        failures: numberOr(reported['failures']),
-        sinceMs: timestampOf(reported['sinceMs']),
-        atMs: timestampOf(reported['atMs']),
-        nextMs: timestampOf(reported['nextMs']),
-        after: textOr(reported['after']),
-        origin: textOr(reported['origin']),
-        terms: textOr(reported['terms']),
-      },
-    ];
-  });
-}
+export type CertificatesFact = FactOf<typeof certificatesTopic>;
+export type AccountClaim = Parsed<typeof account>;
+export type Claim = Parsed<typeof claim>;
+export type OrderAttempt = Parsed<typeof attempt>;

@@ -15,6 +15,8 @@ import { runProbe } from '../../../plugins/docker/status/health.ts';
 import { eventually } from '../../await.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import { listen, routes, selfSigned, serve } from './instances.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 type Request = Pick<Http2ServerRequest, 'headers'>;
 
@@ -57,8 +59,9 @@ test.each([
       startPeriodMs: 0,
     } as const;
     const target = { containerId: '', address: '127.0.0.1', port, check, startedMs: 0 };
-    expect(await runProbe(target)).not.toBeNull();
-    expect(await runProbe({ ...target, site: request })).toBeNull();
+    const timers = new Timers(systemClock);
+    expect(await runProbe(target, timers)).not.toBeNull();
+    expect(await runProbe({ ...target, site: request }, timers)).toBeNull();
     const balancer = routes(
       port,
       [candidate(1)],

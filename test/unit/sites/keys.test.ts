@@ -16,6 +16,8 @@ import {
 } from '../../../daemon/trust/certificates.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import type { MessageStream } from '../../../daemon/net/rpc.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const nowWallMs = Date.now();
 const authority = await createCertificateAuthority({
@@ -88,6 +90,7 @@ sites: { a.test: { service: shop }, b.test: { service: shop, lb: edge, tls: off 
     { onStream: (handle: typeof serve) => (serve = handle) } as unknown as KeyStreams,
     node,
     store,
+    new Timers(systemClock),
   );
   const given = async (host: string): Promise<string[]> => {
     const sent: string[] = [];

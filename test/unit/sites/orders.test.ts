@@ -19,6 +19,8 @@ import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { MockAcmeServer, lifeMs } from './mock-acme-server.ts';
 import type { Credential } from '../../../plugins/secrets-api.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const [minuteMs, hourMs, dayMs] = [60_000, 3_600_000, 86_400_000];
 const id = 'acme/192.0.2.7';
@@ -53,6 +55,7 @@ function start(): void {
     look,
     secrets: { credential: () => credential },
     clock,
+    timers: new Timers(systemClock),
     log,
     onChange: publishFacts,
   });
