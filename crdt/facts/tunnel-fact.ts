@@ -1,9 +1,9 @@
 /** The status that a host publishes about its end of the private network. */
+import { z } from 'zod';
 import { isHostAddress } from '../addresses/host-address.ts';
 import { octetsOf } from '../addresses/networks.ts';
-import { enumOr, fieldsOf, numberOr, textOr } from './fact-fields.ts';
 import { defineFact } from './topic.ts';
-import { parsedBy } from '../shapes.ts';
+import { orNull, textOrEmpty, numberOrZero, listOf, recordOf } from '../shapes.ts';
 
 /**
  * The steps of turning encryption on. Hosts at neighboring steps can reach each other. `accepting` and `sending`
@@ -34,36 +34,29 @@ export interface TunnelFact {
   readonly pathMtus: Readonly<Record<string, number>>;
 }
 
-/** Keys and addresses are passed to programs that run as root, so only exact ones are accepted. */
-export function readTunnelFact(value: unknown): TunnelFact {
-  const fields = fieldsOf(value);
-  const [key, address] = [textOr(fields['key']), textOr(fields['address'])];
-  const isUsable = /^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/.test(key) && octetsOf(address) !== null;
-  const { text, todo } = fieldsOf(fields['problem']);
-  const isText = (one: unknown): boolean => typeof one === 'string';
-  const mapOf = <T>(name: string, isValid: (one: unknown) => boolean): Record<string, T> =>
-    Object.fromEntries(
-      Object.entries(fieldsOf(fields[name])).filter(([, one]) => isValid(one)),
-    ) as Record<string, T>;
-  return {
-    state: enumOr(fields['state'], ['starting', 'up', 'failed'], 'unused'),
-    problem: text === undefined ? null : { text: textOr(text), todo: textOr(todo) },
-    stage: enumOr(fields['stage'], encryptionStages, 'off'),
-    key: isUsable ? key : '',
-    address: isUsable ? address : null,
-    driver: enumOr(fields['driver'], ['wireguard-go'], 'kernel'),
-    mtu: Math.floor(numberOr(fields['mtu'])),
-    peerCount: numberOr(fields['peerCount']),
-    indirect: Array.isArray(fields['indirect'])
-      ? (fields['indirect'].filter(isText) as string[])
-      : [],
-    relays: mapOf('relays', isText),
-    seen: mapOf('seen', (one) => endpointAddress(textOr(one)) !== null),
-    pathMtus: mapOf('pathMtus', Number.isInteger),
-  };
-}
+const shape = z
+  .object({
+    state: z.enum(['unused', 'starting', 'up', 'failed']).catch('unused'),
+    problem: orNull(z.object({ text: z.string(), todo: textOrEmpty })),
+    stage: z.enum(encryptionStages).catch('off'),
+    key: textOrEmpty,
+    address: textOrEmpty,
+    driver: z.enum(['kernel', 'wireguard-go']).catch('kernel'),
+    mtu: numberOrZero.transform(Math.floor),
+    peerCount: numberOrZero,
+    indirect: listOf(z.string()),
+    relays: recordOf(z.string()),
+    seen: recordOf(z.string().refine((one) => endpointAddress(one) !== null)),
+    pathMtus: recordOf(z.int()),
+  })
+  // Keys and addresses are passed to programs that run as root, so only exact ones are accepted.
+  .transform((fact): TunnelFact => {
+    const isKey = /^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/.test(fact.key);
+    return isKey && octetsOf(fact.address) !== null ? fact : { ...fact, key: '', address: null };
+  });
 
-export const noTunnel = readTunnelFact(null);
+export const tunnelTopic = defineFact('network', shape);
+export const noTunnel = shape.parse({});
 
 /** Returns the IP address in 'address:port' or '[address]:port', or null if the endpoint is invalid. */
 export function endpointAddress(endpoint: string): string | null {
@@ -80,5 +73,3 @@ export function sendsThroughTunnel(stage: EncryptionStage | undefined): boolean 
 export function reaches(own: TunnelFact, peer: string): boolean {
   return own.state === 'up' && (!own.indirect.includes(peer) || peer in own.relays);
 }
-
-export const tunnelTopic = defineFact('network', parsedBy(readTunnelFact));

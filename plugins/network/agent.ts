@@ -2,6 +2,7 @@
  * Keeps this host's tunnel in step with the member list. It does not wait for a plan, because hosts behind NAT need the
  * tunnel to form a quorum.
  */
+import { z } from 'zod';
 import { join } from 'node:path';
 import { tunnelPort } from '../../crdt/addresses/tunnel-address.ts';
 import {
@@ -13,11 +14,8 @@ import {
 } from '../../crdt/facts/tunnel-fact.ts';
 import { addressPort } from '../../daemon/net/format-address.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { Timer } from '../../daemon/ports.ts';
-import { readText } from '../shared/atomic-file.ts';
 import { hostError, hostFailure } from '../shared/host-error.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';
-import { JsonStateFile } from '../shared/state-file.ts';
 import { runTool } from '../shared/tools.ts';
 import { uplinkMtu } from '../shared/uplinks.ts';
 import { Device, type LivePeers } from './host/device.ts';
@@ -37,14 +35,25 @@ import {
   type Member,
   type Peer,
 } from './mesh.ts';
+import { defineState, StateFile } from '../shared/state.ts';
 
-interface Stored {
-  readonly key: string;
-  readonly address: string | null;
-  readonly peers: readonly Peer[];
-}
+const [text, nullable] = [z.string(), z.string().nullable()];
+const stored = z.object({
+  key: text,
+  address: nullable,
+  peers: z.array(
+    z.object({ endpoint: nullable, relay: nullable, id: text, key: text, address: text }),
+  ),
+});
 
-const empty: Stored = { key: '', address: null, peers: [] };
+/** Without it, the host claims an address again, and learns its peers from their status. */
+const peersState = defineState({
+  name: 'peers.json',
+  shape: stored,
+  empty: { key: '', address: null, peers: [] },
+  ifDamaged: 'recompute',
+});
+
 const pollMs = 10_000;
 /** A firewall reload or a network manager may remove rules and routes. */
 const restoreMs = 60_000;
@@ -54,14 +63,13 @@ const debounceMs = 50;
 export class TunnelAgent {
   readonly #context: HostContext;
   readonly #device: Device;
-  readonly #file: string;
-  readonly #state: JsonStateFile<Stored>;
+  readonly #state: StateFile<typeof peersState.empty>;
   /** The step of the switch that each plugin has applied. */
   readonly #stages = new Map<string, EncryptionStage>();
   #sessions = new Map<string, Session>();
   #fact: TunnelFact = noTunnel;
   #inputs: readonly unknown[] = [];
-  #timer: { readonly handle: Timer; readonly dueMs: number } | null = null;
+  #timer: { readonly cancel: () => void; readonly dueMs: number } | null = null;
   #running: Promise<void> = Promise.resolve();
   #unsubscribe: (() => void) | null = null;
   #startedMs: number | null = null;
@@ -77,17 +85,11 @@ export class TunnelAgent {
       log,
       requestReconcile: () => this.#schedule(0),
     });
-    this.#file = join(dirs.stateDir, 'peers.json');
-    this.#state = new JsonStateFile(this.#file, empty);
+    const shape = stored.refine(({ key }) => key === this.#device.publicKey);
+    this.#state = new StateFile({ ...peersState, shape }, dirs);
   }
 
   async start(): Promise<void> {
-    try {
-      const stored = JSON.parse((await readText(this.#file)) ?? '{}') as Stored;
-      if (stored.key === this.#device.publicKey) this.#state.now = stored;
-    } catch (error) {
-      this.#context.log.warn('network.state-damaged', { error: String(error) });
-    }
     this.#fact = { ...noTunnel, key: this.#device.publicKey, address: this.#state.now.address };
     this.#unsubscribe = this.#context.member.node.onChange(() => this.#onChange());
     // Forwarding rules depend on the published address, so it must be there before the first reconcile.
@@ -97,7 +99,7 @@ export class TunnelAgent {
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = null;
-    this.#timer?.handle.cancel();
+    this.#timer?.cancel();
     await this.#running;
   }
 
@@ -127,17 +129,17 @@ export class TunnelAgent {
   }
 
   #schedule(delayMs: number): void {
-    const { clock } = this.#context;
+    const { clock, timers } = this.#context;
     const dueMs = clock.monotonicMs() + delayMs;
     if (this.#unsubscribe === null || (this.#timer?.dueMs ?? Infinity) <= dueMs) return;
-    this.#timer?.handle.cancel();
-    const handle = clock.setTimer(delayMs, () => {
+    this.#timer?.cancel();
+    const cancel = timers.after(delayMs, () => {
       this.#running = this.#running.then(() => {
         this.#timer = null;
         return this.#poll();
       });
     });
-    this.#timer = { handle, dueMs };
+    this.#timer = { cancel, dueMs };
   }
 
   async #poll(): Promise<void> {
@@ -168,10 +170,8 @@ export class TunnelAgent {
   }
 
   async #reconcile(): Promise<TunnelFact['state']> {
-    const {
-      member: { node },
-      clock,
-    } = this.#context;
+    const { clock } = this.#context;
+    const { node } = this.#context.member;
     const members = membersOf(node);
     const self = members.find(({ id }) => id === node.self.host);
     const isOn = (node.envView().encryption ?? 'off') !== 'off' && node.exclusion() === null;
@@ -255,10 +255,7 @@ export class TunnelAgent {
     peers: readonly Peer[],
     live: LivePeers,
   ): { readonly resets: ReadonlyMap<string, string | undefined>; readonly next: readonly Peer[] } {
-    const {
-      clock,
-      member: { network },
-    } = this.#context;
+    const { clock, timers, member } = this.#context;
     const nowMs = clock.monotonicMs();
     const byId = new Map<string, Member>(members.map((one) => [one.id, one]));
     const observed = Map.groupBy(
@@ -274,7 +271,7 @@ export class TunnelAgent {
     const checked = peers.map((peer) => {
       const [other, session] = [byId.get(peer.id)!, this.#sessions.get(peer.key)!];
       const reported = observed.get(peer.id)?.map(([, endpoint]) => endpoint) ?? [];
-      const found = endpointsOf(self, other, reported, network.remoteAddresses(other.node));
+      const found = endpointsOf(self, other, reported, member.network.remoteAddresses(other.node));
       const endpoints = [...new Set([peer.endpoint ?? [], found].flat())];
       const circumstances = [
         circumstancesOf(self),
@@ -284,7 +281,7 @@ export class TunnelAgent {
         ...found.toSorted(),
       ];
       const action = session.step(live.get(peer.key), endpoints, circumstances.join(), nowMs);
-      if (action === 'probe') void probe(peer.address);
+      if (action === 'probe') void probe(timers, peer.address);
       else if (action !== 'wait') resets.set(peer.key, action.endpoint);
       this.#schedule(Math.min(pollMs, Math.max(debounceMs, session.dueMs - nowMs)));
       const endpoint = session.isDirect ? live.get(peer.key)!.endpoint : null;
@@ -321,7 +318,10 @@ export class TunnelAgent {
         reaches(this.#fact, id) && (i === count % peers.length || id in this.#fact.pathMtus),
     );
     const sizes = await Promise.all(
-      chosen.map(async ({ id, address }) => [id, (await pathMtu(address, mtu)) ?? mtu] as const),
+      chosen.map(
+        async ({ id, address }) =>
+          [id, (await pathMtu(this.#context.timers, address, mtu)) ?? mtu] as const,
+      ),
     );
     this.#update({ pathMtus: Object.fromEntries(sizes.filter(([, size]) => size < mtu)) });
   }

@@ -24,6 +24,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { mtuMin } from './schema.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { envMembers } from '../../daemon/exclusive/members.ts';
 
 export interface Member extends HostView {
   readonly fact: HostFact | undefined;
@@ -50,13 +51,11 @@ const strictLevel = 8;
 
 /** Returns the environment's members in the order in which they joined. */
 export function membersOf(node: Pick<NodeApi, 'hosts' | 'fact'>): readonly Member[] {
-  return node
-    .hosts()
-    .filter(({ liveness }) => liveness !== 'left')
+  return envMembers(node)
     .map((host) => ({
       ...host,
-      fact: node.fact(hostTopic, host.node)?.value as HostFact | undefined,
-      tunnel: (node.fact(tunnelTopic, host.node)?.value ?? noTunnel) as TunnelFact,
+      fact: node.fact(hostTopic, host.node)?.value,
+      tunnel: node.fact(tunnelTopic, host.node)?.value ?? noTunnel,
     }))
     .toSorted(
       (a, b) => (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0) || compareText(a.id, b.id),

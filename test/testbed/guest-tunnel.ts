@@ -6,6 +6,8 @@ import { mkdirSync } from 'node:fs';
 import { Device } from '../../plugins/network/host/device.ts';
 import { pathMtu } from '../../plugins/network/host/probe.ts';
 import { networksOf } from '../../plugins/network/host/scripts.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 const [action, self] = [process.argv[2], Number(process.argv[3])];
 const context = {
@@ -40,7 +42,8 @@ if (action === 'create') {
 const live = (await device.read())!;
 if (action === 'reset')
   await device.setPeers(config, live, new Map(peers.map(({ key }) => [key, undefined])));
-const mtu = action === 'probe' ? await pathMtu('10.212.0.3', config.mtu) : null;
+const mtu =
+  action === 'probe' ? await pathMtu(new Timers(systemClock), '10.212.0.3', config.mtu) : null;
 console.log(
   JSON.stringify({
     driver: device.driver,

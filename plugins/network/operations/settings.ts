@@ -2,7 +2,7 @@
 import { encryptionStages, type EncryptionStage } from '../../../crdt/facts/tunnel-fact.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
@@ -59,16 +59,12 @@ function write(
   return editAndPlan(context, { ...options, noPlan: true }, { message, puts });
 }
 
-function invalid(key: SettingKey, expected: string): ClusterError {
-  return new ClusterError('INVALID', { reason: `${key} must be ${expected}` });
-}
-
 function plainSetting(key: SettingKey, expected: string, reset: string): EnvSetting['set'] {
   return async (context, options, words) => {
     const text = words.join(' ');
     const isReset = text === reset || text === 'off';
     if (!isReset && settingParsers[key](text) === null)
-      throw invalid(key, `${expected}, or \`${reset}\``);
+      throw invalid(`${key} must be ${expected}, or \`${reset}\``);
     return await write(context, options, key, isReset ? null : text);
   };
 }
@@ -84,7 +80,9 @@ async function setRange(
     ? defaultRange
     : settingParsers['network.range'](text)?.networkRange;
   if (range === undefined)
-    throw invalid('network.range', 'a private IPv4 network from /16 to /24, such as 10.215.0.0/16');
+    throw invalid(
+      'network.range must be a private IPv4 network from /16 to /24, such as 10.215.0.0/16',
+    );
   await refuseOverlap(context, node, range);
   const isInUse =
     range !== rangeOf(node) && membersOf(node).some(({ tunnel }) => tunnel.state === 'up');
@@ -99,15 +97,14 @@ async function refuseOverlap(
   node: NodeApi,
   range: string,
 ): Promise<void> {
-  const call = callOf('network/routes', {});
   const online = membersOf(node).filter(({ liveness }) => liveness !== 'dead');
   // A host that cannot be asked checks its own routes before it takes an address.
-  const { answers } = await askHosts(context, online, call, 10_000);
+  const { answers } = await askHosts(context, online, callOf('network/routes', {}), 10_000);
   const published = membersOf(node).map(({ name, fact }) => ({
     host: name,
     routes: fact?.addresses ?? [],
   }));
-  const conflict = rangeConflict(range, [...(answers as typeof published), ...published]);
+  const conflict = rangeConflict(range, [...answers, ...published]);
   if (conflict !== null) throw new ClusterError('CONFLICT', conflict);
 }
 
@@ -119,7 +116,7 @@ async function setEncryption(
 ): Promise<EditAnswer> {
   const node = nodeOf(context, options);
   const target = words.join(' ');
-  if (target !== 'on' && target !== 'off') throw invalid('network.encrypt', '`on` or `off`');
+  if (target !== 'on' && target !== 'off') throw invalid('network.encrypt must be `on` or `off`');
   const set = (stage: EncryptionStage, dryRun = false): Promise<EditAnswer> =>
     write(context, { ...options, wait: false, dryRun }, 'network.encrypt', stage);
   const { encryption: current = 'off' } = node.envView();
@@ -137,7 +134,7 @@ async function setEncryption(
     context.progress(isSetup ? 'creating the tunnels' : progress[stage]);
     answer = await set(stage);
     try {
-      await waitForStage(context, node, { stage, target, timeoutMs: options.timeoutMs });
+      await waitForStage(context, stage, target, options.timeoutMs);
       if (isSetup) await waitForPaths(context, node);
     } catch (error) {
       if (isSetup && error instanceof ClusterError && error.code === 'CONFLICT') await set('off');
@@ -177,13 +174,11 @@ function stillOff({ text, todo }: { readonly text: string; readonly todo: string
 
 async function waitForStage(
   context: OperationContext,
-  node: NodeApi,
-  {
-    stage,
-    target,
-    timeoutMs,
-  }: { readonly stage: EncryptionStage; readonly target: string; readonly timeoutMs: number },
+  stage: EncryptionStage,
+  target: string,
+  timeoutMs: number,
 ): Promise<void> {
+  const node = nodeOf(context);
   let pending: readonly Member[] = [];
   const check = (): true | null => {
     const members = membersOf(node);
@@ -218,8 +213,7 @@ async function drain(context: OperationContext, node: NodeApi, timeoutMs: number
   if (services.size === 0) return;
   const waitMs = sites.size > 0 ? keepAliveMs : drainMs;
   context.progress(`waiting ${waitMs / 1_000} s for requests on the previous path`);
-  await new Promise<void>((resolve) => context.clock.setTimer(waitMs, resolve));
-  context.signal.throwIfAborted();
+  await context.timers.sleep(waitMs, context.signal);
   // These containers have a host's previous address in their settings until they are replaced.
   const outdated = (): readonly string[] =>
     liveInstances(node).flatMap(({ fact: { service, instance, isDue } }) =>

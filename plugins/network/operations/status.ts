@@ -12,6 +12,7 @@ import { isRemote, membersOf, mtuOf, rangeOf, type Member } from '../mesh.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { until } from '../../../daemon/operations/until.ts';
+import type { Timers } from '../../timers.ts';
 
 const pairsMax = 500;
 const connectMs = 15_000;
@@ -177,7 +178,7 @@ export async function waitForTunnels(context: OperationContext, timeoutMs: numbe
 }
 
 /** Sends a full-size packet to each online peer. */
-export function tunnelChecks(node: NodeApi): readonly NamedCheck[] {
+export function tunnelChecks(node: NodeApi, timers: Timers): readonly NamedCheck[] {
   const members = sortedMembers(node);
   const self = members.find(({ id }) => id === node.self.host);
   if (self === undefined || self.tunnel.state === 'unused') return [];
@@ -190,7 +191,7 @@ export function tunnelChecks(node: NodeApi): readonly NamedCheck[] {
         `unreachable: ${details}: ${down?.problem?.text ?? 'it is starting'}`,
         down?.problem?.todo ?? 'try again in a moment',
       );
-    const size = await pathMtu(peer.tunnel.address, mtu);
+    const size = await pathMtu(timers, peer.tunnel.address, mtu);
     if (size === null) return bad(`unreachable: ${port} is blocked`, openPort);
     const how = path === 'relayed' ? `relayed through ${relay}` : 'direct';
     return size < mtu

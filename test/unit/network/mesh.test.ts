@@ -4,11 +4,12 @@ import {
   defaultRange,
   freeTunnelAddress,
 } from '../../../crdt/addresses/tunnel-address.ts';
-import { noTunnel, readTunnelFact } from '../../../crdt/facts/tunnel-fact.ts';
+import { noTunnel, tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { heldKey } from '../../../crdt/held-hosts.ts';
 import { Session } from '../../../plugins/network/host/session.ts';
 import { assignAddresses, relayOf, type Member } from '../../../plugins/network/mesh.ts';
 import { settingParsers } from '../../../plugins/network/schema.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const member = (id: string, tunnel = {}, liveness = 'alive') =>
   ({ id, liveness, meta: {}, tunnel: { ...noTunnel, state: 'up', key: id, ...tunnel } }) as Member;
@@ -99,12 +100,13 @@ test('a peer that is silent after a reboot is recreated with one endpoint after 
 
 test("malformed keys, addresses and endpoints in a host's status are dropped", () => {
   const key = Buffer.alloc(32).toString('base64');
-  expect(readTunnelFact({ key, address }).address).toBe(address);
-  expect(readTunnelFact({ key, address: `${address}\nEND` }).address).toBeNull();
-  expect(readTunnelFact({ key: `${key}\n[Peer]`, address }).key).toBe('');
+  expect(readFact(tunnelTopic, { key, address })!.address).toBe(address);
+  expect(readFact(tunnelTopic, { key, address: `${address}\nEND` })!.address).toBeNull();
+  expect(readFact(tunnelTopic, { key: `${key}\n[Peer]`, address })!.key).toBe('');
   expect(
-    readTunnelFact({ seen: { a: 'example.org:1', b: '192.0.2.1:70000', c: '[2001:db8::1]:9' } })
-      .seen,
+    readFact(tunnelTopic, {
+      seen: { a: 'example.org:1', b: '192.0.2.1:70000', c: '[2001:db8::1]:9' },
+    })!.seen,
   ).toEqual({ c: '[2001:db8::1]:9' });
 });
 
