@@ -1,5 +1,4 @@
 /** Serves the registry and the rendezvous while a site publishes Trellis itself. */
-import { join } from 'node:path';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { mountKey } from '../../daemon/api/mount.ts';
 import { handle } from '../../daemon/operations/handle.ts';
@@ -17,17 +16,15 @@ export default definePlugin({
     ),
   ],
   host: (host) => {
-    const uploads = new Uploads(host, join(host.store.pluginDir('registry'), 'digests.json'));
-    let stopWatching: (() => void) | undefined;
+    const uploads = new Uploads(host, host.store.pluginDir('registry'));
+    let isWatching = false;
     const reconcile = async () => {
       const [domain] = apiDomains(host.member.node.committedPlan()?.inputs);
-      if (domain !== undefined) stopWatching ??= watchIsolation(host);
+      if (domain !== undefined && !isWatching) watchIsolation(host);
+      isWatching ||= domain !== undefined;
       return { changes: [], failures: [] };
     };
-    const stop = async (): Promise<void> => {
-      stopWatching?.();
-      uploads.stop();
-    };
+    const stop = async (): Promise<void> => uploads.stop();
     return {
       plugin: { name: 'registry', start: async () => ({ reconcile, stop, purge: stop }) },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],

@@ -12,14 +12,14 @@ const reuseMs = 600_000;
 type Login = Promise<{ readonly session: SessionId }>;
 
 /** The returned function resolves to null without credentials, and rejects as `login` does. */
-export function basicLogins({ member, clock }: HostContext) {
+export function basicLogins({ member, timers }: HostContext) {
   const salt = randomToken(16);
   const recent = new Map<string, { hash: string; login: Login }>();
   return async ({ request, address, bus, countLogin }: Exchange) => {
     const encoded = /^Basic (.+)$/i.exec(request.headers.authorization ?? '')?.[1] ?? '';
     const [, operator, passphrase] =
       /^([^:]+):(.+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
-    if (passphrase === undefined) return null;
+    if (operator === undefined || passphrase === undefined) return null;
     // A new passphrase or second factor is a new record, which ends the reuse.
     const records = member.roster.operators().filter(({ name }) => name === operator);
     const state = JSON.stringify([records, totpRequirement(member.node.reader('cluster'))]);
@@ -33,7 +33,7 @@ export function basicLogins({ member, clock }: HostContext) {
     // A wrong passphrase replaces the entry too. Otherwise guesses could be compared with it without any rate limit.
     recent.set(key, { hash, login });
     const forget = (): void => void recent.delete(key);
-    login.then(() => clock.setTimer(reuseMs, forget), forget);
+    login.then(() => timers.after(reuseMs, forget), forget);
     return member.sessions.get((await login).session);
   };
 }

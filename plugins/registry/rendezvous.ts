@@ -11,10 +11,10 @@ import { getCACertificates } from 'node:tls';
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Mount } from '../../daemon/api/mount.ts';
-import { every } from '../../daemon/every.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { sendJson } from '../docker/images/registry.ts';
+import type { Timers } from '../timers.ts';
 
 const intervalMs = 20_000;
 const peersMax = 16;
@@ -28,12 +28,11 @@ export function listPeers(node: NodeApi): Mount {
   };
 }
 
-/** Returns a function that stops watching. */
-export function watchIsolation({ member, clock, log }: HostContext): () => void {
+export function watchIsolation({ member, timers, log }: HostContext): void {
   const { node, network, addresses } = member;
   const given = new Set<NodeId>();
   const ask = async (domain: string): Promise<void> => {
-    const peers = await fetchPeers(domain);
+    const peers = await fetchPeers(domain, timers);
     for (const host of node.hosts()) {
       const address = String(peers[host.node]);
       if (isIP(address) === 0 || address === host.address) continue;
@@ -43,7 +42,7 @@ export function watchIsolation({ member, clock, log }: HostContext): () => void 
     }
     network.rosterChanged();
   };
-  return every(clock, intervalMs, () => {
+  timers.every(intervalMs, () => {
     const connected = network.connected();
     for (const peer of connected) if (given.delete(peer)) addresses.give(peer, null);
     if (connected.length > 0 || node.hosts().length < 2) return;
@@ -52,7 +51,7 @@ export function watchIsolation({ member, clock, log }: HostContext): () => void 
   });
 }
 
-async function fetchPeers(domain: string): Promise<Readonly<Record<string, unknown>>> {
+async function fetchPeers(domain: string, timers: Timers): Promise<Record<string, unknown>> {
   // DNS comes before /etc/hosts, where Trellis has written a load balancer's outdated address.
   const dns = new Resolver({ timeout: 3_000, tries: 1 });
   const found = await Promise.allSettled([dns.resolve4(domain), dns.resolve6(domain)]);
@@ -62,7 +61,7 @@ async function fetchPeers(domain: string): Promise<Readonly<Record<string, unkno
     path: '/peers',
     headers: { host: domain },
     ca: [...getCACertificates(), ...getCACertificates('system')],
-    signal: AbortSignal.timeout(10_000),
+    signal: timers.timeout(10_000),
     agent: false,
   });
   const [response] = (await once(request, 'response')) as [Readable];

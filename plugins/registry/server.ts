@@ -134,7 +134,7 @@ async function read(call: Call, kind: string): Promise<void> {
   const path = host.blobs.fetch(hash, { signal });
   if (isProbe) uploads.remember(item, { hash, sizeBytes: (await stat(await path)).size });
   const mediaType = isBlob ? 'application/octet-stream' : manifestMediaType;
-  await sendFile(path, { hash, mediaType, request, response });
+  await sendFile(path, { hash, mediaType, request, response, timers: host.timers });
 }
 
 /** Cancels slow work before containerd gives up. It repeats a request after status 429, while other clients just wait. */
@@ -146,14 +146,14 @@ async function inTime<T>(
   if (!/containerd|buildkit/.test(call.request.headers['user-agent'] ?? ''))
     return await work(call.signal);
   const late = new AbortController();
-  const timer = call.host.clock.setTimer(headersMsMax, () => late.abort());
+  const cancel = call.host.timers.after(headersMsMax, () => late.abort());
   try {
     return await work(AbortSignal.any([call.signal, late.signal]));
   } catch (error) {
     if (!late.signal.aborted) throw error;
     throw new ClusterError('TIMED_OUT', { what, seconds: headersMsMax / 1000, todo: 'push again' });
   } finally {
-    timer.cancel();
+    cancel();
   }
 }
 

@@ -1,15 +1,17 @@
 /** Unpacks uploads into the blob store as they arrive, and remembers the digests under which clients know them. */
+import { z } from 'zod';
+import { join } from 'node:path';
 import { createHash, randomUUID, type Hash } from 'node:crypto';
 import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { every } from '../../daemon/every.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { LatestFile } from '../../daemon/store/latest-file.ts';
 import type { PluginKey } from '../api.ts';
 import { storeUnpacked } from '../docker/images/image-export.ts';
 import type { BlobRef } from '../docker/images/manifest.ts';
-import { readJson } from '../shared/atomic-file.ts';
+import { defineState, readState } from '../shared/state.ts';
+import { recordOf, textAs } from '../../crdt/shapes.ts';
 
 export const uploadsKey: PluginKey<Uploads> = 'registry-uploads';
 const uploadsMax = 8;
@@ -19,7 +21,15 @@ const abandonedMs = 60_000;
 const waitMsMax = 300_000;
 const digestsMax = 2_000;
 
-type Host = Pick<HostContext, 'blobs' | 'clock' | 'log'>;
+type Host = Pick<HostContext, 'blobs' | 'clock' | 'timers' | 'log'>;
+
+/** Without it, clients upload some layers again. */
+const digestsState = defineState({
+  name: 'digests.json',
+  shape: recordOf(z.object({ hash: textAs<BlobRef['hash']>(), sizeBytes: z.number() })),
+  empty: {},
+  ifDamaged: 'recompute',
+});
 
 export interface Upload {
   readonly id: string;
@@ -36,21 +46,20 @@ export class Uploads {
   readonly #file: LatestFile;
   readonly #digests: Map<string, BlobRef>;
 
-  constructor(host: Host, path: string) {
+  constructor(host: Host, stateDir: string) {
     this.#host = host;
-    this.#digests = new Map(Object.entries(readJson(path) ?? {}));
-    this.#file = new LatestFile(path);
+    this.#digests = new Map(Object.entries(readState(digestsState, { stateDir })));
+    this.#file = new LatestFile(join(stateDir, digestsState.name));
   }
 
   /** Waits for a free slot, because some clients start all layers at once. Rejects with BUSY. */
   async begin(signal: AbortSignal): Promise<Upload> {
-    const { blobs, clock } = this.#host;
+    const { blobs, clock, timers } = this.#host;
     for (const endMs = clock.monotonicMs() + waitMsMax; this.open.size >= uploadsMax;) {
       if (clock.monotonicMs() >= endMs)
         throw new ClusterError('BUSY', { max: uploadsMax, what: 'uploads' });
       this.stop(abandonedMs);
-      await new Promise<void>((resolve) => clock.setTimer(100, resolve));
-      signal.throwIfAborted();
+      await timers.sleep(100, signal);
     }
     const [id, input] = [randomUUID(), new PassThrough({ highWaterMark: 256 << 10 })];
     const stored = storeUnpacked(blobs, input).catch((error: unknown) => {
@@ -58,11 +67,11 @@ export class Uploads {
       throw new ClusterError('INVALID', { reason: `cannot unpack the layer: ${reasonOf(error)}` });
     });
     void Promise.allSettled([stored]).then(() => input.destroy());
-    const stopChecking = every(clock, abandonedMs, () => this.stop(idleMsMax));
+    const stopChecking = timers.every(abandonedMs, () => this.stop(idleMsMax));
     input.once('close', stopChecking);
     // A failed upload stays listed for a moment, so that the client's next request gets the reason.
     const forget = (): void => void this.open.delete(id);
-    stored.then(forget, () => clock.setTimer(5_000, forget));
+    stored.then(forget, () => timers.after(5_000, forget));
     const activeMs = clock.monotonicMs();
     this.open.set(id, { id, input, stored, sum: createHash('sha256'), sizeBytes: 0, activeMs });
     return this.open.get(id)!;

@@ -18,6 +18,7 @@ import type { Chained } from '../../page/chained.ts';
 import { cli, deployed, withShop } from '../promotion/fixture.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { eventually } from '../../await.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 const domain = 'trellis.example.com';
 
@@ -27,12 +28,12 @@ async function registryOf(chain: Chained, timers: ManualClock = new ManualClock(
   const freeBytes = async () => Infinity;
   const store = new BlobStore({ dir, diskFloorBytes: 1, chunkBytes: 1, log, freeBytes });
   const blobs = Object.assign(store, { fetch: () => Promise.reject(new Error('no other host')) });
-  const uploads = new Uploads({ blobs, clock, log }, join(dir, 'digests.json'));
+  const uploads = new Uploads({ blobs, clock, timers: new Timers(clock), log }, dir);
   chain.world.services.set('blobs', blobs).set(uploadsKey, uploads);
   const session = chain.world.session({});
   const { node, roster } = chain.world.host(0);
   const member = { node, roster, sessions: { get: () => session } };
-  const host = { member, blobs, log, clock: timers } as unknown as HostContext;
+  const host = { member, blobs, log, timers: new Timers(timers) } as unknown as HostContext;
   const mount = registryMount(host, uploads);
   const run = async ({
     group,

@@ -13,6 +13,7 @@ import { convertImage } from '../../../daemon/operations/images/convert-image.ts
 import { Uploads } from '../../../plugins/registry/uploads.ts';
 import { eventually } from '../../await.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'trellis-uploads-'));
 const { signal } = new AbortController();
@@ -20,7 +21,7 @@ const layer = randomBytes(1 << 20);
 const packed = gzipSync(layer);
 let dir: string, free: number, clock: ManualClock, blobs: BlobStore & Blobs, uploads: Uploads;
 
-const open = (): Uploads => new Uploads({ blobs, clock, log }, join(dir, 'digests.json'));
+const open = (): Uploads => new Uploads({ blobs, clock, timers: new Timers(clock), log }, dir);
 const digestOf = (bytes: Buffer): string =>
   `sha256:${createHash('sha256').update(bytes).digest('hex')}`;
 
