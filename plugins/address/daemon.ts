@@ -3,7 +3,7 @@ import { setFloatingAddresses } from '../../daemon/net/local-addresses.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';
-import { addressPlugin, recordedAddresses } from './host/plugin.ts';
+import { recordedAddresses, RunningAddresses } from './host/plugin.ts';
 import { addressOperations } from './operations.ts';
 import { addressTopic } from './schema/status.ts';
 import { setStaticIp } from './static/operation.ts';
@@ -13,10 +13,18 @@ export default definePlugin({
     ...addressOperations,
     handle(commands['host static-ip'], (context, given) => setStaticIp(tools, context, given)),
   ],
-  beforeStart: ({ state }) =>
-    setFloatingAddresses(recordedAddresses(join(state, 'plugins', addressTopic))),
+  beforeStart: ({ state }) => {
+    try {
+      setFloatingAddresses(recordedAddresses(join(state, 'plugins', addressTopic)));
+    } catch {
+      setFloatingAddresses([]); // The plugin fails to start with the same error, which reports it.
+    }
+  },
   host: ({ runDir }) => ({
-    plugin: addressPlugin(join(runDir, 'address'), setFloatingAddresses),
+    plugin: {
+      name: addressTopic,
+      start: async (context) => new RunningAddresses(context, join(runDir, 'address')),
+    },
     privateFields: ['floating'],
     ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
   }),

@@ -1,13 +1,13 @@
 /** Derives each host's VRRP settings from the plan, and decides when a host must give up an address. */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { compareText } from '../../crdt/codec.ts';
-import { readHostFact } from '../../crdt/facts/host-fact.ts';
 import { hash32 } from '../../crdt/hash32.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
 import { floatingRoles, type FloatingRole } from './service.ts';
-import { addressTopic, readAddressStatus, type DesiredAddress } from './schema/status.ts';
+import { addressTopic, type DesiredAddress, unreported } from './schema/status.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import type { Topic } from '../../crdt/facts/topic.ts';
 
 export default definePlanHooks({
   render: (context) => {
@@ -49,15 +49,15 @@ function desiredAddress(
 ): DesiredAddress {
   const { self, listeners, document } = context;
   const { address, name } = role;
-  const factOf = (topic: string, { node }: HostView): unknown =>
+  const factOf = <Fact>(topic: Topic<Fact>, { node }: HostView): Fact | undefined =>
     context.facts(topic).find(({ owner }) => owner === node)?.value;
   const members = context.hosts
     .filter(({ id, liveness }) => role.hosts.includes(id) && liveness !== 'left')
     .toSorted((a, b) => compareText(a.id, b.id))
     .map((host) => ({
       ...host,
-      ...readAddressStatus(factOf(addressTopic, host), address),
-      source: [host.address, ...(readHostFact(factOf(hostTopic, host))?.addresses ?? [])]
+      ...(factOf(addressTopic, host)?.[address] ?? unreported),
+      source: [host.address, ...(factOf(hostTopic, host)?.addresses ?? [])]
         .filter(isHostAddress)
         .find((one) => one !== address && one.includes(':') === address.includes(':')),
     }));

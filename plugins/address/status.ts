@@ -3,7 +3,7 @@ import { listed } from '../../crdt/listed.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import { addressTopic, readAddressStatus } from './schema/status.ts';
+import { addressTopic, unreported } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
 
 export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
@@ -18,10 +18,8 @@ export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
         .map(({ name, node: owner, liveness }) => {
           if (liveness !== 'alive')
             return { name, state: 'unknown', reason: 'the daemon does not respond' };
-          const { isReady, isHeld, reason } = readAddressStatus(
-            node.fact(addressTopic, owner)?.value,
-            address,
-          );
+          const { isReady, isHeld, reason } =
+            node.fact(addressTopic, owner)?.value[address] ?? unreported;
           if (isHeld) return { name, state: 'holding', reason: '' };
           if (isReady && reason === '') return { name, state: 'standby', reason };
           return { name, state: 'unavailable', reason: reason || 'keepalived is starting' };

@@ -1,5 +1,4 @@
 /** Checks that an address is free before it is saved, and that a host holds it afterwards. */
-import { readHostFact } from '../../crdt/facts/host-fact.ts';
 import type { Role } from '../../crdt/objects.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
@@ -18,7 +17,7 @@ export function addressConflicts(
   if (floating.length === 0) return [];
   const owners = new Map<string | null | undefined, string>();
   for (const host of node.allHosts().filter(({ liveness }) => liveness !== 'left')) {
-    const more = readHostFact(node.fact(hostTopic, host.node)?.value)?.addresses ?? [];
+    const more = node.fact(hostTopic, host.node)?.value.addresses ?? [];
     for (const address of [host.address, ...more]) owners.set(address, `host ${host.name}`);
   }
   return floating.flatMap(({ name: role, address }, index) => {

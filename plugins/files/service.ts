@@ -1,5 +1,5 @@
 /** Waits until configuration files that are installed directly on hosts (those with a `path`) have been written. */
-import { filesTopic, readFilesFact } from './schema/files-fact.ts';
+import { filesTopic } from './schema/files-fact.ts';
 import { listed } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -35,7 +35,7 @@ function hostsBehind(node: NodeApi, names: ReadonlySet<string>): readonly string
   return node.hosts().flatMap((host) => {
     const own = files.filter(({ role = '' }) => host.roles.includes(role));
     if (own.length === 0 || host.liveness !== 'alive') return [];
-    const { plan, faults } = readFilesFact(node.fact(filesTopic, host.node)?.value);
+    const { plan = '', faults = [] } = node.fact(filesTopic, host.node)?.value ?? {};
     if (plan !== committed?.pointerHash) return host.name;
     const fault = faults.find(({ path }) => own.some((file) => file.path === path));
     if (fault === undefined) return [];

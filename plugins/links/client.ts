@@ -1,10 +1,8 @@
 /** Finds a host of a linked cluster, verifies its identity, and sends it signed requests. */
 import { openAs } from '../../crdt/records.ts';
 import { asClusterError, ClusterError } from '../../daemon/errors.ts';
-import { timeoutOr } from '../../daemon/net/timeout-signal.ts';
 import { memberOf, sessionOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { valueAt } from '../../daemon/operations/param-errors.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
 import { openAuthority } from '../../daemon/trust/authority.ts';
 import { pemOf } from '../../daemon/trust/certificates.ts';
@@ -16,6 +14,7 @@ import { outgoingLinks, unknownLink } from './settings.ts';
 import { callEndpoint, linkFailed, type Endpoint } from './transport.ts';
 import { isBefore } from '../../crdt/environments.ts';
 import { callOf } from '../../daemon/operations/call.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 
 const identifyMsMax = 5_000;
 
@@ -47,10 +46,9 @@ export async function findEndpoint(
   for (const address of link.addresses) {
     const endpoint = { link, self, address, caPem: null };
     try {
-      const call = callOf('link/identify', {});
-      const signal = timeoutOr(identifyMsMax, context.signal);
-      const answer = await callEndpoint(endpoint, call, { signal });
-      const found = openAuthority(fromBase64(String(valueAt(answer, ['authority']))))?.record;
+      const signal = context.timers.timeout(identifyMsMax, context.signal);
+      const answer = await callEndpoint(endpoint, callOf('link/identify', {}), { signal });
+      const found = openAuthority(fromBase64(String(fieldsOf(answer)['authority'])))?.record;
       if (found?.clusterId === link.cluster)
         return { ...endpoint, caPem: pemOf(found.caCertificate) };
       failures.push(`${address} belongs to ${found ? `cluster ${found.clusterId}` : 'no cluster'}`);
@@ -84,10 +82,9 @@ export async function read(
     authority,
     readIssuingKey(tools.stateDir(), caCertificate).keyPem,
   );
-  const call = callOf('link/read', { request });
-  const answer = await callEndpoint(endpoint, call, {
+  const answer = await callEndpoint(endpoint, callOf('link/read', { request }), {
     signal: context.signal,
     onData: (data) => write?.(fromBase64(String(data))),
   });
-  return String(valueAt(answer, ['env']));
+  return String(fieldsOf(answer)['env']);
 }

@@ -1,7 +1,7 @@
 /** Implements `link add`, `allow`, `ls` and `rm`. */
 import { isIPv6 } from 'node:net';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { editDocument, tryDocument } from '../../daemon/operations/edit-document.ts';
 import { handle } from '../../daemon/operations/handle.ts';
@@ -28,7 +28,7 @@ export const linkOperations: readonly Operation[] = [
     const { name, cluster } = given;
     assertLatest(node, 'add a link');
     if (node.environments().includes(name))
-      throw conflict(`this cluster has an environment named ${name}`, 'choose another name');
+      refuse(`this cluster has an environment named ${name}`, 'choose another name');
     checkNew(node, given, outgoingLinks(node), incomingLinks(node));
     const addresses = given.addresses.map(parseAddress);
     await findEndpoint(context, { name, cluster, addresses });
@@ -92,30 +92,26 @@ function checkNew(
   opposite: readonly Named[],
 ): void {
   if (cluster === node.clusterId)
-    throw conflict(
+    refuse(
       `${cluster} is the ID of this cluster`,
       'run `trellis link ls` in the other cluster to see its ID',
     );
   const reverse = opposite.find((one) => one.cluster === cluster);
   if (reverse !== undefined)
-    throw conflict(
+    refuse(
       'two clusters cannot be linked in both directions',
       `to reverse the link, run \`trellis link rm ${reverse.name}\` first`,
     );
   if ([...same, ...opposite].some((one) => one.name === name && one.cluster !== cluster))
-    throw conflict(
+    refuse(
       `link ${name} already exists for another cluster`,
       `choose another name, or run \`trellis link rm ${name}\``,
     );
   if (same.filter((one) => one.name !== name).length >= linksMax)
-    throw conflict(
+    refuse(
       `a cluster can have at most ${linksMax} links in each direction`,
       'remove one with `trellis link rm`',
     );
-}
-
-function conflict(reason: string, todo: string): ClusterError {
-  return new ClusterError('CONFLICT', { reason, todo });
 }
 
 async function save(

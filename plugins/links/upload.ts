@@ -3,12 +3,12 @@ import { createReadStream } from 'node:fs';
 import type { Hash } from '../../crdt/ids.ts';
 import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { valueAt } from '../../daemon/operations/param-errors.ts';
 import type { ClientLine } from '../../daemon/operations/wire.ts';
 import { base64 } from '../../daemon/trust/text-forms.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
 import { callOf } from '../../daemon/operations/call.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 
 export async function uploadBlob(
   context: OperationContext,
@@ -23,7 +23,7 @@ export async function uploadBlob(
   };
   await ensureBlob(blobs, root, signal);
   for (const hash of referencedBlobs(blobs, [root])) {
-    if (valueAt(await store(hash), ['isStored']) === true) continue;
+    if (fieldsOf(await store(hash))['isStored'] === true) continue;
     context.progress(`uploading ${hash.slice(0, 12)} to ${endpoint.link.name}`);
     await store(hash, linesOf(await blobs.fetch(hash, { signal })));
   }

@@ -1,11 +1,9 @@
 /** Decides which servers a host runs and uses, and restricts their ports to the environment's hosts. */
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
-import { readHostFact } from '../../crdt/facts/host-fact.ts';
 import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
 import { serverPorts, type ServerSettings } from './schema.ts';
 import { type DesiredServer, type DesiredServers, serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export default definePlanHooks({
@@ -68,10 +66,7 @@ function isPending(context: RenderContext, { kind, role, local }: ServerSettings
     .map(({ node }) => node);
   const isRunning = context
     .facts(serversTopic)
-    .some(
-      ({ owner, value }) =>
-        nodes.includes(owner) && fieldsOf(fieldsOf(value)[kind])['state'] === 'running',
-    );
+    .some(({ owner, value }) => nodes.includes(owner) && value[kind]?.state === 'running');
   return local.length === 0 && nodes.length > 0 && !isRunning;
 }
 
@@ -88,10 +83,7 @@ function desiredServer(context: RenderContext, { role, upstream }: ServerSetting
     peers: valid(peers.map(({ address }) => address)),
     clients: valid([
       floating,
-      ...hosts.flatMap(({ node, address }) => [
-        address,
-        ...(readHostFact(facts.get(node))?.addresses ?? []),
-      ]),
+      ...hosts.flatMap(({ node, address }) => [address, ...(facts.get(node)?.addresses ?? [])]),
     ]),
   };
 }

@@ -1,10 +1,9 @@
 /** Reads the state of each server from the hosts' published status. */
-import { enumOr, fieldsOf, textOr } from '../../crdt/facts/fact-fields.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { NetworkServerRow } from './answers.ts';
 import { formatUpstream } from './schema.ts';
-import { serverStates, serversTopic } from './schema/status.ts';
+import { serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';
 
 export function serverRows(node: NodeApi): readonly NetworkServerRow[] {
@@ -22,15 +21,9 @@ export function serverRows(node: NodeApi): readonly NetworkServerRow[] {
         .map(({ name, node: owner, liveness }) => {
           if (liveness !== 'alive')
             return { name, state: 'unknown', reason: 'the daemon does not respond' };
-          const fact = fieldsOf(node.fact(serversTopic, owner)?.value);
-          const { state, reason } = fieldsOf(
-            fact['version'] === JSON.stringify(servers) && fact[kind],
-          );
-          return {
-            name,
-            state: enumOr(state, serverStates, 'starting'),
-            reason: textOr(reason).slice(0, 400),
-          };
+          const fact = node.fact(serversTopic, owner)?.value;
+          const status = fact?.version === JSON.stringify(servers) ? fact[kind] : undefined;
+          return { name, state: 'starting', reason: '', ...status };
         }),
     };
   });

@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import type { ItemFailure, PluginContext } from '../../api.ts';
 import { readText, writeIfChanged } from '../../shared/atomic-file.ts';
-import { launch } from '../../shared/launcher.ts';
 import { conflict } from '../../shared/network-rules.ts';
 import type { DesiredAddress } from '../schema/status.ts';
 import { hookSecondsMax, unitPrograms } from './keepalived.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /** How long two hosts may hold an address before the daemon concludes that VRRP cannot resolve it. */
 const duplicateMsMax = 5_000;
@@ -81,7 +81,7 @@ export class Holder {
     if (isDue && rival === 'none') {
       [this.#claimed, this.#hookMs] = [claim, Infinity];
       const args = [join(stateDir, 'helper.sh'), 'taken', this.#runDir, address, hook];
-      void launch('sh', args, { timeoutMs: hookSecondsMax * 2_000, charsMax: 10_000 }).finally(
+      void runTool('sh', args, { timeoutMs: hookSecondsMax * 2_000, charsMax: 10_000 }).finally(
         () => {
           this.#hookMs = clock.monotonicMs();
           this.#context.requestReconcile('the address hook has finished');

@@ -8,13 +8,12 @@ import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import type {
   DesiredView,
   ItemFailure,
-  Plugin,
   PluginContext,
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
-import { readJson, writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { hostError, hostFailure } from '../../shared/host-error.ts';
 import { interfaceAddresses, type InterfaceAddress } from '../../shared/interfaces.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
@@ -31,18 +30,9 @@ import {
   unitPrograms,
   type Instance,
 } from './keepalived.ts';
+import { setFloatingAddresses } from '../../../daemon/net/local-addresses.ts';
 
 const pollMs = 1_000;
-
-type Declare = (addresses: readonly string[]) => void;
-
-/** `declare` receives the floating addresses before keepalived can add them. */
-export function addressPlugin(runDir: string, declare: Declare): Plugin {
-  return {
-    name: addressTopic,
-    start: (context) => Promise.resolve(new RunningAddresses(context, runDir, declare)),
-  };
-}
 
 /** Returns the addresses that keepalived may have added to this host. No other address is ever removed. */
 export function recordedAddresses(stateDir: string): readonly string[] {
@@ -50,20 +40,18 @@ export function recordedAddresses(stateDir: string): readonly string[] {
   return existsSync(path) ? readFileSync(path, 'utf8').split('\n').filter(isHostAddress) : [];
 }
 
-class RunningAddresses implements RunningPlugin {
+export class RunningAddresses implements RunningPlugin {
   readonly #context: PluginContext;
   readonly #dirs: UnitDirs;
-  readonly #declare: Declare;
   readonly #keepalived: ManagedProgram;
   readonly #holders = new Map<string, Holder>();
   #recorded: readonly string[];
   #held: readonly string[];
-  #timer: NodeJS.Timeout | undefined;
+  #stopPolling = (): void => {};
 
-  constructor(context: PluginContext, runDir: string, declare: Declare) {
+  constructor(context: PluginContext, runDir: string) {
     this.#context = context;
     this.#dirs = { stateDir: context.stateDir, runDir };
-    this.#declare = declare;
     this.#keepalived = new ManagedProgram(context, keepalivedSpec(context.stateDir), this.#dirs);
     this.#recorded = recordedAddresses(context.stateDir);
     this.#held = this.#recorded.filter(isHere);
@@ -74,24 +62,21 @@ class RunningAddresses implements RunningPlugin {
     else if (floating.length > 0) return await this.#keep(floating);
     else if (this.#recorded.length + this.#holders.size > 0 || this.#keepalived.isSetUp) {
       await this.purge();
-      this.#context.publish('address', {});
+      this.#context.publish(addressTopic, {});
       return { changes: ['removed the floating addresses'], failures: [] };
     }
     return { changes: [], failures: [] };
   }
 
-  stop(): Promise<void> {
-    clearInterval(this.#timer);
-    return Promise.resolve();
-  }
+  async stop(): Promise<void> {}
 
   async purge(): Promise<void> {
     const { stateDir } = this.#dirs;
-    await this.stop();
+    this.#stopPolling();
     await this.#release();
     for (const name of await readdir(stateDir)) await rm(join(stateDir, name));
     this.#holders.clear();
-    this.#declare((this.#recorded = this.#held = []));
+    setFloatingAddresses((this.#recorded = this.#held = []));
   }
 
   async #release(): Promise<void> {
@@ -102,11 +87,11 @@ class RunningAddresses implements RunningPlugin {
 
   async #keep(floating: readonly DesiredAddress[]): Promise<ReconcileOutcome> {
     const seen = this.#observe();
-    clearInterval(this.#timer);
-    this.#timer = setInterval(() => {
+    this.#stopPolling();
+    this.#stopPolling = this.#context.timers.every(pollMs, () => {
       if (JSON.stringify(this.#observe()) !== JSON.stringify(seen))
         this.#context.requestReconcile('a floating address or one of its servers changed');
-    }, pollMs).unref();
+    });
     const { held, running } = seen;
     for (const one of floating) await this.#holder(one).steer(one, held.includes(one.address));
     const failures: ItemFailure[] = [];
@@ -129,7 +114,7 @@ class RunningAddresses implements RunningPlugin {
         : await holder.repeatHook(one, isHeld);
       if (failure !== null) failures.push(failure);
     }
-    this.#context.publish('address', fact);
+    this.#context.publish(addressTopic, fact);
     const changes = [
       ...held
         .filter((one) => !this.#held.includes(one))
@@ -163,9 +148,9 @@ class RunningAddresses implements RunningPlugin {
     const kept = this.#recorded.filter((address) =>
       [...own, ...floating].some((one) => one.address === address),
     );
-    this.#declare(
-      (this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])]),
-    );
+    this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])];
+    // The daemon must know the addresses before keepalived can add them.
+    setFloatingAddresses(this.#recorded);
     const { stateDir } = this.#dirs;
     await writeIfChanged(join(stateDir, 'helper.sh'), helperScript, 0o600);
     await writeIfChanged(
@@ -195,9 +180,7 @@ class RunningAddresses implements RunningPlugin {
   /** Reads everything that changes without the daemon. It runs no program. */
   #observe(): { held: readonly string[]; running: readonly string[]; other: readonly unknown[] } {
     const isRunning = (unit: string, program: string): boolean =>
-      existsSync(
-        `/proc/${Number(readJson(join(this.#dirs.runDir, '..', unit, `${program}.pid`)))}`,
-      );
+      hasProcess(join(this.#dirs.runDir, '..', unit, `${program}.pid`));
     const own = Object.values(networkInterfaces()).flatMap((all = []) =>
       all.map(({ address }) => address),
     );
@@ -222,6 +205,14 @@ class RunningAddresses implements RunningPlugin {
     return Math.round(
       statSync(join(this.#dirs.runDir, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
     );
+  }
+}
+
+function hasProcess(pidFile: string): boolean {
+  try {
+    return existsSync(`/proc/${Number(readFileSync(pidFile, 'utf8'))}`);
+  } catch {
+    return false; // The program has not been started.
   }
 }
 

@@ -1,8 +1,15 @@
 /** A host's desired floating addresses, and the status that it publishes about them. */
-import { fieldsOf, numberOr, textOr } from '../../../crdt/facts/fact-fields.ts';
-import { isTexts } from '../../../crdt/kinds/forms.ts';
+import { z } from 'zod';
+import { defineFact } from '../../../crdt/facts/topic.ts';
+import {
+  flagOrFalse,
+  numberOrZero,
+  textOrEmpty,
+  listOf,
+  recordOf,
+  type Parsed,
+} from '../../../crdt/shapes.ts';
 
-export const addressTopic = 'address';
 export const addressesMax = 32;
 
 export interface DesiredAddress {
@@ -33,31 +40,22 @@ declare module '../../api.ts' {
   }
 }
 
-export interface AddressStatus {
+const status = z.object({
   /** Whether keepalived runs with this address. */
-  readonly isReady: boolean;
-  readonly isHeld: boolean;
+  isReady: flagOrFalse,
+  isHeld: flagOrFalse,
   /** When the host last took the address, or 0. */
-  readonly takenAtMs: number;
+  takenAtMs: numberOrZero,
   /** The other hosts' takeovers that this host knows of. */
-  readonly takeovers: string;
+  takeovers: textOrEmpty,
   /** The units that are running on the host. */
-  readonly running: readonly string[];
+  running: listOf(z.string()),
   /** Why the host cannot hold the address, or ''. */
-  readonly reason: string;
-}
+  reason: textOrEmpty.transform((text) => text.slice(0, 400)),
+});
 
-/** Reads one address from a host's fact, which maps each address to its status. */
-export function readAddressStatus(fact: unknown, address: string): AddressStatus {
-  const { isReady, isHeld, takenAtMs, takeovers, running, reason } = fieldsOf(
-    fieldsOf(fact)[address],
-  );
-  return {
-    isReady: isReady === true,
-    isHeld: isHeld === true,
-    takenAtMs: numberOr(takenAtMs),
-    takeovers: textOr(takeovers),
-    running: isTexts(running) ? running : [],
-    reason: textOr(reason).slice(0, 400),
-  };
-}
+export type AddressStatus = Parsed<typeof status>;
+export const unreported: AddressStatus = status.parse({});
+
+/** Maps each address to its status. */
+export const addressTopic = defineFact('address', recordOf(status));

@@ -5,7 +5,7 @@
 import { chmod, mkdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import { readText, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { checkVersion } from '../../shared/installation.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
@@ -32,26 +32,24 @@ export async function linkStatus(link: string): Promise<{ file: string; isConfig
 
 /** Returns the file to try: the static settings, or without them, the host's own. Throws CONFLICT. */
 export async function trialText(link: string, settings?: StaticSettings): Promise<string> {
-  const refuse = (reason: string, todo: string): ClusterError =>
-    new ClusterError('CONFLICT', { reason, todo });
   if ((await readText(trialFile)) !== null)
-    throw refuse('another address change is in progress', 'wait for it, or keep it with --keep');
+    refuse('another address change is in progress', 'wait for it, or keep it with --keep');
   const isRunning = (await runTool('systemctl', ['is-active', 'systemd-networkd'])).code === 0;
   if (isRunning) await checkVersion('networkctl');
   const active = isRunning ? basename((await linkStatus(link)).file) : '';
   if (active === '')
-    throw refuse(
+    refuse(
       `${link} is not managed by systemd-networkd 249 or newer, the only network manager that this command supports`,
       'set the address with your network manager, such as NetworkManager or ifupdown',
     );
   if (active < basename(savedFile(link)))
-    throw refuse(
+    refuse(
       `${active} takes precedence over ${savedFile(link)}`,
       'rename it to start with 10- and run `networkctl reload`',
     );
   const saved = await readText(savedFile(link));
   if (saved === null && settings === undefined)
-    throw refuse(`${link} has no static address from Trellis`, 'there is nothing to revert');
+    refuse(`${link} has no static address from Trellis`, 'there is nothing to revert');
   const own = saved?.startsWith(header) ? saved.slice(header.length, saved.indexOf('\n')) : active;
   const original = await mustRunTool('systemd-analyze', ['cat-config', `systemd/network/${own}`]);
   return `${settings ? `${header}${own}\n` : ''}${networkFile(original, link, settings)}`;
@@ -82,5 +80,4 @@ async function writeReadable(path: string, text: string): Promise<void> {
   if ((await mkdir(dirname(path), { recursive: true })) !== undefined)
     await chmod(dirname(path), 0o755);
   await writeFileAtomic(path, text, 0o644);
-  await chmod(path, 0o644);
 }

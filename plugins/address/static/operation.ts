@@ -4,7 +4,7 @@ import { readHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
 import { localAddresses } from '../../../daemon/net/local-addresses.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
@@ -24,9 +24,6 @@ type Given = ParamsOf<(typeof commands)['host static-ip']>;
 const probeMs = 1_500;
 const peersMax = 10;
 
-const invalid = (reason: string): ClusterError => new ClusterError('INVALID', { reason });
-const conflict = (reason: string, todo: string): ClusterError =>
-  new ClusterError('CONFLICT', { reason, todo });
 const ip = (args: readonly string[]): ReturnType<typeof runTool> => runTool('ip', args);
 
 export async function setStaticIp(
@@ -36,10 +33,10 @@ export async function setStaticIp(
 ): Promise<StaticIpAnswer> {
   const settings = parseSettings(given);
   if (tools.stateDir() !== '/var/lib/trellis')
-    throw conflict('this daemon is not installed as a system service', 'set the address yourself');
+    refuse('this daemon is not installed as a system service', 'set the address yourself');
   if (given.keep) {
     const text = await readText(networkd.trialFile);
-    if (text === null) throw conflict('no address change is in progress', 'set the address again');
+    if (text === null) refuse('no address change is in progress', 'set the address again');
     if (!given.dryRun) await networkd.keepTrial(text);
     return { plan: ['keep the new network settings'], next: 'the new settings are permanent' };
   }
@@ -84,7 +81,7 @@ export async function setStaticIp(
       (await reachable(tools, peers)).length > 0;
     if (hasContact) await networkd.keepTrial(text);
     else if (clock.monotonicMs() > deadlineMs) await networkd.endTrial();
-    else await new Promise<void>((resolve) => void clock.setTimer(500, resolve));
+    else await context.timers.pause(500);
   }
   if ((await readText(networkd.savedFile(link))) !== (settings ? text : null))
     throw new ClusterError('TIMED_OUT', {
@@ -125,7 +122,7 @@ async function clusterLink(advertise: string | null): Promise<string> {
     (await defaultRouteInterfaces(ip))[0] ??
     localAddresses()[0]?.interface;
   if (link !== undefined) return link;
-  throw conflict('no network interface has an address', 'check `networkctl status`');
+  refuse('no network interface has an address', 'check `networkctl status`');
 }
 
 function addressesOf(link: string): readonly string[] {
@@ -142,23 +139,23 @@ async function assertUsable(
 ): Promise<void> {
   const [current, address] = [addressesOf(link), settings?.address.split('/')[0]];
   if (tools.advertise !== address && current.includes(tools.advertise ?? ''))
-    throw conflict(
+    refuse(
       `the daemon runs with --advertise ${tools.advertise}`,
       'remove that flag from /etc/trellis/daemon.env and run `systemctl restart trellis` first',
     );
   if (settings === undefined || address === undefined) return;
   const route = (await ip(['-4', 'route', 'show', 'default', 'dev', link])).stdout;
   if (settings.gateway === undefined && route !== '')
-    throw conflict(`${link} would lose its default route`, 'add --gateway');
+    refuse(`${link} would lose its default route`, 'add --gateway');
   const isDhcp = (await ip(['-4', 'address', 'show', link, 'dynamic'])).stdout !== '';
   if (settings.dns.length === 0 && isDhcp)
-    throw conflict(`${link} would lose the DNS servers from DHCP`, 'add --dns');
+    refuse(`${link} would lose the DNS servers from DHCP`, 'add --dns');
   if (current.includes(address)) return;
   // A connection attempt makes the kernel send an ARP request, which even a host with a firewall answers.
   await ip(['neighbor', 'flush', 'to', address]);
   await tools.probe(address, 22, probeMs);
   if ((await ip(['neighbor', 'show', 'to', address])).stdout.includes('lladdr'))
-    throw conflict(`another machine uses ${address}`, 'choose an unused address');
+    refuse(`another machine uses ${address}`, 'choose an unused address');
 }
 
 async function reachable(

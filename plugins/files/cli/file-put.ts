@@ -5,7 +5,7 @@
 import { namedBytesMax, packed, readNamed } from '../../../daemon/compose/named-files.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { progressHooks, show } from '../../../daemon/cli/show.ts';
+import { show, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 
 export async function run(run: Run): Promise<number> {
@@ -20,7 +20,6 @@ export async function run(run: Run): Promise<number> {
       plainText(`note: ${name} ${content.note}; use --exact to store it unmodified`),
     );
   if (params['dryRun'] !== true) await content.send(run);
-  const { call = '' } = run.command;
-  show(run, await run.client.call(call, { ...params, ...content.body }, progressHooks(run)));
+  show(run, await callOperation(run, { ...params, ...content.body }));
   return 0;
 }

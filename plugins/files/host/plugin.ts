@@ -2,48 +2,42 @@
  * The files plugin, which writes configuration files on the hosts of a role. It only writes to paths that it has
  * recorded as its own. An existing file from another source is reported as a failure and left unchanged.
  */
+import { z } from 'zod';
 import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
 import { mkdir, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { fileFaultsMax, type FilesFact } from '../schema/files-fact.ts';
+import { fileFaultsMax, filesTopic } from '../schema/files-fact.ts';
 import { PluginError } from '../../api.ts';
 import type { ItemFailure, Plugin, PluginContext, ReconcileOutcome } from '../../api.ts';
 import type { DesiredFile, HostFile, ViewFiles } from '../../files-api.ts';
 import { Verified, driftOf, statOf, writableOf, writeByRename } from '../../shared/managed-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { readText, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
 
-interface Placed {
+const placedFile = z.object({
   /** The file's real path when it was created. If a link later points somewhere else, it is not followed. */
-  readonly real: string;
+  real: z.string(),
   /** The hash of the last content written, or '' while the file is first being written. */
-  readonly hash: string;
-}
+  hash: z.string(),
+});
+
+type Placed = Parsed<typeof placedFile>;
+
+const placedState = defineState({
+  name: 'placed.json',
+  shape: z.object({ v: z.int(), placed: z.array(z.tuple([z.string(), placedFile])) }),
+  empty: { v: 1, placed: [] },
+  ifDamaged: {
+    report:
+      'the configuration files that Trellis wrote on this host are no longer updated or removed; move them away to have them written again',
+  },
+});
 
 export function filesPlugin(): Plugin {
-  return {
-    name: 'files',
-    start: async (context) => {
-      const files = new HostFiles(context, await recordsIn(context.stateDir));
-      return {
-        reconcile: (view) => files.reconcile(view),
-        stop: () => Promise.resolve(),
-        purge: async () => {
-          const [failure] = (await files.reconcile({})).failures;
-          if (failure !== undefined) throw new Error(failure.message);
-        },
-      };
-    },
-  };
-}
-
-const recordsFile = 'placed.json';
-
-async function recordsIn(stateDir: string): Promise<Map<string, Placed>> {
-  const text = await readText(join(stateDir, recordsFile));
-  return new Map(text === null ? [] : (JSON.parse(text) as { placed: [string, Placed][] }).placed);
+  return { name: filesTopic, start: async (context) => new HostFiles(context) };
 }
 
 function unsetSecretOf({ content }: DesiredFile): string | undefined {
@@ -54,13 +48,22 @@ function unsetSecretOf({ content }: DesiredFile): string | undefined {
 
 class HostFiles {
   readonly #context: PluginContext;
+  readonly #state: StateFile<typeof placedState.empty>;
   #placed: ReadonlyMap<string, Placed>;
   readonly #verified = new Verified();
   #hasPublished = false;
 
-  constructor(context: PluginContext, placed: Map<string, Placed>) {
+  constructor(context: PluginContext) {
     this.#context = context;
-    this.#placed = placed;
+    this.#state = new StateFile(placedState, context);
+    this.#placed = new Map(this.#state.now.placed);
+  }
+
+  async stop(): Promise<void> {}
+
+  async purge(): Promise<void> {
+    const [failure] = (await this.reconcile({})).failures;
+    if (failure !== undefined) throw new Error(failure.message);
   }
 
   async reconcile({ hostFiles = [], hostFilesPlan = '' }: ViewFiles): Promise<ReconcileOutcome> {
@@ -100,7 +103,7 @@ class HostFiles {
       reason: message.slice(0, 500),
       todo: typeof details?.['todo'] === 'string' ? details['todo'].slice(0, 500) : '',
     }));
-    this.#context.publish('files', { v: 1, plan, faults } satisfies FilesFact);
+    this.#context.publish(filesTopic, { v: 1, plan, faults });
   }
 
   /** Reconciles one path. Returns a description of the change, or null if there was none. */
@@ -172,8 +175,7 @@ class HostFiles {
     const next = new Map(this.#placed);
     if (placed === null) next.delete(path);
     else next.set(path, placed);
-    const text = JSON.stringify({ v: 1, placed: [...next] });
-    await writeFileAtomic(join(this.#context.stateDir, recordsFile), text);
+    await this.#state.replace({ v: 1, placed: [...next] });
     this.#placed = next;
   }
 }

@@ -8,7 +8,7 @@ import { resolveName, knownNames } from '../../../crdt/files/references.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { inlineError } from '../../../crdt/kinds/file-body.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { contentOf } from '../../../daemon/plan/files/file-content.ts';
 import { ValueResolver } from '../../../daemon/plan/files/resolve-values.ts';
@@ -110,26 +110,23 @@ function detailsOf(
 
 /** Validates the new content of a file. Throws INVALID. */
 function bodyOf(node: NodeApi, { name, text, blob, as }: NewBody): FileBody {
-  const refuse = (reason: string): never => {
-    throw new ClusterError('INVALID', { reason });
-  };
   const nameFault = fileNameError(name);
-  if (nameFault !== null) refuse(`a file name ${nameFault}`);
+  if (nameFault !== null) throw invalid(`a file name ${nameFault}`);
   if ((text === undefined) === (blob === undefined))
-    refuse('specify exactly one of the parameters `text` and `blob`');
+    throw invalid('specify exactly one of the parameters `text` and `blob`');
   const known = node.envView().configFiles.get(name);
   const isTemplate = as === undefined ? known?.template !== undefined : as === 'template';
-  if (text === undefined)
-    return isTemplate
-      ? refuse(
-          `${name} is a template, which must be text of at most 64 kB; add --as content to store it as plain content`,
-        )
-      : { blob: blob as Hash };
+  if (text === undefined && isTemplate)
+    throw invalid(
+      `${name} is a template, which must be text of at most 64 kB; add --as content to store it as plain content`,
+    );
+  if (text === undefined) return { blob: blob as Hash };
   const fault = inlineError(text);
-  if (fault !== null) refuse(`the text ${fault}`);
+  if (fault !== null) throw invalid(`the text ${fault}`);
   if (!isTemplate) return { content: text };
   const wrong = templateError(node, text);
-  return wrong === null ? { template: text } : refuse(`template ${name}, ${wrong}`);
+  if (wrong !== null) throw invalid(`template ${name}, ${wrong}`);
+  return { template: text };
 }
 
 /** Validates a template's syntax and references, even if nothing uses the file yet. */

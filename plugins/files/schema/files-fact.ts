@@ -1,28 +1,18 @@
-/** Parses the status in which a host reports whether it could write the managed configuration files to its file system. */
-import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
+/** The status in which a host reports whether it could write the managed configuration files to its file system. */
+import { z } from 'zod';
+import { defineFact } from '../../../crdt/facts/topic.ts';
+import { textOrEmpty, listOf } from '../../../crdt/shapes.ts';
 
-export const filesTopic = 'files';
 export const fileFaultsMax = 100;
 
-export interface FilesFact {
-  readonly v: 1;
-  /** The hash of the plan from which the host last wrote its configuration files, or '' if it has no plan. */
-  readonly plan: string;
-  readonly faults: readonly {
-    readonly path: string;
-    readonly reason: string;
-    readonly todo: string;
-  }[];
-}
+const fault = z.object({ path: textOrEmpty, reason: textOrEmpty, todo: textOrEmpty });
 
-export function readFilesFact(value: unknown): FilesFact {
-  const { plan, faults } = fieldsOf(value);
-  return {
-    v: 1,
-    plan: textOr(plan),
-    faults: (Array.isArray(faults) ? faults : []).slice(0, fileFaultsMax).map((one) => {
-      const { path, reason, todo } = fieldsOf(one);
-      return { path: textOr(path), reason: textOr(reason), todo: textOr(todo) };
-    }),
-  };
-}
+export const filesTopic = defineFact(
+  'files',
+  z.object({
+    v: z.literal(1).catch(1),
+    /** The hash of the plan from which the host last wrote its configuration files, or '' if it has no plan. */
+    plan: textOrEmpty,
+    faults: listOf(fault, fileFaultsMax),
+  }),
+);

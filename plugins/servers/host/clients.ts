@@ -39,13 +39,8 @@ export async function useTime(addresses: readonly string[]): Promise<void> {
   if (await isInUse(timesyncd))
     return await place(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
   const files = ['chrony.conf', 'chrony/chrony.conf', 'ntp.conf', 'ntpsec/ntp.conf'];
-  if (
-    await mentions(
-      files.map((name) => `/etc/${name}`),
-      addresses,
-    )
-  )
-    return;
+  const paths = files.map((name) => `/etc/${name}`);
+  if (await mentions(paths, addresses)) return;
   throw hostError(
     "this host does not use the environment's time server, because it has no time client that Trellis can configure",
     `enable systemd-timesyncd, or add \`${lines[0]}\` to the configuration of chrony or ntpd`,
@@ -76,7 +71,6 @@ async function place({ path, unit }: DropIn, lines: readonly string[]): Promise<
       await chmod(dirname(path), 0o755);
     if (!(await writeIfChanged(path, `# Written by Trellis.\n${lines.join('\n')}\n`, 0o644)))
       return;
-    await chmod(path, 0o644);
   }
   // Without this, several changes in a row would exceed systemd's start limit and leave the service stopped.
   await runTool('systemctl', ['reset-failed', unit]);

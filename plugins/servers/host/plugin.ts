@@ -22,14 +22,12 @@ import { serversTopic, type DesiredServer, type ServerStatus } from '../schema/s
 import { isInUse, useDns, useTime } from './clients.ts';
 import { chronyConfig, dnsmasqConfig, eximConfig, programs, timeUnits } from './programs.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
+import type { FactOf } from '../../../crdt/facts/topic.ts';
 
 type View = Pick<DesiredView, 'env' | 'hostName' | 'servers' | 'siteNames' | 'isEarly'>;
 
 export function serversPlugin(runDir: string): Plugin {
-  return {
-    name: serversTopic,
-    start: (context) => Promise.resolve(new RunningServers(context, runDir)),
-  };
+  return { name: serversTopic, start: async (context) => new RunningServers(context, runDir) };
 }
 
 class RunningServers implements RunningPlugin {
@@ -54,15 +52,13 @@ class RunningServers implements RunningPlugin {
       for (const program of this.#programs.values()) await program.resume();
     else if (view.servers !== undefined || existsSync(this.#usedFile)) {
       const { fact, ...outcome } = await this.#apply(view);
-      this.#context.publish('servers', fact);
+      this.#context.publish(serversTopic, fact);
       return outcome;
     }
     return { changes: [], failures: [] };
   }
 
-  stop(): Promise<void> {
-    return Promise.resolve();
-  }
+  async stop(): Promise<void> {}
 
   async purge(): Promise<void> {
     if (!existsSync(this.#usedFile)) return;
@@ -70,7 +66,9 @@ class RunningServers implements RunningPlugin {
     if (failures.length > 0) throw new Error(failures.map(({ message }) => message).join('; '));
   }
 
-  async #apply(view: View): Promise<ReconcileOutcome & { readonly fact: object }> {
+  async #apply(
+    view: View,
+  ): Promise<ReconcileOutcome & { readonly fact: FactOf<typeof serversTopic> }> {
     const { runs = {}, uses = {}, isDnsInternal = false, version = '' } = view.servers ?? {};
     await writeIfChanged(this.#usedFile, '', 0o600);
     const [changes, failures]: [string[], ItemFailure[]] = [[], []];

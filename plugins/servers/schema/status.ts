@@ -1,7 +1,8 @@
 /** A host's desired servers, and the status that it publishes about them. */
+import { z } from 'zod';
 import type { ServerKind, Upstream } from '../schema.ts';
-
-export const serversTopic = 'servers';
+import { defineFact } from '../../../crdt/facts/topic.ts';
+import { optional, textOrEmpty, type Parsed } from '../../../crdt/shapes.ts';
 
 /** Contains only validated addresses and host names. */
 export interface DesiredServer {
@@ -34,9 +35,14 @@ declare module '../../api.ts' {
   }
 }
 
-export const serverStates = ['installing', 'starting', 'running', 'failed'] as const;
+const status = z.object({
+  state: z.enum(['installing', 'starting', 'running', 'failed']).catch('starting'),
+  reason: textOrEmpty.transform((text) => text.slice(0, 400)),
+});
+const server = optional(status);
 
-export interface ServerStatus {
-  readonly state: (typeof serverStates)[number];
-  readonly reason: string;
-}
+export type ServerStatus = Parsed<typeof status>;
+export const serversTopic = defineFact(
+  'servers',
+  z.object({ dns: server, time: server, mail: server, version: textOrEmpty }),
+);

@@ -1,11 +1,13 @@
 /** Sets this host's kernel parameters, and restores those that are no longer declared. */
+import { z } from 'zod';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { ItemFailure, Plugin, ReconcileOutcome } from '../../api.ts';
-import { readJson, writeIfChanged } from '../../shared/atomic-file.ts';
+import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { JsonStateFile } from '../../shared/state-file.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { conflict } from '../../shared/network-rules.ts';
 
 type Sysctl = Readonly<Record<'name' | 'value' | 'role', string>>;
 
@@ -16,19 +18,24 @@ declare module '../../api.ts' {
   }
 }
 
-/** The value that each parameter had before Trellis first set it. */
-type State = JsonStateFile<{ readonly originals: Readonly<Record<string, string>> }>;
-
 const bootFile = '/etc/sysctl.d/99-trellis-roles.conf';
+
+const sysctlsState = defineState({
+  name: 'sysctls.json',
+  /** The value that each parameter had before Trellis first set it. */
+  shape: z.object({ originals: z.record(z.string(), z.string()) }),
+  empty: { originals: {} },
+  ifDamaged: {
+    report: `kernel parameters that you remove from a role keep their values until the next reboot; check ${bootFile}`,
+  },
+});
+
+type State = StateFile<typeof sysctlsState.empty>;
 
 export const sysctlsPlugin: Plugin = {
   name: 'sysctls',
-  start({ stateDir }) {
-    const [path, empty] = [join(stateDir, 'sysctls.json'), { originals: {} }];
-    const state: State = new JsonStateFile(path, empty, {
-      ...empty,
-      ...(readJson(path) as object),
-    });
+  start(context) {
+    const state = new StateFile(sysctlsState, context);
     return Promise.resolve({
       reconcile: ({ sysctls = [] }) => reconcile(sysctls, state),
       stop: () => Promise.resolve(),
@@ -57,14 +64,8 @@ async function reconcile(sysctls: readonly Sysctl[], state: State): Promise<Reco
       if (first !== undefined) lines.push(`${name} = ${first.value}\n`);
     } catch (error) {
       const reason = `cannot set kernel parameter ${name}: ${reasonOf(error)}`;
-      const details = { reason, todo: "correct `sysctls` in the role's file" };
-      outcome.failures.push({
-        item: name,
-        code: 'CONFLICT',
-        message: reason,
-        details,
-        isTransient: false,
-      });
+      const failure = conflict(name, reason, "correct `sysctls` in the role's file");
+      outcome.failures.push({ ...failure, message: reason });
     }
   }
   if (lines.length === 0) await rm(bootFile, { force: true });

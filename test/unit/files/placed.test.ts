@@ -13,7 +13,7 @@ let context: PluginContext;
 
 beforeEach(() => {
   directory = fs.mkdtempSync(join(tmpdir(), 'trellis-placed-'));
-  context = { stateDir: join(directory, 'state') } as PluginContext;
+  context = { stateDir: join(directory, 'state'), reportDamage() {} } as unknown as PluginContext;
 });
 
 afterEach(() => fs.rmSync(directory, { recursive: true }));
@@ -120,7 +120,7 @@ describe('on hosts', () => {
     const path = join(directory, 'motd');
     const [published, missing]: [unknown[], string[]] = [[], ['key']];
     const secrets = { missing: () => missing, contentOf: () => Buffer.from('value') };
-    context = { ...context, secrets: secrets as never, publish: (fact) => published.push(fact) };
+    context = { ...context, secrets: secrets as never, publish: (_, fact) => published.push(fact) };
     const running = await filesPlugin().start(context);
     const follow = async (version: string) => {
       const file = fileOf(version, { content: { secrets: [{ name: 'key', version }] } });
