@@ -1,16 +1,22 @@
 /** Runs commands in a linked cluster, under a login that an operator of that cluster has made through this host. */
+import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import { asClusterError, ClusterError } from '../../daemon/errors.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { sessionOf, nodeOf } from '../../daemon/operations/member-access.ts';
-import type { Operation } from '../../daemon/operations/operation.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import commands from './commands.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
-import { uploadBlob } from './upload.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { publishedBlobs } from '../promotion/service.ts';
+import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import type { ClientLine } from '../../daemon/operations/wire.ts';
+import { base64 } from '../../daemon/trust/text-forms.ts';
+import { referencedBlobs } from '../docker/images/manifest.ts';
+import { callOf } from '../../daemon/operations/call.ts';
+import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 
 const loginsMax = 100;
 const loginCalls: ReadonlySet<string> = new Set(['operator/login', 'operator/enter']);
@@ -87,4 +93,30 @@ function blobsToSend(
   return typeof text === 'string'
     ? [...publishedBlobs(node)].filter((hash) => text.includes(hash))
     : [];
+}
+
+/** Sends an image or file of a change to a linked cluster, which may not download anything from this one. */
+async function uploadBlob(
+  context: OperationContext,
+  endpoint: Endpoint,
+  token: string | undefined,
+  root: Hash,
+): Promise<void> {
+  const { blobs, signal } = context;
+  const store = (hash: Hash, input?: AsyncIterable<ClientLine>): Promise<unknown> => {
+    const call = callOf('image/store', { hash, hasContent: input !== undefined });
+    return callEndpoint(endpoint, call, { signal, token, duplex: input ? { input } : null });
+  };
+  await ensureBlob(blobs, root, signal);
+  for (const hash of referencedBlobs(blobs, [root])) {
+    if (fieldsOf(await store(hash))['isStored'] === true) continue;
+    context.progress(`uploading ${hash.slice(0, 12)} to ${endpoint.link.name}`);
+    await store(hash, linesOf(await blobs.fetch(hash, { signal })));
+  }
+}
+
+async function* linesOf(path: string): AsyncGenerator<ClientLine> {
+  for await (const chunk of createReadStream(path))
+    yield { type: 'input', bytes: base64(chunk as Buffer) };
+  yield { type: 'end' };
 }

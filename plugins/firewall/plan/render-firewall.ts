@@ -15,14 +15,15 @@ import type {
   DesiredHostPort,
   DesiredInside,
   FirewallMember,
+  Destination,
 } from '../schema/desired.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import { callersOf } from './callers.ts';
 import { isChosen, numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { portRules } from './port-rules.ts';
-import { outgoingOf } from './outgoing.ts';
 import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import { serverPorts } from '../../servers/schema.ts';
 
 export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = around;
@@ -163,4 +164,21 @@ function hostPortsOf({ settings, hosts, self }: FirewallInputs): readonly Desire
 function formatScope(scope: string): string {
   if (scope === 'all') return 'all hosts';
   return scope.startsWith('host ') ? 'this host' : scope;
+}
+
+/** Derives a host's restrictions on outgoing traffic, and the servers that it must still reach. */
+function outgoingOf({ self, document, committed }: RenderContext): DesiredFirewall['outgoing'] {
+  const { deny = [], allow = [], role: exempt = [] } = document.outgoing ?? {};
+  if (deny.length === 0) return undefined;
+  const roles = committed.inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
+  if (exempt.some((role) => roles.includes(role))) return undefined;
+  const isShared = true;
+  const exceptions: Destination[] = document.syslogUpstream ? [document.syslogUpstream] : [];
+  for (const { address } of committed.inputs.roles)
+    if (address !== undefined) exceptions.push({ host: address, isShared });
+  for (const { kind, role, local, upstream } of document.servers ?? []) {
+    for (const host of local) exceptions.push({ host, port: serverPorts[kind].port, isShared });
+    if (role !== null && roles.includes(role)) exceptions.push(...upstream);
+  }
+  return { limits: { deny, allow }, exceptions };
 }
