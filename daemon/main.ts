@@ -20,10 +20,11 @@ import { loginLinkLines } from './operations/operators/format-login-link.ts';
 import { resolvePaths } from './paths.ts';
 import { systemRandom } from './random.ts';
 import { surviveStrayErrors } from './net/stray-errors.ts';
-import { readinessNotifier } from './systemd-notify.ts';
 import { freeKeysFile } from './trust/recovery.ts';
 import { version } from './version.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
+import type { Log } from './ports.ts';
+import { programOutput } from '../plugins/shared/start-program.ts';
 
 const usage = `trellis daemon: Run this host's daemon in the foreground
 
@@ -259,4 +260,19 @@ try {
   if (isJournalStream(2)) process.stderr.write(formatJournalLine('error', message, { stack }));
   else process.stderr.write(stack === undefined ? `${message}\n` : `${message}\n${stack}\n`);
   process.exit(errorTable[failure.code].exit);
+}
+
+/**
+ * Returns the function that reports readiness with systemd's own tool, because Node cannot write to a Unix datagram
+ * socket. Removes NOTIFY_SOCKET from `env`, so that other child processes do not use it.
+ */
+function readinessNotifier(env: NodeJS.ProcessEnv, log: Log): () => void {
+  const unitEnv = { ...env };
+  delete env['NOTIFY_SOCKET'];
+  return () => {
+    if (unitEnv['NOTIFY_SOCKET'] === undefined) return;
+    void programOutput('systemd-notify', ['--ready'], { env: unitEnv }).then(({ code, stderr }) => {
+      if (code !== 0) log.error('daemon.notify-failed', { reason: stderr || `exit code ${code}` });
+    });
+  };
 }

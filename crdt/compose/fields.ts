@@ -4,7 +4,6 @@
  */
 import { formatDuration } from '../durations.ts';
 import { imageOf } from './build.ts';
-import { capabilitiesOf } from './capabilities.ts';
 import { carriedFilesOf } from './secrets-and-configs.ts';
 import { commandsOf } from './command.ts';
 import { environmentOf, fromFiles } from './environment.ts';
@@ -12,7 +11,6 @@ import { durationMs, healthOf } from './health.ts';
 import { warnOfIgnoredInService } from './ignored-in-service.ts';
 import { limitFields, limitsOf } from './limits.ts';
 import { modeFields, modesOf } from './namespaces.ts';
-import { nameServiceFields, nameServiceOf } from './dns.ts';
 import { networksOf } from './networks.ts';
 import { extensionKey } from './parse-file.ts';
 import { orderOf } from './depends-on.ts';
@@ -24,13 +22,12 @@ import {
   type DesiredFields,
   type ServiceReading,
 } from './reading.ts';
-import { restartOf } from './restart.ts';
 import { parseDockerSize } from './docker-size.ts';
 import { warnOfTemplates } from './swarm-templates.ts';
 import { warnOfUnreadable } from './unreadable-files.ts';
 import { updateOf } from './update.ts';
 import { volumesOf } from './volumes.ts';
-import { nodeAt } from './nodes.ts';
+import { nodeAt, textsOf, textIn } from './nodes.ts';
 
 interface Reader {
   readonly fields: readonly string[];
@@ -67,7 +64,7 @@ const readers: readonly Reader[] = [
   { fields: ['healthcheck'], read: healthOf },
   { fields: ['networks', 'hostname', 'domainname', 'container_name'], read: networksOf },
   { fields: modeFields, read: modesOf },
-  { fields: nameServiceFields, read: nameServiceOf },
+  { fields: ['dns', 'dns_search', 'dns_opt', 'extra_hosts'], read: nameServiceOf },
   { fields: hostAccessFields, read: hostAccessOf },
   single('user', 'user', text),
   single('group_add', 'groupAdd', (service, field) => unlessEmpty(service.texts(field))),
@@ -236,4 +233,116 @@ function logging(service: ServiceReading): DesiredFields {
     logSize: logSize ?? undefined,
     logFiles: maxFile === undefined ? undefined : Number(maxFile),
   };
+}
+
+/** Reads a container's name resolution settings: `dns`, `dns_search`, `dns_opt` and `extra_hosts`. */
+function nameServiceOf(service: ServiceReading): DesiredFields {
+  return {
+    dns: unlessEmpty(service.texts('dns')),
+    dnsSearch: unlessEmpty(service.texts('dns_search')),
+    dnsOptions: unlessEmpty(service.texts('dns_opt')),
+    extraHosts: extraHosts(service),
+  };
+}
+
+/** Reads `extra_hosts` as `NAME=ADDRESS`, `NAME:ADDRESS` or a map. IPv6 addresses may be in brackets. */
+function extraHosts(service: ServiceReading): Readonly<Record<string, string>> | undefined {
+  const node = service.node('extra_hosts');
+  if (node === undefined) return undefined;
+  const hosts = new Map<string, string>();
+  const add = (name: string, addresses: readonly string[]): void => {
+    const [address = '', ...others] = addresses.map((one) => one.replace(/^\[(.*)\]$/, '$1'));
+    if (others.length > 0 || hosts.has(name))
+      service.fieldWarning(
+        'extra_hosts',
+        `has several addresses for ${name}: only the first is used`,
+      );
+    if (!hosts.has(name)) hosts.set(name, address);
+  };
+  if (node.kind === 'map') for (const { key, value } of node.entries) add(key, textsOf(value));
+  else
+    for (const text of service.texts('extra_hosts') ?? []) {
+      const [, name, address] = /^([^=:]+)[=:](.+)$/.exec(text) ?? [];
+      if (name === undefined || address === undefined)
+        service.error(node, 'extra_hosts', `${JSON.stringify(text)} is not NAME=ADDRESS`);
+      else add(name.trim(), [address.trim()]);
+    }
+  return unlessEmpty(Object.fromEntries(hosts));
+}
+
+const restartsMax = 9_999;
+
+/**
+ * Reads `restart`, falling back to `deploy.restart_policy`. Without either, a process that exits successfully is
+ * considered done, and it is restarted after an error, a reboot or a failover. This suits both one-off jobs and
+ * services whose author forgot to set a policy.
+ */
+function restartOf(service: ServiceReading): DesiredFields {
+  const declared = service.text('restart') ?? '';
+  const text = declared === '' ? restartPolicyOf(service) : declared;
+  const [, times] = /^on-failure(?::(\d+))?$/.exec(text) ?? [];
+  if (['always', 'unless-stopped'].includes(text)) return {};
+  if (text === '' || text === 'on-failure' || times === '0') return { restart: 'on-error' };
+  if (Number(times) > restartsMax) {
+    const words = `allows at most ${restartsMax} retries; use on-failure without a number for unlimited retries`;
+    return service.fieldError('restart', words) ?? {};
+  }
+  if (times !== undefined) return { restart: `on-error:${times}` };
+  if (text === 'no' || text === 'false') return { restart: 'never' };
+  const at = service.at(declared === '' ? 'deploy' : 'restart');
+  service.error(at, 'restart', 'must be no, always, unless-stopped or on-failure[:TIMES]');
+  return {};
+}
+
+/** Converts `deploy.restart_policy` to the equivalent `restart` value, or '' if it is not set. */
+function restartPolicyOf(service: ServiceReading): string {
+  const policy = service.deploy('restart_policy');
+  if (policy === undefined) return '';
+  const known = ['condition', 'delay', 'max_attempts', 'window'];
+  service.fieldsIn(policy, 'deploy.restart_policy', known);
+  const condition = textIn(policy, 'condition') ?? 'any';
+  const times = textIn(policy, 'max_attempts');
+  const words: Readonly<Record<string, string>> = { any: 'always', none: 'no' };
+  if (condition !== 'on-failure') return words[condition] ?? condition;
+  return times === undefined || times === '0' ? condition : `${condition}:${times}`;
+}
+
+/** The capabilities that Docker gives every container. Source: `DefaultCapabilities` in moby's oci/caps package. */
+const defaultCapabilities: readonly string[] = [
+  'AUDIT_WRITE',
+  'CHOWN',
+  'DAC_OVERRIDE',
+  'FOWNER',
+  'FSETID',
+  'KILL',
+  'MKNOD',
+  'NET_BIND_SERVICE',
+  'NET_RAW',
+  'SETFCAP',
+  'SETGID',
+  'SETPCAP',
+  'SETUID',
+  'SYS_CHROOT',
+];
+
+/**
+ * Reads `cap_add` and `cap_drop`. Adding one of Docker's default capabilities only removes it from the drop list,
+ * expanding `ALL` if necessary. Adding any other capability grants privileges on the host.
+ */
+function capabilitiesOf(service: ServiceReading): DesiredFields {
+  const added = (service.texts('cap_add') ?? []).map(capabilityName);
+  const privileged = added.filter((name) => !defaultCapabilities.includes(name));
+  const dropped = service.texts('cap_drop')?.map((name) => name.toUpperCase());
+  const capAdd = unlessEmpty(privileged);
+  if (dropped === undefined || added.length === 0) return { capDrop: unlessEmpty(dropped), capAdd };
+  const isAll = dropped.some((name) => capabilityName(name) === 'ALL');
+  const lost = (isAll ? defaultCapabilities : dropped).filter(
+    (name) => !added.includes(capabilityName(name)),
+  );
+  return { capDrop: unlessEmpty(lost), capAdd };
+}
+
+/** Normalizes a capability name: 'CAP_NET_RAW' and 'net_raw' both become 'NET_RAW'. */
+function capabilityName(name: string): string {
+  return name.toUpperCase().replace(/^CAP_/, '');
 }

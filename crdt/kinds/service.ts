@@ -30,12 +30,12 @@ import { settingFields } from './settings.ts';
 import { runForm, timeZoneForm } from './run.ts';
 import { givenForm, mountsForm, plannedForm, reloadForm } from './service-files.ts';
 import { updateForm } from './update.ts';
-import { windowForm } from './window.ts';
 import { secretsField } from './secret.ts';
 import { isHostAddress } from '../addresses/host-address.ts';
 import { dependsOn, type DependencySpec } from './depends-on.ts';
 import { scaleForm } from './scale.ts';
 import type { ServiceFields } from '../plugin-schema.ts';
+import { formatWindows, isWindowText, parseWindows } from '../window-text.ts';
 
 /** A service as the user defined it. Omitted fields have their defaults. A complete `Service` is also a valid spec. */
 export interface ServiceSpec
@@ -141,6 +141,18 @@ const relocatable: Form<NonNullable<Service['relocatable']>> = {
     return choice(node, path, errors, ['yes', 'no', 'careful'] as const);
   },
 };
+
+/** Defines a service's `window` field: one maintenance window or a list of them. */
+const windowForm: Form<string> = oneLeaf<string>({
+  type: "a time range such as 'Sun 02:00-05:00 Europe/Berlin', or a list of them",
+  schema: { type: ['string', 'array'], items: { type: 'string' } },
+  read: (node, path, errors) => {
+    const texts = node.kind === 'list' ? node.items.map(valueOf) : [valueOf(node)];
+    const spans = parseWindows(texts.map(String).join(';'));
+    return 'fault' in spans ? reportInvalid(node, path, errors, spans.fault) : formatWindows(spans);
+  },
+  isGood: isWindowText,
+});
 
 function readVariables(
   node: FileNode,
