@@ -133,7 +133,7 @@ async function start(
     onState: () => observer.changed(),
   });
   observer.start();
-  const stopWatch = parts.volumes.watchData(parts.onChange);
+  void parts.volumes.watchData(parts.onChange);
   return {
     runtime: runtimeOf(parts),
     facts: () => observer.fact(),
@@ -163,11 +163,7 @@ async function start(
       return await parts.containers.reconcile(desired, signal);
     },
     stop: async () => {
-      stopWatch();
-      parts.images.stop();
-      parts.containers.exclusive.stopTimers();
-      parts.containers.stop();
-      await Promise.all([engine.stop(), parts.registry.close(), observer.stop()]);
+      await Promise.all([engine.stop(), parts.registry.close(), observer.settled()]);
     },
     purge: (signal) => purge(parts, signal),
   };
@@ -191,7 +187,7 @@ async function open(
     ...base,
     images: imagesOf({ ...base, registry, repository }),
     volumes: new Volumes(base),
-    hosts: new HostsFiles(stateDir),
+    hosts: new HostsFiles(context),
   };
   const labels = new SelinuxLabels({ engine, log });
   const gates = new Gates();
@@ -201,7 +197,7 @@ async function open(
     lastWords: (id) => lastOutput(engine, id),
     wallMs: () => context.clock.wallMs(),
     onChange,
-    own: new IntendedStops(join(stateDir, 'own-ends.json'), context),
+    own: new IntendedStops(context),
   });
   const shared: BaseParts = {
     ...resources,

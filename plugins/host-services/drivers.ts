@@ -6,6 +6,7 @@ import { reasonOf } from '../shared/reason.ts';
 import { mustRunTool } from '../shared/tools.ts';
 import { hasSystemd } from '../shared/unit.ts';
 import type { Reason } from '../../crdt/reason.ts';
+import type { PluginContext } from '../api.ts';
 
 export interface Observed extends Pick<InstanceFact, 'state' | 'address'> {
   readonly reason?: Reason;
@@ -20,9 +21,9 @@ export interface Driver {
   release(): Promise<void>;
 }
 
-export function driverFor(image: string): Driver {
+export function driverFor(image: string, clock: PluginContext['clock']): Driver {
   const { kind, target } = hostServiceOf(image)!;
-  return kind === 'systemd' ? unitDriver(target) : externalDriver(target);
+  return kind === 'systemd' ? unitDriver(target) : externalDriver(target, clock);
 }
 
 function missing(text: string): Observed {
@@ -51,17 +52,10 @@ function unitDriver(unit: string): Driver {
       if ((await show())['UnitFileState'] !== 'enabled') await control('stop');
     },
     inspect: async (isEnabled) => {
-      const {
-        LoadState,
-        ActiveState,
-        SubState,
-        Result,
-        InvocationID: run = '',
-        Job,
-      } = await show();
+      const { LoadState, ActiveState, SubState, Result, InvocationID, Job } = await show();
       if (LoadState === undefined) return missing('systemd is not running');
       if (LoadState !== 'loaded') return missing(`systemd cannot load ${unit} (${LoadState})`);
-      const found = { run, address: null };
+      const found = { run: InvocationID ?? '', address: null };
       const isUp = ActiveState === 'active' || ActiveState === 'reloading';
       if (!isEnabled)
         return {
@@ -80,7 +74,7 @@ function unitDriver(unit: string): Driver {
 
 const resolveEveryMs = 10_000;
 
-function externalDriver(host: string): Driver {
+function externalDriver(host: string, clock: PluginContext['clock']): Driver {
   let observed = missing(`cannot resolve ${host}`);
   let dueMs = 0;
   const resolve = async (): Promise<Observed> => {
@@ -96,14 +90,14 @@ function externalDriver(host: string): Driver {
     release: () => Promise.resolve(),
     inspect: async (isEnabled) => {
       if (!isEnabled) return { state: 'exited', address: null, run: '' };
-      if (performance.now() < dueMs) return observed;
+      if (clock.monotonicMs() < dueMs) return observed;
       // The last address stays in use during a DNS outage.
       observed = await resolve().catch((error: unknown) =>
         observed.address === null
           ? missing(`cannot resolve ${host}: ${reasonOf(error)}`)
           : observed,
       );
-      dueMs = performance.now() + resolveEveryMs;
+      dueMs = clock.monotonicMs() + resolveEveryMs;
       return observed;
     },
   };

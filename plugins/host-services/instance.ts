@@ -25,7 +25,7 @@ export class HostInstance {
 
   constructor(applied: DesiredInstance, clock: PluginContext['clock'], prober: Prober) {
     this.applied = applied;
-    this.driver = driverFor(applied.image);
+    this.driver = driverFor(applied.image, clock);
     this.#clock = clock;
     this.#prober = prober;
     this.#sinceMs = clock.wallMs();
@@ -57,7 +57,7 @@ export class HostInstance {
   async #replace(desired: DesiredInstance): Promise<void> {
     const isTried = desired.replacement !== undefined && desired.isFormer !== true;
     if (desired.image !== this.applied.image) {
-      const next = driverFor(desired.image);
+      const next = driverFor(desired.image, this.#clock);
       const { reason } = await next.inspect(true);
       // A mistyped name must not stop what works.
       if (

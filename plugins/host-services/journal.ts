@@ -1,13 +1,13 @@
 /** Serves `trellis logs` for systemd units. The container ID of a service without a container is its `image`. */
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { hostServiceOf } from '../../crdt/containers/host-services.ts';
-import { PluginError } from '../api.ts';
 import type { ContainerRuntime, OutputLine } from '../container-runtime.ts';
 import { timestampFromMs, timestampFromSeconds } from '../shared/timestamps.ts';
 import { hasSystemd } from '../shared/unit.ts';
 import { mustRunTool } from '../shared/tools.ts';
+import { startProgram } from '../shared/start-program.ts';
+import { conflict } from '../docker/engine/errors.ts';
 
 type LogOptions = Parameters<ContainerRuntime['logs']>[1];
 
@@ -32,11 +32,7 @@ export function withJournal(runtime: ContainerRuntime): ContainerRuntime {
     startedAt: async (id) => (isContainerId(id) ? await runtime.startedAt(id) : null),
     exec: async (id, options) => {
       if (isContainerId(id)) return await runtime.exec(id, options);
-      const [reason, todo] = [
-        `${id} has no container`,
-        'run the command on a host with `trellis task run`',
-      ];
-      throw new PluginError('CONFLICT', { reason, todo }, reason);
+      throw conflict(`${id} has no container`, 'run the command on a host with `trellis task run`');
     },
   };
 }
@@ -78,7 +74,7 @@ async function* read(
     '--output-fields=MESSAGE',
     ...flags,
   ];
-  const child = spawn('journalctl', args, { stdio: ['ignore', 'pipe', 'ignore'] });
+  const { child } = startProgram('journalctl', args, { stdio: ['ignore', 'pipe', 'ignore'] });
   await once(child, 'spawn');
   try {
     for await (const line of createInterface({ input: child.stdout, signal })) {

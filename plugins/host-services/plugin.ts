@@ -1,6 +1,6 @@
 /** Adds systemd units and external servers to the docker plugin, so that the daemon sees one list of instances. */
 import { isContainer } from '../../crdt/containers/host-services.ts';
-import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import { type InstancesFact, instancesTopic } from '../../crdt/facts/instances-fact.ts';
 import type { Plugin } from '../api.ts';
 import type { RunningDocker } from '../docker/plugin.ts';
 import { withJournal } from './journal.ts';
@@ -17,7 +17,7 @@ export function withHostServices(plugin: Plugin<RunningDocker>): Plugin<RunningD
         const others = containers.instances.filter(
           (one) => !own.some(({ instance }) => instance === one.instance),
         );
-        context.publish('docker', { ...containers, instances: [...others, ...own] });
+        context.publish(instancesTopic, { ...containers, instances: [...others, ...own] });
       };
       const supervisor = new Supervisor(context, () => {
         containers &&= { ...containers, atMs: context.clock.wallMs() };

@@ -1,37 +1,53 @@
 /** Polls this host's services that have no container, and keeps them in their desired state. Without any, it is idle. */
-import { join } from 'node:path';
 import { isContainer } from '../../crdt/containers/host-services.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView, PluginContext } from '../api.ts';
-import { readJson } from '../shared/atomic-file.ts';
 import { reasonOf } from '../shared/reason.ts';
-import { JsonStateFile } from '../shared/state-file.ts';
 import { Prober } from '../docker/status/health.ts';
 import { HostInstance } from './instance.ts';
+import { z } from 'zod';
+import { defineState, StateFile } from '../shared/state.ts';
 
 const pollMs = 1_000;
+
+/** The fields of an instance that are used before the first desired state arrives. */
+const usedFields = z.object({
+  instance: z.string(),
+  image: z.string().refine((image) => !isContainer({ image })),
+  ports: z.array(z.object({})),
+});
+
+const appliedState = defineState({
+  name: 'host-services.json',
+  shape: z.object({
+    applied: z.array(z.custom<DesiredInstance>((one) => usedFields.safeParse(one).success)),
+  }),
+  empty: { applied: [] },
+  ifDamaged: {
+    report:
+      'systemd units of services that were recently changed, moved or removed may need a manual restart or stop',
+  },
+});
 
 export class Supervisor {
   /** False until the instances that were running before this daemon started have been checked. */
   isSettled: boolean;
   readonly #context: PluginContext;
   readonly #onChange: () => void;
-  readonly #state: JsonStateFile<{ readonly applied: readonly DesiredInstance[] }>;
+  readonly #state: StateFile<typeof appliedState.empty>;
   readonly #prober: Prober;
   readonly #instances = new Map<string, HostInstance>();
   #view: DesiredView | null = null;
   #facts: readonly InstanceFact[] = [];
-  #timer: NodeJS.Timeout | null = null;
+  #isScheduled = false;
   #polling: Promise<void> = Promise.resolve();
-  #isStopped = false;
 
   constructor(context: PluginContext, onChange: () => void) {
     this.#context = context;
     this.#onChange = onChange;
-    const [path, empty] = [join(context.stateDir, 'host-services.json'), { applied: [] }];
-    this.#state = new JsonStateFile(path, empty, { ...empty, ...(readJson(path) as object) });
+    this.#state = new StateFile(appliedState, context);
     // The next poll reports a change of health.
-    this.#prober = new Prober({ clock: context.clock, onChange: () => undefined });
+    this.#prober = new Prober(context, () => undefined);
     for (const one of this.#state.now.applied) this.#add(one);
     this.isSettled = this.#instances.size === 0;
   }
@@ -50,9 +66,6 @@ export class Supervisor {
   }
 
   async stop(): Promise<void> {
-    this.#isStopped = true;
-    clearTimeout(this.#timer ?? undefined);
-    this.#prober.stop();
     await this.#polling;
   }
 
@@ -74,18 +87,14 @@ export class Supervisor {
   }
 
   #schedule(delayMs: number): void {
-    if (
-      this.#isStopped ||
-      this.#timer !== null ||
-      this.#instances.size + this.#desired().length === 0
-    )
-      return;
-    this.#timer = setTimeout(() => {
+    if (this.#isScheduled || this.#instances.size + this.#desired().length === 0) return;
+    this.#isScheduled = true;
+    this.#context.timers.after(delayMs, () => {
       this.#polling = this.#poll().finally(() => {
-        this.#timer = null;
+        this.#isScheduled = false;
         this.#schedule(pollMs);
       });
-    }, delayMs);
+    });
   }
 
   async #poll(): Promise<void> {

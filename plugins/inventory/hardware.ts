@@ -7,9 +7,10 @@ import {
   noteGap,
   readDiskSpace,
   readSourceFile,
-  withinMs,
   readValue,
   type Source,
+  inTime,
+  type TimedSource,
 } from './source.ts';
 
 const filesystemsMax = 32;
@@ -30,7 +31,7 @@ export const localKinds = new Set([
   'reiserfs',
 ]);
 
-export async function readCpu(source: Source): Promise<InventoryFact['cpu']> {
+export async function readCpu(source: TimedSource): Promise<InventoryFact['cpu']> {
   const info = (await readSourceFile(source, 'proc/cpuinfo', true)) ?? '';
   const count = [...info.matchAll(/^processor\s*:/gm)].length;
   const model = /^(?:model name|Model|Hardware)\s*:\s*(.+)$/m.exec(info)?.[1]?.trim() ?? '';
@@ -50,11 +51,11 @@ export async function readCpu(source: Source): Promise<InventoryFact['cpu']> {
  * (many ARM boards).
  */
 async function packagedCpu(
-  source: Source,
+  source: TimedSource,
 ): Promise<{ physicalCores: number; model: string } | null> {
   try {
     const { cpu } = await import('systeminformation');
-    const { manufacturer, brand, physicalCores } = await withinMs(2_000, cpu(), 'cpu');
+    const { manufacturer, brand, physicalCores } = await inTime(source.timers, cpu(), 'cpu');
     return { physicalCores, model: `${manufacturer} ${brand}`.trim() };
   } catch (error) {
     noteGap(source, 'cpu', error);
@@ -92,7 +93,7 @@ export async function readDisks(source: Source): Promise<InventoryFact['disks']>
   return (await Promise.all(disks)).filter(({ sizeBytes }) => sizeBytes > 0);
 }
 
-export async function readFilesystems(source: Source): Promise<InventoryFact['filesystems']> {
+export async function readFilesystems(source: TimedSource): Promise<InventoryFact['filesystems']> {
   const mounts = await readMounts(source);
   const seen = new Set<string>();
   const local = mounts.filter(({ device, mount, type }) => {
@@ -112,7 +113,7 @@ export async function readFilesystems(source: Source): Promise<InventoryFact['fi
 
 /** Returns the file system that contains `dir`, which may not exist yet. */
 export async function readStateDisk(
-  source: Source,
+  source: TimedSource,
   dir: string,
 ): Promise<InventoryFact['stateDisk']> {
   const mounts = await readMounts(source);

@@ -6,11 +6,11 @@
  * seconds.
  */
 import { existsSync } from 'node:fs';
-import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
+import { type InventoryFact, inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 import type { Plugin, PluginContext, RunningPlugin, PluginKey } from '../api.ts';
 import { readCpu, readDisks, readFilesystems, readMemory, readStateDisk } from './hardware.ts';
 import { readInterfaces } from './network.ts';
-import { readValue, type Source, withinMs, noteGap } from './source.ts';
+import { readValue, noteGap, inTime, type TimedSource } from './source.ts';
 import {
   readBootId,
   readHostname,
@@ -69,11 +69,6 @@ export class RunningInventory implements RunningPlugin {
     this.#config = config;
   }
 
-  /** Returns the latest inventory, or null until the first one is complete. */
-  current(): InventoryFact | null {
-    return this.#current;
-  }
-
   /** Collects and publishes the inventory now. Concurrent calls share one scan. */
   rescan(): Promise<InventoryFact> {
     this.#running ??= this.#take().finally(() => (this.#running = null));
@@ -104,11 +99,11 @@ export class RunningInventory implements RunningPlugin {
   async purge(): Promise<void> {}
 
   async #take(): Promise<InventoryFact> {
-    const taken = await takeInventory(this.#config, this.#context.clock);
+    const taken = await takeInventory(this.#config, this.#context);
     this.#current = taken;
     this.#takenAtMs = this.#context.clock.monotonicMs();
     if (taken.gaps.length > 0) this.#context.log.warn('inventory.gaps', { gaps: taken.gaps });
-    this.#context.publish('inventory', taken);
+    this.#context.publish(inventoryTopic, taken);
     return taken;
   }
 }
@@ -116,9 +111,9 @@ export class RunningInventory implements RunningPlugin {
 /** Collects the complete inventory. Anything that cannot be read is listed in `gaps`. */
 async function takeInventory(
   config: InventoryConfig,
-  clock: PluginContext['clock'],
+  { clock, timers }: PluginContext,
 ): Promise<InventoryFact> {
-  const source: Source = { root: config.sysroot, gaps: [] };
+  const source: TimedSource = { root: config.sysroot, gaps: [], timers };
   const machine = await allFields({
     hostname: readHostname(source),
     cpu: readCpu(source),
@@ -142,10 +137,10 @@ async function takeInventory(
   return { v: 1, takenAtWallMs: clock.wallMs(), ...machine, ...state, gaps: source.gaps };
 }
 
-async function disksWithContents(source: Source): Promise<InventoryFact['disks']> {
+async function disksWithContents(source: TimedSource): Promise<InventoryFact['disks']> {
   const disks = await readDisks(source);
   if (source.root !== '/') return disks;
-  const listed = await withinMs(2_000, listBlockDevices(), 'lsblk').catch((error: unknown) =>
+  const listed = await inTime(source.timers, listBlockDevices(), 'lsblk').catch((error: unknown) =>
     noteGap(source, 'disks', error),
   );
   return disks.map((disk) => {

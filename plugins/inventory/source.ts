@@ -6,12 +6,15 @@
 import { readFile, readdir, statfs } from 'node:fs/promises';
 import path from 'node:path';
 import { reasonOf } from '../shared/reason.ts';
+import type { Timers } from '../timers.ts';
 
 export interface Source {
   /** The root directory: '/' or a test fixture. */
   readonly root: string;
   readonly gaps: string[];
 }
+
+export type TimedSource = Source & { readonly timers: Timers };
 
 const fileBytesMax = 256 << 10;
 const gapsMax = 16;
@@ -64,10 +67,10 @@ export interface DiskSpace {
  * Returns a file system's total and free space, or null after two seconds. A network file system whose server is down
  * would block forever.
  */
-export async function readDiskSpace(source: Source, mount: string): Promise<DiskSpace | null> {
+export async function readDiskSpace(source: TimedSource, mount: string): Promise<DiskSpace | null> {
   try {
     const asked = statfs(path.join(source.root, mount));
-    const { bsize, blocks, bavail } = await withinMs(2_000, asked, `statfs ${mount}`);
+    const { bsize, blocks, bavail } = await inTime(source.timers, asked, `statfs ${mount}`);
     return { totalBytes: bsize * blocks, freeBytes: bsize * bavail };
   } catch (error) {
     noteGap(source, mount, error);
@@ -79,15 +82,14 @@ export async function readDiskSpace(source: Source, mount: string): Promise<Disk
  * Rejects if `promise` takes too long, without canceling it. Two consecutive timers are used: after the host stalls, an
  * overdue timer fires before results that are already waiting, and the second timer gives those results time to arrive.
  */
-export async function withinMs<T>(limitMs: number, promise: Promise<T>, what: string): Promise<T> {
-  let timer: NodeJS.Timeout | undefined;
-  const limit = new Promise<never>((_, reject) => {
-    const end = (): void => reject(new Error(`${what}: timed out after ${limitMs} ms`));
-    timer = setTimeout(() => (timer = setTimeout(end, limitMs / 2)), limitMs / 2);
-  });
-  try {
-    return await Promise.race([promise, limit]);
-  } finally {
-    clearTimeout(timer);
-  }
+export async function inTime<T>(
+  timers: Timers,
+  promise: Promise<T>,
+  what: string,
+  limitMs = 2_000,
+): Promise<T> {
+  const fail = (): never => {
+    throw new Error(`${what}: timed out after ${limitMs} ms`);
+  };
+  return await timers.within(limitMs / 2, promise, () => timers.within(limitMs / 2, promise, fail));
 }

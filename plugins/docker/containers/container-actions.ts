@@ -103,7 +103,10 @@ export class ContainerActions {
       );
     } catch (error) {
       if (!isLeftoverTaskError(error)) throw error;
-      await terminateProcesses(old.id, { graceMs: stopGraceMs });
+      await terminateProcesses(old.id, {
+        graceMs: stopGraceMs,
+        timers: this.#parts.context.timers,
+      });
       await this.#create(instance, view, { old });
       return `recreated ${containerName} (the engine could not restart the container after it was killed)`;
     }

@@ -16,7 +16,7 @@ import { IncomingInstances } from '../rollout/incoming-instances.ts';
 import { Departures } from '../rollout/departures.ts';
 import { Drains } from '../rollout/drains.ts';
 import { Drift } from './drift.ts';
-import { orAbort, pause } from '../engine/engine.ts';
+import { orAbort } from '../engine/engine.ts';
 import { unreachable, failureReason } from '../engine/errors.ts';
 import { Exclusive } from '../exclusive/exclusive.ts';
 import { InPlaceReplacement } from '../rollout/in-place.ts';
@@ -76,8 +76,6 @@ export class Containers {
   readonly #replacement: Replacement;
   readonly #drains: Drains;
   readonly #reloads: Reloads;
-  /** Aborts the replacements, drains and reloads in progress, which a restarted daemon resumes. */
-  #stopping = new AbortController();
 
   constructor(parts: BaseParts) {
     const { context } = parts;
@@ -96,7 +94,6 @@ export class Containers {
       situations: this.situations,
       lifecycle: this.#lifecycle,
       traffic: new Traffic(parts),
-      stopping: () => this.#stopping.signal,
     };
     this.#faults = new ContainerFailures(shared);
     this.joined = new SharedNamespaces(context);
@@ -160,19 +157,10 @@ export class Containers {
     await Promise.all([...this.#tasks.busy()].map((one) => this.#tasks.whenFree(one)));
   }
 
-  /** Aborts long-running work and leaves all containers as they are. */
-  stop(): void {
-    this.#stopping.abort();
-    this.#stopping = new AbortController();
-    this.arrivals.stop();
-    this.departures.stop();
-  }
-
   /** Removes all containers managed by Trellis. Rejects if one cannot be removed. */
   async purge(signal: AbortSignal): Promise<void> {
-    this.stop();
-    await Promise.race([this.#waitForAbortedWork(), pause(lateWorkMsMax, signal)]);
-    const { self } = this.#parts.context;
+    const { self, timers } = this.#parts.context;
+    await Promise.race([this.#waitForAbortedWork(), timers.pause(lateWorkMsMax, signal)]);
     const ours = (await listContainers(this.#parts.engine)).filter(
       ({ labels }) => isOurs(labels, self) || isPreRolloutContainer(labels, self),
     );
@@ -237,10 +225,8 @@ export class Containers {
     const pass = { view, containers, batch, isBusy };
     const work = this.#startTasks(pass, hosts).then(() => this.#finishHosts(hosts, batch));
     const files = this.#reloads.look(pass, batch, isBusy);
-    await Promise.race([
-      Promise.all([work, files]),
-      pause(this.#parts.config.reconcileWaitMs, signal),
-    ]);
+    const late = context.timers.pause(this.#parts.config.reconcileWaitMs, signal);
+    await Promise.race([Promise.all([work, files]), late]);
   }
 
   /**
@@ -323,6 +309,7 @@ export class Containers {
     for (const obstacle of foreign) this.#faults.reportForeign(obstacle, batch);
     this.#faults.reportStrays(strays, batch);
     batch.failures.push(...unpublishedPorts(wanted, containers));
+    batch.failures.push(...this.#parts.turns.failures(view));
     batch.failures.push(...this.drift.failures(view.instances, containers));
     return due;
   }

@@ -5,7 +5,10 @@
  */
 import type { PluginContext } from '../../api.ts';
 import { WriteQueue } from '../queues.ts';
-import { StateFile } from '../state-files.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { listOf } from '../../../crdt/shapes.ts';
 
 interface IntendedStop {
   /** The latest time at which the container was known to be stopped. */
@@ -14,20 +17,26 @@ interface IntendedStop {
   readonly isOver: boolean;
 }
 
+const stopsState = defineState({
+  name: 'own-ends.json',
+  shape: z.object({ v: formatVersion, containers: listOf(z.string()) }),
+  empty: { v: 1, containers: [] },
+  ifDamaged: 'recompute',
+});
+
 export class IntendedStops {
-  readonly #file: StateFile;
+  readonly #file: StateFile<typeof stopsState.empty>;
   readonly #writes: WriteQueue;
   readonly #clock: PluginContext['clock'];
   /** The intended stops by container ID, with at most one entry per Trellis container. */
   readonly #ends = new Map<string, IntendedStop>();
   #isForgotten = false;
 
-  constructor(path: string, context: Pick<PluginContext, 'clock' | 'log'>) {
-    this.#file = new StateFile(path, 'containers');
+  constructor(context: Pick<PluginContext, 'clock' | 'log' | 'stateDir'>) {
+    this.#file = new StateFile(stopsState, context);
     this.#writes = new WriteQueue(context.log, 'docker.own-ends-not-kept');
     this.#clock = context.clock;
-    for (const id of this.#file.readList())
-      if (typeof id === 'string') this.#ends.set(id, { atMs: 0, isOver: false });
+    for (const id of this.#file.now.containers) this.#ends.set(id, { atMs: 0, isOver: false });
   }
 
   /** Call this before Trellis stops a container. Its exits count as intended until its next start. */
@@ -69,9 +78,8 @@ export class IntendedStops {
 
   #write(): void {
     if (this.#isForgotten) return;
-    void this.#writes.add(() =>
-      this.#file.write([...this.#ends.keys()].filter((id) => this.isExpected(id))),
-    );
+    const containers = [...this.#ends.keys()].filter((id) => this.isExpected(id));
+    void this.#writes.add(() => this.#file.save({ containers }));
   }
 
   /**

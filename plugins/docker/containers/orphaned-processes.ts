@@ -5,8 +5,8 @@
  */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { gateDirOf, isMainProcess, processesIn, unlessGone } from '../exclusive/gate-processes.ts';
+import type { Timers } from '../../timers.ts';
 
 /** How long to wait for killed processes. They exit within milliseconds unless they are blocked on disk I/O. */
 const dyingMsMax = 5_000;
@@ -30,15 +30,15 @@ function cgroupsOf(pid: number | string, proc = '/proc'): string {
 /** Sends SIGTERM to the main process, then SIGKILL to all processes after the grace period. Rejects if some do not exit. */
 export async function terminateProcesses(
   containerId: string,
-  { graceMs, proc }: { readonly graceMs: number; readonly proc?: string },
+  { graceMs, timers, proc }: { graceMs: number; timers: Timers; proc?: string },
 ): Promise<void> {
   const left = (): readonly number[] => processesOf(containerId, proc);
   const found = left();
   if (found.length === 0) return;
   for (const pid of found.filter(isMainProcess)) send(pid, 'SIGTERM');
-  await untilNone(left, graceMs);
+  await untilNone(timers, left, graceMs);
   for (const pid of left()) send(pid, 'SIGKILL');
-  if (!(await untilNone(left, dyingMsMax)))
+  if (!(await untilNone(timers, left, dyingMsMax)))
     throw new Error(`${found.length} processes in the container did not exit`);
 }
 
@@ -46,12 +46,12 @@ export async function terminateProcesses(
  * Kills all processes in the possibly frozen cgroup of this container's lease. Each gets SIGKILL before the cgroup is
  * thawed, so none of them runs again. Does nothing if the container has no processes or is not in such a cgroup.
  */
-export async function killGate(containerId: string): Promise<void> {
+export async function killGate(containerId: string, timers: Timers): Promise<void> {
   const dirs = new Set(processesOf(containerId).flatMap((pid) => gatesOf(cgroupsOf(pid))));
   for (const dir of dirs) {
     for (const pid of processesIn(dir)) send(pid, 'SIGKILL');
     thaw(dir);
-    await untilNone(() => processesIn(dir), dyingMsMax);
+    await untilNone(timers, () => processesIn(dir), dyingMsMax);
   }
 }
 
@@ -78,11 +78,6 @@ function send(pid: number, name: NodeJS.Signals): void {
   unlessGone(() => process.kill(pid, name), true);
 }
 
-async function untilNone(list: () => readonly number[], limitMs: number): Promise<boolean> {
-  const endMs = performance.now() + limitMs;
-  while (list().length > 0) {
-    if (performance.now() >= endMs) return false;
-    await pause(pollMs);
-  }
-  return true;
+function untilNone(timers: Timers, list: () => readonly number[], timeoutMs: number) {
+  return timers.poll({ everyMs: pollMs, timeoutMs }, () => list().length === 0);
 }

@@ -180,7 +180,7 @@ export class PreviousIdentity {
     const name = nameOf(container);
     // Kill the processes directly first. The container may be frozen in the cgroup of its old lease, which nothing will
     // thaw anymore, and Docker cannot stop a frozen container.
-    if (labels[label.lease] !== undefined) await killGate(id);
+    if (labels[label.lease] !== undefined) await killGate(id, this.#context.timers);
     try {
       await this.#engine.call(
         `stop ${name}`,

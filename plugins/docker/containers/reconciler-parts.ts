@@ -10,6 +10,4 @@ export interface ReconcilerParts extends BaseParts {
   readonly situations: ProgressTracker;
   readonly lifecycle: Lifecycle;
   readonly traffic: Traffic;
-  /** Returns the signal that aborts when the daemon stops or the host leaves the cluster. */
-  readonly stopping: () => AbortSignal;
 }

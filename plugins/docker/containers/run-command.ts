@@ -13,7 +13,7 @@ export async function runCommand(
   command: readonly string[],
   stopping: AbortSignal,
 ): Promise<string | null> {
-  const late = AbortSignal.timeout(commandMsMax);
+  const late = engine.timers.timeout(commandMsMax);
   const signal = AbortSignal.any([stopping, late]);
   try {
     const session = await exec(engine, id, { command, isTty: false, signal });

@@ -51,15 +51,9 @@ export class SeenContainers {
   readonly #inspects = new Limiter(inspectsMax);
   readonly #all = new Map<string, ContainerState>();
   readonly #inspecting = new Map<string, Query & { work: Promise<void> }>();
-  #isStopped = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-  }
-
-  /** Stops querying the engine. */
-  stop(): void {
-    this.#isStopped = true;
   }
 
   all(): readonly ContainerState[] {
@@ -112,7 +106,7 @@ export class SeenContainers {
         else
           this.#parts.context.log.debug('docker.inspect-failed', { id, reason: reasonOf(error) });
       }
-    } while (entry.isStale && !this.#isStopped);
+    } while (entry.isStale && !this.#parts.context.timers.stopped.aborted);
   }
 
   async #inspectOnce(id: string, entry: Query): Promise<void> {
@@ -127,15 +121,15 @@ export class SeenContainers {
    * reflects them.
    */
   async #listUntilTrue(id: string, entry: Query): Promise<void> {
-    for (let polls = 0; polls < listPollsMax && !this.#isStopped; polls++) {
+    const { timers } = this.#parts.context;
+    for (let polls = 0; polls < listPollsMax && !timers.stopped.aborted; polls++) {
       const [info] = await queryContainers(this.#parts.engine, { filters: { id: [id] } });
       if (info === undefined) this.#all.delete(id);
       else this.take(info);
       const seen = this.#all.get(id);
       const { isRunning } = entry;
       if (isRunning === undefined || seen === undefined || seen.isRunning === isRunning) return;
-      const pauseMs = polls < quickPolls ? listPollMs : slowPollMs;
-      await new Promise((resolve) => setTimeout(resolve, pauseMs));
+      await timers.pause(polls < quickPolls ? listPollMs : slowPollMs);
     }
   }
 

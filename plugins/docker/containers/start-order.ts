@@ -8,21 +8,33 @@
  * host.
  */
 import { uptime } from 'node:os';
-import { join } from 'node:path';
 import {
   hasReached,
   type InstanceExit,
   type InstanceFact,
 } from '../../../crdt/facts/instances-fact.ts';
-import type { DesiredInstance, DesiredView, PluginContext } from '../../api.ts';
+import {
+  type DesiredInstance,
+  type DesiredView,
+  type PluginContext,
+  PluginError,
+  type ItemFailure,
+} from '../../api.ts';
 import type { Observed } from './diff.ts';
-import { saveJobResult, readJobResults, replicatedStoragePath } from '../status/job-results.ts';
-import type { JobResult } from '../status/job-results.ts';
-import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
+import {
+  saveJobResult,
+  readJobResults,
+  replicatedStoragePath,
+  jobShape,
+  refuseJobs,
+} from '../status/job-results.ts';
 import { WriteQueue } from '../queues.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import type { WaitCode } from '../../../crdt/facts/instance-reason.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
+import { z } from 'zod';
+import { defineState, StateFile } from '../../shared/state.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
 
 type View = Pick<DesiredView, 'instances' | 'storage'>;
 
@@ -36,17 +48,24 @@ interface Run {
 }
 
 /** A finished run. The job fields are missing for a job that may run again, and in records of earlier releases. */
-type FinishedRun = Run & Partial<JobResult>;
+const finishedShape = z.object({ spec: z.string(), run: z.string(), ...jobShape.partial().shape });
+
+type FinishedRun = Parsed<typeof finishedShape>;
+
+/** The instances that have finished permanently, so that a restarted daemon does not run a job again. */
+const finishedState = defineState({
+  name: 'ended.json',
+  shape: z.record(z.string(), finishedShape),
+  empty: {},
+  ifDamaged: refuseJobs,
+});
 
 export class StartOrder {
   readonly #context: PluginContext;
-  readonly #path: string;
+  readonly #file: StateFile<typeof finishedState.empty>;
   readonly #factOf: (instance: string) => InstanceFact | null;
-  /**
-   * The instances that have finished permanently. This is saved to disk, so that a restarted daemon does not run a job
-   * again.
-   */
-  readonly #finished: Map<string, FinishedRun>;
+  /** The runs that this process has seen finish, which may not be in the file yet. */
+  readonly #finished = new Map<string, FinishedRun>();
   readonly #writes: WriteQueue;
   /**
    * The times at which each instance has exited with an error since its lease was acquired or, without a lease, since
@@ -60,10 +79,28 @@ export class StartOrder {
   }) {
     this.#context = parts.context;
     this.#factOf = parts.factOf;
-    this.#path = join(parts.context.stateDir, 'ended.json');
+    this.#file = new StateFile(finishedState, parts.context);
     this.#writes = new WriteQueue(parts.context.log, 'docker.end-not-kept');
-    const known = readJson(this.#path);
-    this.#finished = new Map(Object.entries((known ?? {}) as Record<string, FinishedRun>));
+  }
+
+  #finishedRun(instance: string): FinishedRun | undefined {
+    return this.#finished.get(instance) ?? tryRead(() => this.#file.now).value?.[instance];
+  }
+
+  /** Returns why it is unknown whether a run-once job has already run. The job then waits, and nothing else is affected. */
+  #damageOf(instance: DesiredInstance, view: View): unknown {
+    if (!isOnce(instance) || instance.work === undefined || instance.run !== undefined) return null;
+    const storage = replicatedStoragePath(instance, view);
+    return tryRead(() => (storage === null ? this.#file.now : readJobResults(storage))).error;
+  }
+
+  failures(view: View): ItemFailure[] {
+    return view.instances.flatMap((one) => {
+      const error = one.exclusive?.epoch === null ? null : this.#damageOf(one, view);
+      if (!(error instanceof PluginError)) return [];
+      const { code, message, details } = error;
+      return { item: one.instance, code, message, details, isTransient: false };
+    });
   }
 
   /**
@@ -73,8 +110,9 @@ export class StartOrder {
   waitsFor(
     instance: DesiredInstance,
     container: Pick<Observed, 'state'> | null,
-    view: Pick<DesiredView, 'instances'>,
+    view: View,
   ): Reason<'dependency'> | null {
+    if (this.#damageOf(instance, view) !== null) return damageWait;
     if (container !== null && container.state !== 'created') return null;
     for (const [service, condition] of Object.entries(instance.waitFor ?? {})) {
       const others = view.instances.filter((one) => one.service === service && one.isEnabled);
@@ -120,6 +158,7 @@ export class StartOrder {
   }
 
   #awaitedToResume(instance: DesiredInstance, view: View): Reason<'dependency'> | null {
+    if (this.#damageOf(instance, view) !== null) return damageWait;
     const { whenEnded = '' } = instance;
     if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return null;
     const isReady = (other: DesiredInstance, condition: string): boolean =>
@@ -177,7 +216,10 @@ export class StartOrder {
     const { instance: name, work, endedElsewhere } = instance;
     if (work === undefined || !isOnce(instance)) return null;
     const storage = replicatedStoragePath(instance, view);
-    const past = storage === null ? this.#finished.get(name) : readJobResults(storage)[name];
+    const past =
+      storage === null
+        ? this.#finishedRun(name)
+        : tryRead(() => readJobResults(storage)).value?.[name];
     if (past?.work === work && past.end !== undefined) return past.end;
     if (storage !== null || endedElsewhere === undefined) return null;
     // Save the job result that another host reported, because that host stops reporting it once it has removed the
@@ -195,13 +237,13 @@ export class StartOrder {
    * host booted.
    */
   hasEndedIn(run: string, { instance, spec }: DesiredInstance): boolean {
-    const known = this.#finished.get(instance);
+    const known = this.#finishedRun(instance);
     return known?.spec === spec && known.run === run;
   }
 
   /** Whether the instance is known to have finished permanently with its current configuration. */
   hasEnded(instance: DesiredInstance, view: View): boolean {
-    const isKnown = this.#finished.get(instance.instance)?.spec === instance.spec;
+    const isKnown = this.#finishedRun(instance.instance)?.spec === instance.spec;
     return isKnown || this.endOf(instance, view) !== null;
   }
 
@@ -215,7 +257,7 @@ export class StartOrder {
       ([, progress]) => progress === 'done',
     );
     if (storage === null || jobs.length === 0) return false;
-    const past = readJobResults(storage);
+    const past = tryRead(() => readJobResults(storage)).value ?? {};
     return view.instances.some(
       (one) =>
         one.isEnabled && jobs.some(([name]) => name === one.service) && !(one.instance in past),
@@ -249,7 +291,7 @@ export class StartOrder {
     const { end, view } = now;
     const isFinal = end.exitCode === 0 || whenEnded === 'never';
     const job = work !== undefined && isFinal && isOnce(instance) ? { work, end } : null;
-    const before = this.#finished.get(name);
+    const before = this.#finishedRun(name);
     this.#finished.set(name, { ...run, ...job });
     const storage = job === null ? null : replicatedStoragePath(instance, view);
     if (storage !== null && job !== null) {
@@ -257,14 +299,25 @@ export class StartOrder {
       void this.#writes.add(() => saveJobResult(storage, { instance: name, job }, instances));
     }
     if (before?.spec === run.spec && before.run === run.run && before.work === job?.work) return;
-    void this.#writes.add(() =>
-      writeFileAtomic(this.#path, JSON.stringify(Object.fromEntries(this.#finished))),
-    );
+    void this.#writes.add(() => this.#file.save(Object.fromEntries(this.#finished)));
   }
 
   /** Resolves when all queued writes have finished or failed. */
   written(): Promise<void> {
     return this.#writes.written;
+  }
+}
+
+const damageWait = {
+  code: 'dependency',
+  text: 'is waiting for a damaged file to be repaired',
+} as const;
+
+function tryRead<T>(read: () => T): { value?: T; error: unknown } {
+  try {
+    return { value: read(), error: null };
+  } catch (error) {
+    return { error };
   }
 }
 

@@ -20,6 +20,8 @@ import {
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { maskError } from '../logs/masking.ts';
+import type { Readable } from 'node:stream';
+import { backoff, type Timers } from '../../timers.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
@@ -46,7 +48,14 @@ const notContacted = 'not contacted yet';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
 
+/** What most classes of the plugin are built from. */
+export interface EngineParts {
+  readonly engine: Engine;
+  readonly context: PluginContext;
+}
+
 export class Engine {
+  readonly timers: Timers;
   readonly endpoint: string;
   /** The engine's data directory, or null until the engine has described itself. */
   dataDir: string | null = null;
@@ -54,6 +63,7 @@ export class Engine {
   readonly #config: DockerConfig;
   readonly #context: PluginContext;
   readonly #labels: readonly string[];
+  /** Separate from `timers.stopped`, because a purge still calls the engine. */
   readonly #stopping = new AbortController();
   #listener: EngineListener | null = null;
   #state: EngineState = 'absent';
@@ -67,6 +77,7 @@ export class Engine {
   /** `labels` ('key=value') selects the containers whose events are received. */
   constructor(context: PluginContext, config: DockerConfig, labels: readonly string[]) {
     this.#context = context;
+    this.timers = context.timers;
     this.#config = config;
     this.#labels = labels;
     this.endpoint = config.endpoint ?? process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock';
@@ -128,24 +139,15 @@ export class Engine {
     call: (signal: AbortSignal) => Promise<T>,
     options: { timeoutMs?: number; signal?: AbortSignal | undefined; mayBlock?: boolean } = {},
   ): Promise<T> {
-    const timeoutMs = options.timeoutMs ?? this.#config.callTimeoutMs;
-    const limit = AbortSignal.timeout(timeoutMs);
-    const signals = [
-      limit,
-      this.#stopping.signal,
-      ...(options.signal === undefined ? [] : [options.signal]),
-    ];
-    const signal = AbortSignal.any(signals);
+    const { timeoutMs = this.#config.callTimeoutMs, mayBlock = false } = options;
+    const limit = this.timers.timeout(timeoutMs);
+    const signal = AbortSignal.any([limit, this.#stopping.signal, options.signal ?? limit]);
     try {
       const result = await orAbort(call(signal), signal);
       if (this.#state !== 'ok') this.#setState('ok', '');
       return result;
     } catch (error) {
-      throw this.#classifyError(what, error, {
-        limit,
-        timeoutMs,
-        mayBlock: options.mayBlock === true,
-      });
+      throw this.#classifyError(what, error, { limit, timeoutMs, mayBlock });
     }
   }
 
@@ -169,7 +171,7 @@ export class Engine {
   /** Pings the engine now and returns its state. Never rejects. */
   async ping(): Promise<EngineState> {
     const timeoutMs = this.#config.pingTimeoutMs;
-    const limit = AbortSignal.timeout(timeoutMs);
+    const limit = this.timers.timeout(timeoutMs);
     const signal = AbortSignal.any([limit, this.#stopping.signal]);
     try {
       await orAbort(this.#client.ping(signal), signal);
@@ -222,18 +224,16 @@ export class Engine {
   /** Connects to the engine and reads its events, reconnecting whenever the stream breaks, until stopped. */
   async #run(): Promise<void> {
     const { signal } = this.#stopping;
-    let retryMs = retryMsMin;
-    while (!signal.aborted) {
+    for (let failures = 1; !signal.aborted; failures++) {
       if ((await this.ping()) === 'ok') {
-        retryMs = retryMsMin;
+        failures = 1;
         await this.#streamEvents().catch((error: unknown) => {
           // Engine restarts are normal. The next ping updates the state.
           this.#context.log.debug('docker.events-ended', { reason: reasonOf(error) });
         });
       }
-      if (signal.aborted) return;
-      await pause(retryMs * (0.5 + Math.random()), signal);
-      retryMs = Math.min(retryMsMax, retryMs * 2);
+      const retryMs = backoff(failures, retryMsMin, retryMsMax);
+      await this.timers.pause(retryMs * (0.5 + Math.random()), signal);
     }
   }
 
@@ -248,30 +248,18 @@ export class Engine {
       ...(this.#newest === null ? {} : { since: this.#newest }),
     };
     const stream = await this.call('stream events', () => this.docker.getEvents(options));
-    const destroy = (): void => {
-      (stream as NodeJS.ReadableStream & { destroy(error?: Error): void }).destroy();
-    };
-    signal.addEventListener('abort', destroy, { once: true });
+    signal.addEventListener('abort', () => (stream as Readable).destroy(), { once: true });
     // A hung engine keeps the stream open without sending anything. A failed ping closes it, so that a rescan happens
     // once the engine recovers.
-    const watch = this.#watch(done);
+    const stopPings = this.timers.loop(this.#config.pingIntervalMs, async () => {
+      if ((await this.ping()) !== 'ok') done.abort();
+    });
     try {
       this.#listener?.onRelist();
       await this.#readEvents(stream);
     } finally {
       done.abort();
-      await watch;
-    }
-  }
-
-  async #watch(done: AbortController): Promise<void> {
-    while (!done.signal.aborted && !this.#stopping.signal.aborted) {
-      await pause(
-        this.#config.pingIntervalMs,
-        AbortSignal.any([done.signal, this.#stopping.signal]),
-      );
-      if (done.signal.aborted || this.#stopping.signal.aborted) return;
-      if ((await this.ping()) !== 'ok') done.abort();
+      stopPings();
     }
   }
 
@@ -354,18 +342,4 @@ function discard(late: unknown): void {
   if (typeof stream?.destroy !== 'function' || typeof stream.on !== 'function') return;
   stream.on('error', () => undefined);
   stream.destroy();
-}
-
-/** Resolves after `ms` or when the signal aborts, whichever comes first. */
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return;
-  await new Promise<void>((resolve) => {
-    const timer = setTimeout(finish, ms);
-    function finish(): void {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', finish);
-      resolve();
-    }
-    signal.addEventListener('abort', finish, { once: true });
-  });
 }

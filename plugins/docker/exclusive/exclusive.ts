@@ -98,7 +98,7 @@ interface Options {
 export class Exclusive {
   readonly #options: Options;
   readonly #restarts = new Restarts();
-  #wakeTimer: NodeJS.Timeout | null = null;
+  #cancelWake: (() => void) | undefined;
   #wakeAtMs = Number.POSITIVE_INFINITY;
   /** True if an instance is waiting for other containers, and no container has changed state since it was last checked. */
   #isWaiting = false;
@@ -110,10 +110,6 @@ export class Exclusive {
 
   constructor(options: Options) {
     this.#options = options;
-  }
-
-  stopTimers(): void {
-    if (this.#wakeTimer !== null) clearTimeout(this.#wakeTimer);
   }
 
   /** Decides whether an instance may be started or touched now. `container` is null if it has none. */
@@ -413,19 +409,14 @@ export class Exclusive {
   }
 
   #wakeAt(dueMs: number): void {
-    if (this.#wakeTimer !== null && this.#wakeAtMs <= dueMs) return;
-    if (this.#wakeTimer !== null) clearTimeout(this.#wakeTimer);
+    if (this.#wakeAtMs <= dueMs) return;
+    const { context } = this.#options;
+    this.#cancelWake?.();
     this.#wakeAtMs = dueMs;
-    this.#wakeTimer = setTimeout(
-      () => {
-        this.#wakeTimer = null;
-        this.#options.context.requestReconcile(
-          "the start delay of an exclusive service's container has passed",
-        );
-      },
-      Math.max(0, dueMs - this.#nowMs()),
-    );
-    this.#wakeTimer.unref();
+    this.#cancelWake = context.timers.after(Math.max(0, dueMs - this.#nowMs()), () => {
+      this.#wakeAtMs = Number.POSITIVE_INFINITY;
+      context.requestReconcile("the start delay of an exclusive service's container has passed");
+    });
   }
 
   #nowMs(): number {

@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { pause } from '../engine/engine.ts';
 import { cgroupParentOf } from '../containers/spec.ts';
+import type { Timers } from '../../timers.ts';
 
 /** The freezer hierarchy's mount point for cgroup v1 and v2. */
 const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];
@@ -25,7 +25,7 @@ export function gateDirOf(parent: string): string | null {
  */
 export async function terminateGate(
   gate: string,
-  { graceMs, signal }: { readonly graceMs: number; readonly signal: AbortSignal },
+  { graceMs, signal, timers }: { graceMs: number; signal: AbortSignal; timers: Timers },
 ): Promise<void> {
   // Try both cgroup drivers, because Docker is not responding and cannot be asked which one it uses.
   const dirs = ['cgroupfs', 'systemd'].flatMap(
@@ -33,14 +33,8 @@ export async function terminateGate(
   );
   const first = dirs.flatMap(processesIn).filter(isMainProcess);
   for (const pid of first) unlessGone(() => process.kill(pid, 'SIGTERM'), true);
-  const endMs = performance.now() + graceMs;
-  while (
-    first.length > 0 &&
-    dirs.some((dir) => processesIn(dir).length > 0) &&
-    performance.now() < endMs &&
-    !signal.aborted
-  )
-    await pause(pollMs, signal);
+  const isOver = (): boolean => signal.aborted || dirs.flatMap(processesIn).length === 0;
+  if (first.length > 0) await timers.poll({ everyMs: pollMs, timeoutMs: graceMs }, isOver);
 }
 
 export function processesIn(dir: string): number[] {

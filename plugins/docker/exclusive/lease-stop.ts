@@ -33,7 +33,6 @@ export async function stopLeaseContainers(
   signal: AbortSignal,
 ): Promise<void> {
   const { engine, context } = parts;
-  const view = parts.view();
   try {
     // Ping first, because any other call would take longer to detect an unresponsive engine.
     if ((await engine.ping()) !== 'ok') throw unreachable(engine.endpoint, engine.reason);
@@ -41,29 +40,18 @@ export async function stopLeaseContainers(
   } catch (error) {
     if (!isUnreachable(error) || signal.aborted) throw error;
     context.log.warn('docker.stopping-without-engine', { lease, reason: reasonOf(error) });
-    for (const { instance } of view === null ? [] : instancesOf(lease, view)) {
+    const view = parts.view();
+    const instances = view === null ? [] : instancesOf(lease, view);
+    for (const { instance } of instances) {
       const seen = parts.seen(instance);
       if (seen?.isRunning === true) parts.lastEnds.willEnd(seen.id);
+      parts.restarts.forget(instance);
     }
-    await stopThroughKernel(lease, parts, signal);
+    // The separate guard process kills whatever outlasts its grace period, before another host takes over.
+    const graceMs = Math.max(...instances.map(({ stopGraceMs }) => stopGraceMs));
+    const gate = instances[0]?.exclusive?.gate;
+    if (gate !== undefined) await terminateGate(gate, { graceMs, signal, timers: context.timers });
   }
-}
-
-/**
- * Stops the containers by signaling their processes directly. Any process that outlasts its grace period is killed by
- * the separate guard process before another host takes over.
- */
-async function stopThroughKernel(
-  lease: string,
-  { view: viewOf, restarts }: Parts,
-  signal: AbortSignal,
-): Promise<void> {
-  const view = viewOf();
-  const instances = view === null ? [] : instancesOf(lease, view);
-  for (const { instance } of instances) restarts.forget(instance);
-  const graceMs = Math.max(...instances.map(({ stopGraceMs }) => stopGraceMs));
-  const gate = instances[0]?.exclusive?.gate;
-  if (gate !== undefined) await terminateGate(gate, { graceMs, signal });
 }
 
 async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSignal): Promise<void> {

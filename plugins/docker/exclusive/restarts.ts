@@ -5,6 +5,7 @@
  * come up for about 30 seconds or the engine refuses to start it. The current time is always passed in.
  */
 import type { Reason } from '../../../crdt/reason.ts';
+import { backoff } from '../../timers.ts';
 
 /**
  * Identifies the lease acquisition (epoch) and configuration that a container is started with. A change of either
@@ -93,8 +94,7 @@ export class Restarts {
       return;
     }
     history.shortRuns++;
-    const pauseMs = restartPauseMsMin * 2 ** (history.shortRuns - 1);
-    history.dueMs = nowMs + Math.min(restartPauseMsMax, pauseMs);
+    history.dueMs = nowMs + backoff(history.shortRuns, restartPauseMsMin, restartPauseMsMax);
     if (history.shortRuns >= shortRunsMax)
       history.failure = {
         code: 'exited',

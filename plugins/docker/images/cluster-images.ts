@@ -3,23 +3,17 @@ import { readFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { Blobs, PluginContext } from '../../api.ts';
 import type { ContainerRuntime } from '../../container-runtime.ts';
-import type { Engine } from '../engine/engine.ts';
 import { imageUnavailable, reasonOf } from '../engine/errors.ts';
 import type { LocalImages } from './local-images.ts';
 import { type ImageManifest, decodeManifest } from './manifest.ts';
 import { toUnavailable } from './pull-errors.ts';
 import { inspectImage } from '../engine/calls.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 export type ClusterImage = Parameters<ContainerRuntime['compareImage']>[1];
 
 /** The timeout for finding an image's creation time, which may require downloading a few kB. */
 const createdLookupMsMax = 10_000;
-
-interface Here {
-  readonly engine: Engine;
-  readonly context: Pick<PluginContext, 'blobs' | 'log'>;
-  readonly local: LocalImages;
-}
 
 export async function fetchManifest(
   blobs: Pick<Blobs, 'fetch'>,
@@ -40,7 +34,7 @@ export async function fetchManifest(
 
 /** Implements `ContainerRuntime.compareImage`. */
 export async function compareWithClusterImage(
-  { engine, context, local }: Here,
+  { engine, context, local }: EngineParts & { readonly local: LocalImages },
   reference: string,
   held: ClusterImage,
 ): ReturnType<ContainerRuntime['compareImage']> {
@@ -63,11 +57,11 @@ function settingsOf(config: object | undefined): Map<string, unknown> {
 
 /** Returns the configuration of an image that is stored in the cluster, which is empty if it cannot be read. */
 async function storedConfig(
-  context: Here['context'],
+  context: PluginContext,
   reference: string,
   held: ClusterImage,
 ): Promise<{ created?: string; config?: object; rootfs?: { diff_ids?: unknown } }> {
-  const signal = AbortSignal.timeout(createdLookupMsMax);
+  const signal = context.timers.timeout(createdLookupMsMax);
   try {
     const { config } = await fetchManifest(context.blobs, reference, held, signal);
     const text = await readFile(await context.blobs.fetch(config.hash, { signal }), 'utf8');

@@ -6,33 +6,46 @@
  * no container needs it. Tags that users created are never moved. The rest of Trellis ignores the added tags, or
  * `apply` would mistake a previous version for a newly built image.
  */
-import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
-import type { Engine } from '../engine/engine.ts';
+import type { Engine, EngineParts } from '../engine/engine.ts';
 import { isMissing, reasonOf, unlessMissing } from '../engine/errors.ts';
 import { withoutSecret } from './pull-errors.ts';
 import { Limiter } from '../queues.ts';
 import { inspectImage } from '../engine/calls.ts';
-import { StateFile } from '../state-files.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
 export const namesFile = 'image-names.json';
 /** The maximum number of added tags. Further containers are shown with image IDs. */
 const addedTagsMax = 1_000;
 
+/** The image ID for each tag that Trellis added. */
+const namesState = defineState({
+  name: namesFile,
+  shape: z.object({ v: formatVersion, names: z.record(z.string(), z.string()) }),
+  empty: { v: 1, names: {} },
+  ifDamaged: {
+    report:
+      'image tags that Trellis added now count as your own, so check `docker images` and remove outdated ones',
+  },
+});
+
 export class ImageNames {
   readonly #engine: Engine;
   readonly #log: PluginContext['log'];
-  readonly #file: StateFile;
-  /** The image ID for each tag that Trellis added. */
-  #addedTags: ReadonlyMap<string, string>;
+  readonly #file: StateFile<typeof namesState.empty>;
   /** Serializes tagging, because two containers may want the same tag at once. */
   readonly #lock = new Limiter(1);
 
-  constructor({ engine, context }: { engine: Engine; context: PluginContext }) {
+  constructor({ engine, context }: EngineParts) {
     this.#engine = engine;
     this.#log = context.log;
-    this.#file = new StateFile(join(context.stateDir, namesFile), 'names');
-    this.#addedTags = this.#file.readMap<string>((id) => typeof id === 'string');
+    this.#file = new StateFile(namesState, context);
+  }
+
+  get #addedTags(): ReadonlyMap<string, string> {
+    return new Map(Object.entries(this.#file.now.names));
   }
 
   /**
@@ -95,9 +108,7 @@ export class ImageNames {
   }
 
   async #remember(given: readonly (readonly [string, string])[]): Promise<void> {
-    const names = new Map(given);
-    await this.#file.write(names);
-    this.#addedTags = names;
+    await this.#file.save({ names: Object.fromEntries(given) });
   }
 }
 

@@ -46,7 +46,6 @@ interface Parts {
   readonly config: DockerConfig;
   readonly registry: Registry;
   readonly local: LocalImages;
-  readonly stopping: AbortSignal;
 }
 
 export class ImagePulls {
@@ -151,7 +150,7 @@ export class ImagePulls {
 
   /** Pulls an image from its registry and returns its ID in the engine. Rejects with IMAGE_UNAVAILABLE. */
   async byName(reference: string, options: PullOptions = {}): Promise<string> {
-    await waitForRegistrySecret(reference, this.#parts.context.secrets, this.#parts.stopping);
+    await waitForRegistrySecret(reference, this.#parts.context);
     return await this.#pulls.run(() => this.#pullReference(reference, options));
   }
 
@@ -181,7 +180,7 @@ export class ImagePulls {
   ): Promise<string> {
     const startedMs = this.#parts.context.clock.monotonicMs();
     const stop = new AbortController();
-    const signal = AbortSignal.any([stop.signal, this.#parts.stopping]);
+    const signal = AbortSignal.any([stop.signal, this.#parts.context.timers.stopped]);
     const { blobs } = this.#parts.context;
     const content = await fetchManifest(blobs, image, { manifest, imageId }, signal);
     let touch: () => void = () => undefined;
@@ -225,15 +224,15 @@ export class ImagePulls {
     options: PullOptions & { subscribe?: (onTouch: () => void) => void; login?: Login | null },
   ): Promise<void> {
     const { subscribe, onLayer, platform, login = null } = options;
-    const { engine, config, stopping } = this.#parts;
+    const { engine, config, context } = this.#parts;
     const idle = new AbortController();
-    const signal = AbortSignal.any([idle.signal, stopping]);
+    const signal = AbortSignal.any([idle.signal, context.timers.stopped]);
     const limit = (): void =>
       idle.abort(new Error(`no progress for ${config.pullIdleTimeoutMs} ms`));
-    let timer = setTimeout(limit, config.pullIdleTimeoutMs);
+    let cancel = context.timers.after(config.pullIdleTimeoutMs, limit);
     const touch = (): void => {
-      clearTimeout(timer);
-      timer = setTimeout(limit, config.pullIdleTimeoutMs);
+      cancel();
+      cancel = context.timers.after(config.pullIdleTimeoutMs, limit);
     };
     subscribe?.(touch);
     try {
@@ -251,7 +250,7 @@ export class ImagePulls {
       );
       await readProgress(stream, signal, touch, onLayer);
     } finally {
-      clearTimeout(timer);
+      cancel();
     }
   }
 

@@ -33,7 +33,6 @@ interface Parts {
   readonly names: ImageNames;
   readonly local: LocalImages;
   readonly pulls: ImagePulls;
-  readonly stopping: AbortSignal;
 }
 
 export class ImagePushes {
@@ -109,7 +108,7 @@ export class ImagePushes {
     options: PushOptions,
     reference = image.Id,
   ): Promise<ImageManifest> {
-    const signal = AbortSignal.any([options.signal, this.#parts.stopping]);
+    const signal = AbortSignal.any([options.signal, this.#parts.context.timers.stopped]);
     const source = await this.#parts.engine.call(
       `export image ${reference}`,
       () => this.#parts.engine.docker.getImage(image.Id).get(),

@@ -13,8 +13,6 @@ export interface Images {
   readonly local: LocalImages;
   readonly pulls: ImagePulls;
   readonly pushes: ImagePushes;
-  /** Aborts the pulls and pushes in progress. */
-  stop(): void;
 }
 
 export function imagesOf(parts: {
@@ -24,11 +22,10 @@ export function imagesOf(parts: {
   registry: Registry;
   repository: string;
 }): Images {
-  const stopping = new AbortController();
   const names = new ImageNames(parts);
   const local = new LocalImages({ ...parts, names });
-  const shared = { ...parts, names, local, stopping: stopping.signal };
+  const shared = { ...parts, names, local };
   const pulls = new ImagePulls(shared);
   const pushes = new ImagePushes({ ...shared, pulls });
-  return { names, local, pulls, pushes, stop: () => stopping.abort() };
+  return { names, local, pulls, pushes };
 }

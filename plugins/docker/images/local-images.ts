@@ -4,8 +4,6 @@
  * An image from the cluster is tagged `trellis.internal/<cluster8>-<host4>:<manifest>`. The tag protects it from being
  * pruned as dangling and marks it as managed by Trellis.
  */
-import { join } from 'node:path';
-import { isDeepStrictEqual } from 'node:util';
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../../crdt/ids.ts';
 import { isHealthCheck } from '../../../crdt/containers/image-health.ts';
@@ -20,7 +18,10 @@ import { tagImage, removeImage, splitTag, type ImageNames } from './image-names.
 import { inspectImage, listImages, queryContainers } from '../engine/calls.ts';
 import { unlessMissing } from '../engine/errors.ts';
 import { label } from '../labels.ts';
-import { StateFile } from '../state-files.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { recordOf } from '../../../crdt/shapes.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
@@ -35,17 +36,24 @@ interface Parts {
   readonly names: ImageNames;
 }
 
+const unusedState = defineState({
+  name: 'unused-images.json',
+  shape: z.object({ v: formatVersion, since: recordOf(z.number()) }),
+  empty: { v: 1, since: {} },
+  ifDamaged: 'recompute',
+});
+
 export class LocalImages {
   readonly #parts: Parts;
-  readonly #file: StateFile;
+  readonly #file: StateFile<typeof unusedState.empty>;
   /** The wall-clock time since which each tag has been unused. It is saved so that restarts do not delay the removal. */
   readonly #unusedSince: Map<string, number>;
   #isPurged = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#file = new StateFile(join(parts.context.stateDir, 'unused-images.json'), 'since');
-    this.#unusedSince = new Map(this.#file.readMap<number>(Number.isFinite));
+    this.#file = new StateFile(unusedState, parts.context);
+    this.#unusedSince = new Map(Object.entries(this.#file.now.since));
   }
 
   /** Returns an image's ID in the engine, or null if the engine does not have it. */
@@ -118,7 +126,7 @@ export class LocalImages {
   async keepAs(reference: string, tag: string): Promise<void> {
     await tagImage(this.#parts.engine, reference, tag);
     await this.remove(reference);
-    await this.#file.write(this.#unusedSince.set(tag, inUse));
+    await this.#file.save({ since: Object.fromEntries(this.#unusedSince.set(tag, inUse)) });
   }
 
   /** Includes the recorded tags, because the containerd store may not list an image that reuses another's layers. */
@@ -153,7 +161,7 @@ export class LocalImages {
     const removed: string[] = [];
     const { context, config, names } = this.#parts;
     const nowMs = context.clock.wallMs();
-    const [unusedSince, before] = [this.#unusedSince, new Map(this.#unusedSince)];
+    const unusedSince = this.#unusedSince;
     for (const { tag, id, manifest } of await this.#listOwn()) {
       const isUsed = used.isWanted(manifest) || used.imageIds.has(id);
       const sinceMs = isUsed ? inUse : Math.min(unusedSince.get(tag) ?? nowMs, nowMs);
@@ -163,8 +171,7 @@ export class LocalImages {
         await names.takeBack(id);
       } else unusedSince.set(tag, sinceMs);
     }
-    if (!this.#isPurged && !isDeepStrictEqual(unusedSince, before))
-      await this.#file.write(unusedSince);
+    if (!this.#isPurged) await this.#file.save({ since: Object.fromEntries(unusedSince) });
     return removed;
   }
 

@@ -2,27 +2,19 @@
 import { parseRegistryLogin } from '../../../crdt/containers/registries.ts';
 import type { PluginContext } from '../../api.ts';
 import type { Credential } from '../../secrets-api.ts';
-import { pause } from '../engine/engine.ts';
 import { imageUnavailable } from '../engine/errors.ts';
 import { loginFor, serverOf, type Login } from './registry-credentials.ts';
-
-type Source = PluginContext['secrets'];
 
 /** After this wait, a pull is attempted without the secret, so that a closed vault does not block public images. */
 const waitMsMax = 10_000;
 const pollMs = 100;
 
 /** Waits a short time for a secret that this host is about to receive. */
-export async function waitForRegistrySecret(
-  image: string,
-  source: Source,
-  signal: AbortSignal,
-): Promise<void> {
-  for (let waitedMs = 0; waitedMs < waitMsMax && !signal.aborted; waitedMs += pollMs) {
-    const secret = source?.registryCredential(image);
-    if (secret?.text !== null || !secret.isNeeded) return;
-    await pause(pollMs, signal);
-  }
+export async function waitForRegistrySecret(image: string, context: PluginContext): Promise<void> {
+  await context.timers.poll({ everyMs: pollMs, timeoutMs: waitMsMax }, () => {
+    const secret = context.secrets?.registryCredential(image);
+    return secret?.text !== null || !secret.isNeeded || context.timers.stopped.aborted;
+  });
 }
 
 /** Rejects with IMAGE_UNAVAILABLE if the secret is malformed, or like `loginFor`. */

@@ -2,14 +2,13 @@
  * Reads the registry credentials that `docker login` stored for the daemon's user. The engine has no credentials of its
  * own, so they must be sent with each pull.
  */
-import { spawn } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { dockerHub, registryOf } from '../../../crdt/containers/registries.ts';
+import { programOutput } from '../../shared/start-program.ts';
 
 const helperTimeoutMs = 10_000;
-const helperBytesMax = 1 << 20;
 /** The key for Docker Hub in Docker's configuration files. */
 const hub = 'https://index.docker.io/v1/';
 
@@ -85,9 +84,11 @@ async function askHelper(helper: string, server: string): Promise<Login | null> 
   const name = `docker-credential-${helper}`;
   if (!/^[A-Za-z0-9._-]+$/.test(name))
     throw new Error(`${helper} is not a valid credential helper name`);
-  const { code, stdout, stderr } = await run(name, server);
+  const options = { input: server, timeout: helperTimeoutMs };
+  const { code, ...ended } = await programOutput(name, ['get'], options);
+  const stdout = ended.stdout.toString();
   if (code !== 0) {
-    const output = `${stdout}\n${stderr}`;
+    const output = `${stdout}\n${ended.stderr}`;
     if (/credentials not found/i.test(output)) return null;
     throw new Error(
       `${name} failed to get credentials for ${server}: ${output.trim().slice(0, 200)}`,
@@ -106,29 +107,4 @@ function parseCredentials(helper: string, stdout: string): { Username?: string; 
     // Do not pass on the parser's message, because it quotes the output, which may contain the password.
     throw new Error(`${helper} did not print valid JSON; check it with \`docker login\``);
   }
-}
-
-interface HelperResult {
-  readonly code: number;
-  readonly stdout: string;
-  readonly stderr: string;
-}
-
-async function run(program: string, input: string): Promise<HelperResult> {
-  const { promise, resolve, reject } = Promise.withResolvers<HelperResult>();
-  const child = spawn(program, ['get'], {
-    stdio: ['pipe', 'pipe', 'pipe'],
-    timeout: helperTimeoutMs,
-  });
-  const output = { stdout: '', stderr: '' };
-  for (const stream of ['stdout', 'stderr'] as const)
-    child[stream].setEncoding('utf8').on('data', (text: string) => {
-      if (output[stream].length < helperBytesMax) output[stream] += text;
-    });
-  child.once('error', reject);
-  child.once('close', (code) => resolve({ code: code ?? 1, ...output }));
-  // The helper may exit before reading all of its input. Its exit code reports any failure.
-  child.stdin.on('error', () => undefined);
-  child.stdin.end(input);
-  return await promise;
 }

@@ -11,12 +11,13 @@ import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { type IncomingMessage, type Server, type ServerResponse, createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Blobs, PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
-import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
+import { z } from 'zod';
+import type { Timers } from '../../timers.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
 export const manifestMediaType = 'application/vnd.oci.image.manifest.v1+json';
 
@@ -25,6 +26,16 @@ const connectionsMax = 64;
 
 /** Clients that are based on containerd wait only 30 seconds for the headers of a response. */
 export const headersMsMax = 25_000;
+
+const registryState = defineState({
+  name: 'registry.json',
+  shape: z.object({
+    port: z.int().min(1024).max(65_535),
+    name: z.string().regex(/^[0-9a-f]{32}$/),
+  }),
+  empty: { port: 0, name: '' },
+  ifDamaged: 'recompute',
+});
 
 export interface Offer {
   /** The reference that the engine must pull: '127.0.0.1:PORT/SECRET@sha256:...'. */
@@ -41,7 +52,7 @@ interface OfferedImage {
   readonly onProgress: (hash: Hash, doneBytes: number, totalBytes: number) => void;
 }
 
-interface Options extends Pick<PluginContext, 'log' | 'stateDir'> {
+interface Options extends Pick<PluginContext, 'log' | 'stateDir' | 'timers'> {
   readonly headersMs?: number;
   readonly fetch: Blobs['fetch'];
 }
@@ -61,12 +72,8 @@ export class Registry {
 
   /** Starts the registry on the port that it used last time, or on another one if that is in use. */
   static async open(options: Options): Promise<Registry> {
-    const path = join(options.stateDir, 'registry.json');
-    const kept = readJson(path) as { port?: unknown; name?: unknown } | null;
-    const name =
-      typeof kept?.name === 'string' && /^[0-9a-f]{32}$/.test(kept.name)
-        ? kept.name
-        : randomBytes(16).toString('hex');
+    const state = new StateFile(registryState, options);
+    const name = state.now.name || randomBytes(16).toString('hex');
     const registry = new Registry(options, name);
     const server = registry.#server;
     server.maxConnections = connectionsMax;
@@ -77,12 +84,8 @@ export class Registry {
       if (socket.writable) socket.end('HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n');
       else socket.destroy();
     });
-    const wanted =
-      typeof kept?.port === 'number' && kept.port > 1023 && kept.port < 65_536 ? kept.port : 0;
-    const port = await listen(server, wanted).catch(() => listen(server, 0));
-    if (port !== kept?.port || name !== kept?.name)
-      await writeFileAtomic(path, JSON.stringify({ port, name }));
-    registry.#port = port;
+    registry.#port = await listen(server, state.now.port).catch(() => listen(server, 0));
+    await state.replace({ port: registry.#port, name });
     server.unref();
     return registry;
   }
@@ -115,7 +118,8 @@ export class Registry {
       if (![...this.#offered].some(({ manifest }) => manifest === hash))
         return refuse(response, 404, 'MANIFEST_UNKNOWN');
       const file = this.#options.fetch(hash, {});
-      await sendFile(file, { hash, mediaType: manifestMediaType, request, response });
+      const { timers } = this.#options;
+      await sendFile(file, { hash, mediaType: manifestMediaType, request, response, timers });
     } catch (error) {
       this.#options.log.warn('docker.registry', {
         path: request.url?.replace(this.#name, '…'),
@@ -134,7 +138,8 @@ export class Registry {
       onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
     });
     const mediaType = 'application/octet-stream';
-    await sendFile(path, { hash, mediaType, request, response }, this.#options.headersMs);
+    const { timers, headersMs } = this.#options;
+    await sendFile(path, { hash, mediaType, request, response, timers }, headersMs);
   }
 }
 
@@ -146,13 +151,23 @@ async function listen(server: Server, port: number): Promise<number> {
 /** If the file takes long to arrive from another host, the headers are sent ahead of it, without a length. */
 export async function sendFile(
   arriving: Promise<string>,
-  options: { hash: Hash; mediaType: string; request: IncomingMessage; response: ServerResponse },
+  options: {
+    hash: Hash;
+    mediaType: string;
+    request: IncomingMessage;
+    response: ServerResponse;
+    timers: Timers;
+  },
   headersMs: number = headersMsMax,
 ): Promise<void> {
-  const { request, response } = options;
+  const { request, response, timers } = options;
   response.setHeader('Content-Type', options.mediaType);
-  const timer = setTimeout(() => request.method === 'GET' && response.flushHeaders(), headersMs);
-  const path = await arriving.finally(() => clearTimeout(timer));
+  await timers.within(
+    headersMs,
+    arriving,
+    () => request.method === 'GET' && response.flushHeaders(),
+  );
+  const path = await arriving;
   if (response.headersSent) return await pipeline(createReadStream(path), response);
   const { size } = await stat(path);
   const range = parseRange(request.headers.range, size);

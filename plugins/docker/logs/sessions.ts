@@ -2,13 +2,12 @@
 import type { Duplex } from 'node:stream';
 import { PluginError } from '../../api.ts';
 import type { ContainerRuntime, ExecSession } from '../../container-runtime.ts';
-import { type Engine, pause } from '../engine/engine.ts';
+import type { Engine } from '../engine/engine.ts';
 import { isMissing, unlessMissing } from '../engine/errors.ts';
 import type { LogPiece } from './output-lines.ts';
 import { separateRuns } from './run-ends.ts';
 import { readFileSync } from 'node:fs';
 import { unlessGone } from '../exclusive/gate-processes.ts';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Exec } from 'dockerode';
 
 const lastOutputLines = 5;
@@ -99,7 +98,7 @@ export async function startedAt(engine: Engine, containerId: string): Promise<st
  * fails.
  */
 export async function lastOutput(engine: Engine, containerId: string): Promise<string> {
-  const signal = AbortSignal.timeout(lastOutputMsMax);
+  const signal = engine.timers.timeout(lastOutputMsMax);
   const parts: Uint8Array[] = [];
   const options = { follow: false, tail: lastOutputLines, signal };
   for await (const { bytes } of logs(engine, containerId, options, true)) parts.push(bytes);
@@ -170,18 +169,15 @@ async function waitForDrain(stream: Duplex): Promise<void> {
 }
 
 async function exitCodeOf(engine: Engine, exec: Exec, signal: AbortSignal): Promise<number> {
-  for (let waitedMs = 0; ; waitedMs += 50) {
-    signal.throwIfAborted();
-    const { Running, ExitCode } = await engine.call('report an exit code', () => exec.inspect());
-    if (!Running && ExitCode !== null) return ExitCode;
-    if (waitedMs >= exitPollMsMax)
-      throw new PluginError(
-        'ENGINE_REFUSED',
-        { action: 'report an exit code', reason: 'the command is still running' },
-        'the command is still running',
-      );
-    await pause(50, signal);
-  }
+  const [action, reason] = ['report an exit code', 'the command is still running'];
+  signal.throwIfAborted();
+  const polling = { everyMs: 50, timeoutMs: exitPollMsMax, signal };
+  const code = await engine.timers.poll(polling, async () => {
+    const { Running, ExitCode } = await engine.call(action, () => exec.inspect());
+    return Running ? null : ExitCode;
+  });
+  if (code === null) throw new PluginError('ENGINE_REFUSED', { action, reason }, reason);
+  return code;
 }
 
 /**
@@ -260,25 +256,19 @@ function notFound(containerId: string, cause?: unknown): PluginError {
 }
 
 /** The PID is polled, because a command may produce output before the engine knows its PID. */
-const pollMs = 100;
-const pollsMax = 50;
+const pidPolling = { everyMs: 100, timeoutMs: 5_000 };
 
 /**
  * Sends SIGHUP to an exec command when its terminal disconnects, as a real terminal would. Container engines would let
  * it run for as long as the container does.
  */
 async function hangUp(engine: Engine, containerId: string, command: Exec): Promise<void> {
-  for (let polls = 0; polls < pollsMax; polls++) {
-    const { Running, Pid } = await engine.call("inspect a terminal session's process", () =>
-      command.inspect(),
-    );
-    if (!Running) return;
-    if (Pid !== 0) return hangUpOn(Pid, containerId);
-    await sleep(pollMs);
-  }
-}
-
-function hangUpOn(pid: number, containerId: string): void {
+  const found = await engine.timers.poll(pidPolling, async () => {
+    const info = await engine.call("inspect a terminal session's process", () => command.inspect());
+    return info.Running && info.Pid === 0 ? null : info;
+  });
+  if (found?.Running !== true) return;
+  const pid = found.Pid;
   // Verify through the kernel that the PID belongs to the container, because the engine may run in a different PID
   // namespace.
   const groups = unlessGone(() => readFileSync(`/proc/${pid}/cgroup`, 'latin1'), '');

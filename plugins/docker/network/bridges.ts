@@ -1,7 +1,6 @@
 /** Creates, finds and removes the engine's bridge networks. All engine calls reject like `Engine.call`. */
 import { networkInterfaces } from 'node:os';
 import type { NetworkCreateOptions, NetworkInspectInfo } from 'dockerode';
-import { launch } from '../../shared/launcher.ts';
 import { uplinkMtu } from '../../shared/uplinks.ts';
 import type { Engine } from '../engine/engine.ts';
 import { reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts';
@@ -10,6 +9,7 @@ import { type Subnet, overlaps, parseRoutes, parseSubnet } from './subnets.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { Limiter } from '../queues.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /**
  * How many subnets to try before giving up. The engine rejects a subnet if it has an overlap that Trellis could not
@@ -54,7 +54,7 @@ export async function createBridge(
 ): Promise<{ readonly id: string } | { readonly refusal: string }> {
   // Docker gives every network an MTU of 1500. If the host's network has a smaller MTU, large packets from containers
   // are lost.
-  const mtu = await uplinkMtu((args) => launch('ip', args, ipLimits), advertise);
+  const mtu = await uplinkMtu((args) => runTool('ip', args, ipLimits), advertise);
   const isSmaller = mtu !== null && mtu < dockerMtu;
   const options = {
     ...network,

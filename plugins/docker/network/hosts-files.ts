@@ -6,7 +6,13 @@
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredInstance, DesiredView, NameTarget, ServiceRoute } from '../../api.ts';
+import type {
+  DesiredInstance,
+  DesiredView,
+  NameTarget,
+  ServiceRoute,
+  PluginContext,
+} from '../../api.ts';
 import { ownHosts, type OwnHosts } from './instance-hosts.ts';
 import { hostnameOf } from '../containers/spec.ts';
 import { namesIn } from '../state-files.ts';
@@ -25,10 +31,12 @@ interface Peers {
 
 export class HostsFiles {
   readonly dir: string;
+  readonly #clock: PluginContext['clock'];
   /** Caches each file's last known content and when it was checked, so that most reconciles read no files. */
   readonly #known = new Map<string, { text: string; atMs: number }>();
 
-  constructor(stateDir: string) {
+  constructor({ stateDir, clock }: Pick<PluginContext, 'stateDir' | 'clock'>) {
+    this.#clock = clock;
     this.dir = join(stateDir, 'hosts');
   }
 
@@ -73,11 +81,11 @@ export class HostsFiles {
   async write(instance: string, text: string): Promise<boolean> {
     const path = this.pathOf(instance);
     const known = this.#known.get(instance);
-    if (known?.text === text && performance.now() - known.atMs < trustMs) return false;
+    if (known?.text === text && this.#clock.monotonicMs() - known.atMs < trustMs) return false;
     this.#known.delete(instance);
     const before = await readText(path);
     if (before === text) {
-      this.#known.set(instance, { text, atMs: performance.now() });
+      this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
       return false;
     }
     // The file must be readable by whichever user the image runs as.
@@ -93,7 +101,7 @@ export class HostsFiles {
     } finally {
       await file.close();
     }
-    this.#known.set(instance, { text, atMs: performance.now() });
+    this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
     return true;
   }
 

@@ -4,7 +4,6 @@
  * Because the addresses are fixed, forwarding rules stay valid across a daemon crash, a container restart and a reboot.
  * The network is created once, in a subnet that overlaps no route or network on this host.
  */
-import { join } from 'node:path';
 import { PluginError, type PluginContext } from '../../api.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
 import type { DockerConfig } from '../config.ts';
@@ -20,7 +19,6 @@ import {
   parseSubnet,
   reclaim,
 } from './subnets.ts';
-import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
 import { label } from '../labels.ts';
 import { conflict } from '../engine/errors.ts';
 import {
@@ -30,15 +28,25 @@ import {
   tryFreeSubnets,
   noFreeSubnet,
 } from './bridges.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { parsedBy } from '../../../crdt/shapes.ts';
 
 /** How often the network's existence is checked, instead of on every reconcile. */
 const trustMs = 30_000;
+
+/** The engine's network and the labels of the containers have the same information. */
+const addressesState = defineState({
+  name: 'addresses.json',
+  shape: parsedBy(checkAllocation),
+  empty: null,
+  ifDamaged: 'recompute',
+});
 
 export class Network {
   readonly name: string;
   /** The address at which other cluster members reach this host. */
   advertise = '';
-  readonly #path: string;
+  readonly #file: StateFile<Allocation | null>;
   readonly #engine: Engine;
   readonly #context: PluginContext;
   readonly #config: DockerConfig;
@@ -48,11 +56,11 @@ export class Network {
   constructor(parts: { engine: Engine; context: PluginContext; config: DockerConfig }) {
     const { clusterId, hostId } = parts.context.self;
     this.name = `trellis-${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}`;
-    this.#path = join(parts.context.stateDir, 'addresses.json');
+    this.#file = new StateFile(addressesState, parts.context);
     this.#engine = parts.engine;
     this.#context = parts.context;
     this.#config = parts.config;
-    this.#allocation = checkAllocation(readJson(this.#path));
+    this.#allocation = this.#file.now;
   }
 
   /** Whether this host has ever had Trellis containers. */
@@ -124,7 +132,7 @@ export class Network {
         `subnet ${this.#allocation.subnet} is too small for ${wanted.length} instances`,
       );
     if (next === this.#allocation) return;
-    await writeFileAtomic(this.#path, JSON.stringify(next));
+    await this.#file.replace(next);
     this.#allocation = next;
   }
 

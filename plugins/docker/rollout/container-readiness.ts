@@ -13,6 +13,7 @@ import { lastOutput } from '../logs/sessions.ts';
 import { listenersOf } from '../status/tcp-list.ts';
 import { targetOf } from '../status/health-targets.ts';
 import { inspectContainer } from '../engine/calls.ts';
+import type { Timers } from '../../timers.ts';
 
 export interface ReadinessCheck {
   /** Why the container is not ready, or null if it is. */
@@ -61,7 +62,7 @@ export async function checkReadiness(
   // A container that should listen on a port is not ready once it has exited, even with code 0.
   const isDone = hasEndedWell && awaitedPorts(instance, expected).length === 0;
   const found = isRunning
-    ? await checkRunning(instance, info, expected)
+    ? await checkRunning(instance, info, expected, engine.timers)
     : { fault: isDone ? null : await describeContainerExit(engine, info) };
   return {
     isRunning,
@@ -86,11 +87,12 @@ async function checkRunning(
   instance: DesiredInstance,
   info: ContainerInspectInfo,
   expected: Expected,
+  timers: Timers,
 ): Promise<Pick<ReadinessCheck, 'fault' | 'allowedMs'>> {
   const { address } = expected;
   const { Id: id, State: state } = info;
   const target = targetOf(instance, { id, address, startedMs: Date.parse(state.StartedAt) });
-  if (target !== null) return { fault: await runProbe(target) };
+  if (target !== null) return { fault: await runProbe(target, timers) };
   const { Status: health = 'none' } = state.Health ?? {};
   if (health !== 'none' && health !== 'healthy')
     return {
@@ -129,17 +131,12 @@ function awaitedPorts(instance: DesiredInstance, expected: Expected): readonly n
   return [...new Set([...portsToServe(instance), ...before])];
 }
 
-/** Returns the ports on which a container accepts external connections, or null if that cannot be determined. */
-async function openPorts(id: string, pid: number): Promise<readonly number[] | null> {
-  const open = await listenersOf(procDir, pid, id);
-  return open?.flatMap(({ port, isLocal }) => (isLocal ? [] : [port])) ?? null;
-}
-
 /** Returns the open ports of a running container, or an empty list if they cannot be determined. Never rejects. */
 export async function portsOf(engine: Engine, id: string): Promise<readonly number[]> {
   try {
     const info = await inspectContainer(engine, id);
-    return info === null ? [] : ((await openPorts(id, info.State.Pid)) ?? []);
+    const open = info && (await listenersOf(procDir, info.State.Pid, id));
+    return open?.flatMap(({ port, isLocal }) => (isLocal ? [] : [port])) ?? [];
   } catch {
     // The old container may have just exited. The new one is then checked against its declared ports instead.
     return [];

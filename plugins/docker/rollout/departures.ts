@@ -2,26 +2,18 @@
  * Drains instances that are permanently leaving this host while other instances take over. All hosts are told to send
  * them no new traffic, and each is stopped when its last connection closes. See `DesiredView.leaving`.
  */
-import type { DesiredView, PluginContext } from '../../api.ts';
+import type { DesiredView } from '../../api.ts';
 import type { Observed } from '../containers/diff.ts';
-import { pause } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { containerNameOf } from '../labels.ts';
-import type { Lifecycle } from '../containers/lifecycle.ts';
-import type { Traffic } from './traffic.ts';
+import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 
 /** The minimum drain time, which lets other hosts learn that the instance is draining and stop sending it traffic. */
 const drainMsMin = 2_000;
 const rulesMsMax = 5_000;
 const retryMs = 10_000;
 
-interface Parts {
-  readonly context: PluginContext;
-  readonly lifecycle: Pick<Lifecycle, 'retire'>;
-  readonly traffic: Pick<Traffic, 'isGone'>;
-  /** Called when an instance starts draining. */
-  readonly onChange: () => void;
-}
+type Parts = Pick<ReconcilerParts, 'context' | 'lifecycle' | 'traffic' | 'onChange'>;
 
 interface Departure {
   readonly abort: AbortController;
@@ -70,19 +62,9 @@ export class Departures {
     }
   }
 
-  /** Aborts the drains in progress and leaves their containers as they are. */
-  stop(): void {
-    for (const { abort } of this.#leaving.values()) abort.abort();
-    this.#leaving.clear();
-  }
-
   #begin(instance: string, container: Observed, drainMs: number): void {
     const name = containerNameOf(this.#parts.context.self, instance);
-    const departure: Departure = {
-      abort: new AbortController(),
-      container: name,
-      isEnding: false,
-    };
+    const departure = { abort: new AbortController(), container: name, isEnding: false };
     this.#leaving.set(instance, departure);
     this.#parts.onChange();
     void this.#end(instance, container, drainMs, departure).then((hasEnded) => {
@@ -102,7 +84,7 @@ export class Departures {
     departure: Departure,
   ): Promise<boolean> {
     const { context, lifecycle, traffic } = this.#parts;
-    const { signal } = departure.abort;
+    const signal = AbortSignal.any([departure.abort.signal, context.timers.stopped]);
     try {
       await traffic.isGone(container, { leastMs: drainMsMin, rulesMsMax, drainMs }, signal);
       signal.throwIfAborted();
@@ -113,9 +95,11 @@ export class Departures {
     } catch (error) {
       if (signal.aborted) return false;
       context.log.warn('docker.not-left', { instance, reason: reasonOf(error) });
-      await pause(retryMs, signal);
+      await context.timers.pause(retryMs, signal);
       if (!signal.aborted)
-        setImmediate(() => context.requestReconcile(`retrying the drain of ${instance}`));
+        context.timers.after(0, () =>
+          context.requestReconcile(`retrying the drain of ${instance}`),
+        );
       return false;
     }
   }

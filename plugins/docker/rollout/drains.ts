@@ -5,7 +5,6 @@
  */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Observed } from '../containers/diff.ts';
-import { pause } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { nameOf } from '../engine/list-containers.ts';
@@ -15,7 +14,7 @@ const leastMs = 2_000;
 const rulesMsMax = 60_000;
 const retryMs = 10_000;
 
-type Parts = Pick<ReconcilerParts, 'context' | 'lifecycle' | 'traffic' | 'stopping'>;
+type Parts = Pick<ReconcilerParts, 'context' | 'lifecycle' | 'traffic'>;
 
 export class Drains {
   readonly #parts: Parts;
@@ -27,32 +26,28 @@ export class Drains {
 
   /** Starts draining a container, unless it is already draining. */
   begin(container: Observed, drainMs: number = updateDefaults.drainMs): void {
-    const { id } = container;
-    if (this.#running.has(id)) return;
-    const signal = this.#parts.stopping();
-    this.#running.add(id);
-    void this.#end(container, drainMs, signal)
-      .catch((error: unknown) => this.#failed(container, error, signal))
-      .finally(() => this.#running.delete(id));
+    if (!this.#running.has(container.id)) void this.#drain(container, drainMs);
   }
 
-  async #end(container: Observed, drainMs: number, signal: AbortSignal): Promise<void> {
+  /** Never rejects. After a failure, a delayed reconcile retries the drain. */
+  async #drain(container: Observed, drainMs: number): Promise<void> {
     const { context, lifecycle, traffic } = this.#parts;
-    if (container.state === 'running')
-      await traffic.isGone(container, { leastMs, rulesMsMax, drainMs }, signal);
-    signal.throwIfAborted();
-    await lifecycle.retire(container.labels[label.instance] ?? '', container);
-    context.log.debug('docker.replaced-ended', { container: nameOf(container) });
-  }
-
-  /** Logs the failure and requests a delayed reconcile, which retries the drain. */
-  async #failed(container: Observed, error: unknown, signal: AbortSignal): Promise<void> {
-    if (signal.aborted) return;
-    const { context } = this.#parts;
+    const { stopped } = context.timers;
     const name = nameOf(container);
-    context.log.warn('docker.replaced-not-ended', { container: name, reason: reasonOf(error) });
-    await pause(retryMs, signal);
-    if (!signal.aborted)
-      setImmediate(() => context.requestReconcile(`retrying the drain of ${name}`));
+    this.#running.add(container.id);
+    try {
+      if (container.state === 'running')
+        await traffic.isGone(container, { leastMs, rulesMsMax, drainMs }, stopped);
+      stopped.throwIfAborted();
+      await lifecycle.retire(container.labels[label.instance] ?? '', container);
+      context.log.debug('docker.replaced-ended', { container: name });
+    } catch (error) {
+      if (stopped.aborted) return;
+      context.log.warn('docker.replaced-not-ended', { container: name, reason: reasonOf(error) });
+      await context.timers.pause(retryMs, stopped);
+      context.timers.after(0, () => context.requestReconcile(`retrying the drain of ${name}`));
+    } finally {
+      this.#running.delete(container.id);
+    }
   }
 }

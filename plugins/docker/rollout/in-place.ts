@@ -102,7 +102,7 @@ export class InPlaceReplacement {
     });
     onChange();
     const limits = { leastMs, rulesMsMax, drainMs: replacement?.drainMs ?? 0 };
-    await traffic.isGone(old, limits, this.#parts.stopping());
+    await traffic.isGone(old, limits, this.#parts.context.timers.stopped);
   }
 
   /**
@@ -152,7 +152,7 @@ export class InPlaceReplacement {
       onOver: () => Promise.resolve(),
     };
     try {
-      const outcome = await runTrial(candidate, this.#parts, this.#parts.stopping());
+      const outcome = await runTrial(candidate, this.#parts, this.#parts.context.timers.stopped);
       if (outcome === 'unwanted') return;
       if ('refusal' in outcome) await tries.refuse(instance, outcome.refusal);
       else await tries.forget(instance);

@@ -3,18 +3,14 @@
  * health check normally counts as ready as soon as it runs, so the other host would stop its copy too early. These
  * instances are reported as starting until they are really ready.
  */
-import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { type Engine, pause } from '../engine/engine.ts';
+import type { DesiredInstance } from '../../api.ts';
 import { listenMsMax } from '../status/listeners.ts';
 import { checkReadiness } from './container-readiness.ts';
+import type { BaseParts } from '../parts.ts';
 
 const pollMs = 200;
 
-interface Parts {
-  readonly engine: Engine;
-  readonly context: Pick<PluginContext, 'clock'>;
-  readonly onChange: () => void;
-}
+type Parts = Pick<BaseParts, 'engine' | 'context' | 'onChange'>;
 
 export class IncomingInstances {
   readonly #parts: Parts;
@@ -53,24 +49,15 @@ export class IncomingInstances {
     for (const [instance, arrival] of this.#starting) if (!coming.has(instance)) arrival.abort();
   }
 
-  stop(): void {
-    for (const arrival of this.#starting.values()) arrival.abort();
-  }
-
   /** Polls until the instance is ready or the wait times out. Never rejects. */
-  async #watch(instance: DesiredInstance, address: string, signal: AbortSignal): Promise<void> {
+  async #watch(instance: DesiredInstance, address: string, canceled: AbortSignal): Promise<void> {
     const { engine, context } = this.#parts;
-    const container = instance.containerName;
-    const expected = { address, ports: [] };
-    const untilMs =
-      context.clock.monotonicMs() + (instance.replacement?.healthTimeoutMs ?? listenMsMax);
-    while (!signal.aborted && context.clock.monotonicMs() < untilMs) {
-      // Keep polling if the engine does not respond or has not created the container yet.
-      const result = await checkReadiness(engine, instance, { container, expected }).catch(
-        () => null,
-      );
-      if (result?.fault === null) return;
-      await pause(pollMs, signal);
-    }
+    const target = { container: instance.containerName, expected: { address, ports: [] } };
+    const timeoutMs = instance.replacement?.healthTimeoutMs ?? listenMsMax;
+    const signal = AbortSignal.any([canceled, context.timers.stopped]);
+    // Keep polling if the engine does not respond or has not created the container yet.
+    const isReady = async (): Promise<boolean> =>
+      (await checkReadiness(engine, instance, target).catch(() => null))?.fault === null;
+    await context.timers.poll({ everyMs: pollMs, timeoutMs, signal }, isReady).catch(() => null);
   }
 }

@@ -4,28 +4,24 @@
  *
  * The container has no instance label, so it is never mistaken for an instance.
  */
-import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import { PluginError, type DesiredInstance } from '../../api.ts';
-import { pause } from '../engine/engine.ts';
 import { type Self, label } from '../labels.ts';
 import { describeContainerExit } from './container-readiness.ts';
 import { inspectContainer, discardContainer } from '../engine/calls.ts';
 import { conflict } from '../engine/errors.ts';
-import { StateFile } from '../state-files.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
 const pollMs = 250;
 /** How many rollouts are remembered for which this host started a pre-rollout command, such as a database migration. */
 const knownMax = 200;
 
-type Outcome = boolean | string;
 type Command = NonNullable<NonNullable<DesiredInstance['replacement']>['before']>;
 
-type Parts = Pick<
-  ReconcilerParts,
-  'engine' | 'context' | 'lifecycle' | 'situations' | 'tries' | 'stopping'
->;
+type Parts = Pick<ReconcilerParts, 'engine' | 'context' | 'lifecycle' | 'situations' | 'tries'>;
 
 /** Whether an instance needs the result of the command whose container has these labels. */
 export function awaitsCommand(
@@ -47,19 +43,30 @@ export function isPreRolloutContainer(
   );
 }
 
+/**
+ * The state of each pre-rollout command that this host started, by rollout: false while it runs, true after success,
+ * or the reason for its failure.
+ */
+const commandsState = defineState({
+  name: 'before.json',
+  shape: z.object({ v: formatVersion, changes: z.record(z.string(), z.boolean().or(z.string())) }),
+  empty: { v: 1, changes: {} },
+  ifDamaged: { refuse: 'delete the file if it is safe to run the `update.before` command again' },
+});
+
 export class PreRolloutCommands {
   readonly #parts: Parts;
-  readonly #file: StateFile;
-  /**
-   * The state of each pre-rollout command that this host started, by rollout: false while it runs, true after success,
-   * or the reason for its failure.
-   */
-  readonly #known: Map<string, Outcome>;
+  #outcomes: Map<string, boolean | string> | undefined;
+  readonly #file: StateFile<typeof commandsState.empty>;
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    this.#file = new StateFile(join(parts.context.stateDir, 'before.json'), 'changes');
-    this.#known = this.#file.readMap();
+    this.#file = new StateFile(commandsState, parts.context);
+  }
+
+  /** Read on first use, so that a damaged file stops only the rollouts that have a command. */
+  get #known(): Map<string, boolean | string> {
+    return (this.#outcomes ??= new Map(Object.entries(this.#file.now.changes)));
   }
 
   /**
@@ -115,34 +122,26 @@ export class PreRolloutCommands {
       const options = commandOptions(await describe(), { name, key, command: before.command });
       await lifecycle.create(commandInstance(instance, name), options);
     }
-    const signal = this.#parts.stopping();
-    for (;;) {
+    const { timers } = this.#parts.context;
+    const what = `\`${before.command.join(' ')}\``;
+    const outcome = await timers.poll({ everyMs: pollMs, signal: timers.stopped }, async () => {
       const info = await inspectContainer(engine, name);
-      const what = `\`${before.command.join(' ')}\``;
-      let outcome: Outcome = false;
-      if (info === null) outcome = `${what} was interrupted because its container was removed`;
-      else if (!info.State.Running && info.State.Status !== 'created')
-        outcome =
-          info.State.ExitCode === 0 ||
-          `${what} failed: ${await describeContainerExit(engine, info)}`;
-      if (outcome !== false) {
-        // Save the result before removing the container, so that a daemon crash in between does not run the command
-        // again.
-        await this.#remember(before, outcome);
-        await discardContainer(engine, name, { mayBlock: true });
-        if (outcome !== true) throw commandError(outcome);
-        return;
-      }
-      await pause(pollMs, signal);
-      signal.throwIfAborted();
-    }
+      if (info === null) return `${what} was interrupted because its container was removed`;
+      const { Running, Status, ExitCode } = info.State;
+      if (Running || Status === 'created') return null;
+      return ExitCode === 0 || `${what} failed: ${await describeContainerExit(engine, info)}`;
+    });
+    // Save the result before removing the container, so that a daemon crash in between does not run the command again.
+    await this.#remember(before, outcome!);
+    await discardContainer(engine, name, { mayBlock: true });
+    if (typeof outcome === 'string') throw commandError(outcome);
   }
 
-  async #remember(before: Command, outcome: Outcome): Promise<void> {
+  async #remember(before: Command, outcome: boolean | string): Promise<void> {
     this.#known.delete(keyOf(before));
     this.#known.set(keyOf(before), outcome);
     for (const key of [...this.#known.keys()].slice(0, -knownMax)) this.#known.delete(key);
-    await this.#file.write(this.#known);
+    await this.#file.save({ changes: Object.fromEntries(this.#known) });
   }
 }
 

@@ -74,7 +74,11 @@ export class Replacement {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
       context.requestReconcile(`${name} was replaced`);
-      await this.#parts.traffic.waitUntilUnrouted(old, rerouteLimits, this.#parts.stopping());
+      await this.#parts.traffic.waitUntilUnrouted(
+        old,
+        rerouteLimits,
+        this.#parts.context.timers.stopped,
+      );
       return `replaced ${name}`;
     }
     next ??= await this.#find(instance);
@@ -133,7 +137,7 @@ export class Replacement {
       },
       onOver: () => lifecycle.start(instance, next.id),
     };
-    return await runTrial(candidate, this.#parts, this.#parts.stopping());
+    return await runTrial(candidate, this.#parts, this.#parts.context.timers.stopped);
   }
 
   async #takeOver(instance: DesiredInstance, next: Observed, old: Observed): Promise<void> {

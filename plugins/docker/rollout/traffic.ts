@@ -1,10 +1,9 @@
 /** Waits until a container has drained: no forwarding rule on this host points to it, and its clients have disconnected. */
-import type { PluginContext, PortForwarding } from '../../api.ts';
 import type { Observed } from '../containers/diff.ts';
-import { type Engine, pause } from '../engine/engine.ts';
 import { hasClients } from '../status/tcp-list.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import { addressIn } from '../labels.ts';
+import type { BaseParts } from '../parts.ts';
 
 const pollMs = 250;
 const procDir = '/proc';
@@ -21,18 +20,13 @@ export interface Limits {
   readonly drainMs: number;
 }
 
-export interface TrafficOptions {
-  readonly engine: Engine;
-  readonly context: Pick<PluginContext, 'clock'>;
-  /** Returns the port forwarding provider, or null if the forwarding rules are unknown. */
-  readonly forwarding: () => Pick<PortForwarding, 'leadsTo' | 'forgetClosed'> | null;
-}
+type Parts = Pick<BaseParts, 'engine' | 'context' | 'forwarding'>;
 
 export class Traffic {
-  readonly #options: TrafficOptions;
+  readonly #parts: Parts;
 
-  constructor(options: TrafficOptions) {
-    this.#options = options;
+  constructor(parts: Parts) {
+    this.#parts = parts;
   }
 
   /** Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails. */
@@ -40,7 +34,7 @@ export class Traffic {
     await this.waitUntilUnrouted(container, limits, signal);
     await this.#waitForDisconnect(container.id, limits.drainMs, signal);
     const address = addressIn(container.labels);
-    if (address !== '') await this.#options.forwarding()?.forgetClosed(address, signal);
+    if (address !== '') await this.#parts.forwarding()?.forgetClosed(address, signal);
     signal.throwIfAborted();
   }
 
@@ -51,34 +45,23 @@ export class Traffic {
     signal: AbortSignal,
   ): Promise<void> {
     const address = addressIn(container.labels);
-    const startedMs = this.#nowMs();
+    const { clock, timers } = this.#parts.context;
+    const timeoutMs = Math.max(rulesMsMax, leastMs);
     let freeMs: number | null = null;
-    for (;;) {
-      const nowMs = this.#nowMs();
-      const isLed = this.#options.forwarding()?.leadsTo(address) === true;
-      freeMs = isLed ? null : (freeMs ?? nowMs);
-      if (freeMs !== null && nowMs - freeMs >= leastMs) return;
-      if (nowMs - startedMs >= Math.max(rulesMsMax, leastMs)) return;
-      await waitForNextPoll(signal);
-    }
+    await timers.poll({ everyMs: pollMs, timeoutMs, signal }, () => {
+      const isLed = this.#parts.forwarding()?.leadsTo(address) === true;
+      freeMs = isLed ? null : (freeMs ?? clock.monotonicMs());
+      return freeMs !== null && clock.monotonicMs() - freeMs >= leastMs;
+    });
   }
 
   async #waitForDisconnect(id: string, drainMs: number, signal: AbortSignal): Promise<void> {
-    const untilMs = this.#nowMs() + drainMs;
-    while (this.#nowMs() < untilMs) {
-      const { Pid: pid = 0 } = (await inspectContainer(this.#options.engine, id))?.State ?? {};
+    if (drainMs === 0) return;
+    const { engine, context } = this.#parts;
+    await context.timers.poll({ everyMs: pollMs, timeoutMs: drainMs, signal }, async () => {
+      const { Pid: pid = 0 } = (await inspectContainer(engine, id))?.State ?? {};
       // A PID of 0 means that the container is not running.
-      if (pid === 0 || (await hasClients(procDir, pid, id)) === false) return;
-      await waitForNextPoll(signal);
-    }
+      return pid === 0 || (await hasClients(procDir, pid, id)) === false;
+    });
   }
-
-  #nowMs(): number {
-    return this.#options.context.clock.monotonicMs();
-  }
-}
-
-async function waitForNextPoll(signal: AbortSignal): Promise<void> {
-  await pause(pollMs, signal);
-  signal.throwIfAborted();
 }

@@ -3,43 +3,53 @@
  * The record is saved to disk, so a restarted daemon resumes a test and does not repeat a failed one. A failed revision
  * is only tried again after the instance has had a different configuration in between.
  */
-import { join } from 'node:path';
-import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type { FailedRevision } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { label } from '../labels.ts';
 import { WriteQueue } from '../queues.ts';
-import { StateFile } from '../state-files.ts';
-
-export type FailedRevision = NonNullable<InstanceFact['refused']>;
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { recordOf, type Parsed } from '../../../crdt/shapes.ts';
 
 type TrialKey = Pick<TrialRecord, 'revision' | 'change'>;
 
-interface TrialRecord {
-  readonly revision: string;
+type TrialRecord = Parsed<typeof recordShape>;
+
+const recordShape = z.object({
+  revision: z.string(),
   /** The rollout number. See `Replacement.change`. */
-  readonly change?: number;
+  change: z.number().optional(),
   /** Why the revision failed to become ready. Omitted while its container is still being monitored. */
-  readonly reason?: string;
+  reason: z.string().optional(),
   /**
    * The hashes of the failed container's configuration and mounted files. If they change, for example because they use
    * host metadata that was corrected, the same revision is tried again.
    */
-  readonly spec?: string;
-  readonly files?: string;
+  spec: z.string().optional(),
+  files: z.string().optional(),
   /** True while the instance's desired revision is still the one that was tried. */
-  readonly isCurrent: boolean;
-}
+  isCurrent: z.boolean(),
+});
+
+/** Without the file, a failed revision is tried once more. */
+const trialsState = defineState({
+  name: 'tries.json',
+  shape: z.object({ v: formatVersion, tries: recordOf(recordShape) }),
+  empty: { v: 1, tries: {} },
+  ifDamaged: 'recompute',
+});
 
 export class TrialRecords {
-  readonly #file: StateFile;
+  readonly #file: StateFile<typeof trialsState.empty>;
   readonly #writes: WriteQueue;
   /** Each instance's most recent attempt to run a new revision, unless that attempt succeeded. */
   readonly #known: Map<string, TrialRecord>;
 
   constructor({ stateDir, log }: Pick<PluginContext, 'stateDir' | 'log'>) {
-    this.#file = new StateFile(join(stateDir, 'tries.json'), 'tries');
+    this.#file = new StateFile(trialsState, { stateDir });
     this.#writes = new WriteQueue(log, 'docker.tries-not-kept');
-    this.#known = this.#file.readMap();
+    this.#known = new Map(Object.entries(this.#file.now.tries));
   }
 
   /** Returns the instance's last revision that failed to become ready, or null if there is none. */
@@ -115,7 +125,7 @@ export class TrialRecords {
   }
 
   #write(): Promise<void> {
-    return this.#writes.add(() => this.#file.write(this.#known));
+    return this.#writes.add(() => this.#file.save({ tries: Object.fromEntries(this.#known) }));
   }
 
   written(): Promise<void> {

@@ -4,9 +4,9 @@
  */
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { checkReadiness, type ReadinessCheck, type Expected } from './container-readiness.ts';
-import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { pause, type Engine } from '../engine/engine.ts';
+import type { DesiredInstance } from '../../api.ts';
 import { runCommand } from '../containers/run-command.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 /** A new container counts as failed after its process has exited this many times. */
 const exitsMax = 3;
@@ -140,7 +140,7 @@ export interface Candidate {
  */
 export async function runTrial(
   candidate: Candidate,
-  { engine, context }: { readonly engine: Engine; readonly context: Pick<PluginContext, 'clock'> },
+  { engine, context }: EngineParts,
   signal: AbortSignal,
 ): Promise<Outcome> {
   const { instance, container, expected } = candidate;
@@ -170,6 +170,6 @@ export async function runTrial(
     const isEnough = verdict === 'serves' || (verdict === 'watched' && candidate.isAlone());
     if (isEnough && candidate.isReady()) return { startedAt: check.startedAt };
     if (check.isOver) await candidate.onOver();
-    await pause(pollMs, signal);
+    await context.timers.pause(pollMs, signal);
   }
 }

@@ -28,15 +28,13 @@ export class HealthTargets {
 
   constructor(parts: Parts) {
     this.#parts = parts;
-    const { clock } = parts.context;
-    const { onChange } = parts;
-    this.prober = new Prober({ clock, onChange });
-    this.listeners = new Listeners({ clock, onChange, processOf: (id) => this.#processOf(id) });
-  }
-
-  stop(): void {
-    this.prober.stop();
-    this.listeners.stop();
+    const { context, onChange } = parts;
+    this.prober = new Prober(context, onChange);
+    this.listeners = new Listeners({
+      ...context,
+      onChange,
+      processOf: (id) => this.#processOf(id),
+    });
   }
 
   /**

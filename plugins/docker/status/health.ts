@@ -12,6 +12,7 @@ import { type Socket, connect, isIP } from 'node:net';
 import type { HealthCheck } from '../../../crdt/objects.ts';
 import type { PluginContext, SiteRequest } from '../../api.ts';
 import { Limiter } from '../queues.ts';
+import type { Timers } from '../../timers.ts';
 
 /** The maximum number of concurrent probes. */
 const probesMax = 16;
@@ -46,6 +47,8 @@ export interface Target {
   readonly startedMs: number;
 }
 
+type TimedTarget = Target & { readonly timers: Timers };
+
 interface Probe {
   target: Target;
   status: ProbeStatus;
@@ -56,22 +59,20 @@ interface Probe {
   readonly sinceMs: number;
   /** The time of the last failure that counted toward `retries`. */
   countedMs: number;
-  timer: NodeJS.Timeout | null;
+  cancel?: () => void;
 }
 
 export class Prober {
   readonly #probes = new Map<string, Probe>();
   readonly #limiter = new Limiter(probesMax);
-  readonly #clock: Pick<PluginContext['clock'], 'wallMs' | 'monotonicMs'>;
+  readonly #clock: PluginContext['clock'];
+  readonly #timers: Timers;
   readonly #onChange: () => void;
-  #isStopped = false;
 
-  constructor(options: {
-    clock: Pick<PluginContext['clock'], 'wallMs' | 'monotonicMs'>;
-    onChange: () => void;
-  }) {
-    this.#clock = options.clock;
-    this.#onChange = options.onChange;
+  constructor({ clock, timers }: Pick<PluginContext, 'clock' | 'timers'>, onChange: () => void) {
+    this.#clock = clock;
+    this.#timers = timers;
+    this.#onChange = onChange;
   }
 
   /** Sets the complete list of targets to probe. This is cheap if nothing has changed. */
@@ -81,9 +82,11 @@ export class Prober {
       // Keep the health status if only the site's host name or protocol changed, so that a healthy instance keeps
       // receiving traffic.
       if (target !== undefined && isSame(target, probe.target)) probe.target = target;
-      else this.#drop(instance, probe);
+      else {
+        probe.cancel?.();
+        this.#probes.delete(instance);
+      }
     }
-    if (this.#isStopped) return;
     for (const [instance, target] of targets) {
       if (this.#probes.has(instance)) continue;
       const probe: Probe = {
@@ -95,7 +98,6 @@ export class Prober {
         answer: null,
         sinceMs: this.#clock.monotonicMs(),
         countedMs: Number.NEGATIVE_INFINITY,
-        timer: null,
       };
       this.#probes.set(instance, probe);
       this.#schedule(instance, probe, 0);
@@ -116,16 +118,6 @@ export class Prober {
     return true;
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    for (const [instance, probe] of this.#probes) this.#drop(instance, probe);
-  }
-
-  #drop(instance: string, probe: Probe): void {
-    if (probe.timer !== null) clearTimeout(probe.timer);
-    this.#probes.delete(instance);
-  }
-
   /**
    * Whether a failure counts toward `retries`. Uses both clocks: the wall clock covers the time before this daemon
    * started, and the monotonic clock cannot jump.
@@ -138,13 +130,11 @@ export class Prober {
   }
 
   #schedule(instance: string, probe: Probe, delayMs: number): void {
-    probe.timer = setTimeout(() => {
-      void this.#limiter
-        .run(() => runProbe(probe.target))
-        .then((answer) => {
-          if (this.#probes.get(instance) === probe) this.#recordResult(instance, probe, answer);
-        });
-    }, delayMs);
+    const run = async (): Promise<void> => {
+      const answer = await this.#limiter.run(() => runProbe(probe.target, this.#timers));
+      if (this.#probes.get(instance) === probe) this.#recordResult(instance, probe, answer);
+    };
+    probe.cancel = this.#timers.after(delayMs, () => void run());
   }
 
   /**
@@ -194,16 +184,16 @@ function isSame(a: Target, b: Target): boolean {
 }
 
 /** Runs one probe with the check's timeout. Returns null on success, or a description of the failure. Never rejects. */
-export async function runProbe(target: Target): Promise<ProbeResult> {
+export async function runProbe(target: Target, timers: Timers): Promise<ProbeResult> {
   try {
-    return await (target.check.kind === 'http' ? probeHttp(target) : probeTcp(target));
+    return await (target.check.kind === 'http' ? probeHttp : probeTcp)({ ...target, timers });
   } catch (error) {
     // If the configured path or port is invalid, report a failed health check instead of throwing.
     return `cannot build a request for ${target.check.path ?? '/'}: ${(error as Error).message}`;
   }
 }
 
-function probeTcp(target: Target): Promise<ProbeResult> {
+function probeTcp(target: TimedTarget): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const socket = connect({ host: target.address, port: target.port });
     limit(socket, target, resolve);
@@ -214,7 +204,7 @@ function probeTcp(target: Target): Promise<ProbeResult> {
   });
 }
 
-async function probeHttp(target: Target): Promise<ProbeResult> {
+async function probeHttp(target: TimedTarget): Promise<ProbeResult> {
   const { address: host, port, site } = target;
   if (site === undefined || site.protocol === 'http') return await probeHttp1(target);
   if (site.protocol === 'h2c') return await probeHttp2(target, connect({ host, port }));
@@ -246,7 +236,7 @@ function evaluateStatus(status: number, path: string): ProbeResult {
   return status >= 200 && status < 400 ? null : `HTTP ${status} for ${path}`;
 }
 
-async function probeHttp2(target: Target, socket: Socket): Promise<ProbeResult> {
+async function probeHttp2(target: TimedTarget, socket: Socket): Promise<ProbeResult> {
   const path = target.check.path ?? '/';
   const answer = Promise.withResolvers<ProbeResult>();
   limit(socket, target, answer.resolve);
@@ -269,7 +259,7 @@ async function probeHttp2(target: Target, socket: Socket): Promise<ProbeResult> 
 }
 
 /** Runs an HTTP/1 probe, over `socket` if a TLS connection is already established. */
-function probeHttp1(target: Target, socket?: Socket): Promise<ProbeResult> {
+function probeHttp1(target: TimedTarget, socket?: Socket): Promise<ProbeResult> {
   return new Promise((resolve) => {
     const path = target.check.path ?? '/';
     const Host = target.site?.host ?? target.hostName;
@@ -302,19 +292,17 @@ function probeHttp1(target: Target, socket?: Socket): Promise<ProbeResult> {
 /** Aborts the probe after the check's timeout. If it has already received a response, only the connection is closed. */
 function limit(
   attempt: Socket | ClientRequest,
-  { address, port, check: { timeoutMs } }: Target,
+  { address, port, check: { timeoutMs }, timers }: TimedTarget,
   resolve: (answer: ProbeResult) => void,
 ): void {
   const at = `${address}:${port}`;
-  const timer = setTimeout(() => {
+  const closed = new Promise((end) => attempt.once('close', end));
+  void timers.within(timeoutMs, closed, () => {
     resolve(`no response from ${at} within ${timeoutMs / 1000} s`);
     attempt.destroy();
-  }, timeoutMs);
-  attempt.on('error', (error: NodeJS.ErrnoException) => resolve(failureOf(error, at)));
-  attempt.once('close', () => {
-    clearTimeout(timer);
-    resolve(`${at} closed the connection without responding`);
   });
+  attempt.on('error', (error: NodeJS.ErrnoException) => resolve(failureOf(error, at)));
+  attempt.once('close', () => resolve(`${at} closed the connection without responding`));
 }
 
 function failureOf({ code, message }: NodeJS.ErrnoException, at: string): string {

@@ -2,11 +2,14 @@
  * Builds the status that this host publishes for each of its instances, from the desired state, the observed state and
  * recent results. No side effects.
  */
-import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type {
+  InstanceExit,
+  InstanceFact,
+  FailedRevision,
+} from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { ContainerSpec } from '../containers/container-specs.ts';
 import { replacementRoleOf, servingNameOf } from '../network/address-keys.ts';
-import type { FailedRevision } from '../rollout/trial-records.ts';
 import type { InstanceProgress } from './progress-tracker.ts';
 import { label } from '../labels.ts';
 import { portsToServe } from './listeners.ts';

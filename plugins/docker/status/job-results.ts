@@ -3,20 +3,33 @@
  * a replica that lacks the job's changes also lacks its result. The record is one small file with a reserved name at
  * the top of the storage.
  */
-import { randomBytes } from 'node:crypto';
-import { rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
+import { exitShape } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
-import { readJson } from '../../shared/atomic-file.ts';
+import { writeDurably } from '../../shared/atomic-file.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, readState } from '../../shared/state.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
 
-export interface JobResult {
+export const jobShape = z.object({
   /** The hash of the job's configuration. See `DesiredInstance.work`. */
-  readonly work: string;
-  readonly end: InstanceExit;
-}
+  work: z.string(),
+  end: exitShape,
+});
 
-const fileName = '.trellis-ended.json';
+type JobResult = Parsed<typeof jobShape>;
+
+export const refuseJobs = {
+  refuse: 'restore the file, or delete it if finished jobs may run again',
+};
+
+const resultsState = defineState({
+  name: '.trellis-ended.json',
+  shape: z.object({ v: formatVersion, jobs: z.record(z.string(), jobShape) }),
+  empty: { v: 1, jobs: {} },
+  ifDamaged: refuseJobs,
+});
 
 /**
  * Returns the path of the replicated storage in which a job's result is recorded. Null if there is none, or if a
@@ -34,15 +47,9 @@ export function replicatedStoragePath(
   return isAll ? null : storage.path;
 }
 
-/** Reads the job results in a storage, by instance name. */
+/** Reads the job results in a storage, by instance name. Throws STATE_DAMAGED. */
 export function readJobResults(storage: string): Readonly<Record<string, JobResult>> {
-  const { jobs } = (readJson(join(storage, fileName)) ?? {}) as { jobs?: unknown };
-  if (typeof jobs !== 'object' || jobs === null) return {};
-  const isComplete = (job: Partial<JobResult> | null): boolean =>
-    typeof job?.work === 'string' && typeof job.end?.text === 'string';
-  return Object.fromEntries(
-    Object.entries(jobs as Record<string, JobResult>).filter(([, job]) => isComplete(job)),
-  );
+  return readState(resultsState, { stateDir: storage }).jobs;
 }
 
 /**
@@ -56,13 +63,5 @@ export async function saveJobResult(
 ): Promise<void> {
   const known = Object.entries(readJobResults(storage)).filter(([name]) => instances.has(name));
   const text = JSON.stringify({ v: 1, jobs: { ...Object.fromEntries(known), [instance]: job } });
-  const path = join(storage, fileName);
-  const next = `${path}.${randomBytes(4).toString('hex')}`;
-  try {
-    await writeFile(next, `${text}\n`, { mode: 0o600, flush: true });
-    await rename(next, path);
-  } catch (error) {
-    await rm(next, { force: true });
-    throw error;
-  }
+  await writeDurably(join(storage, resultsState.name), `${text}\n`);
 }

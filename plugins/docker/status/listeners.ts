@@ -9,6 +9,7 @@
 import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 import { Limiter } from '../queues.ts';
+import type { Timers } from '../../timers.ts';
 
 /** How long a process without a health check may take to open its ports. After that, it probably never will. */
 export const listenMsMax = 30 * 60_000;
@@ -67,7 +68,8 @@ interface Watched {
   nextMs: number;
 }
 
-export interface ListenersOptions {
+interface ListenersOptions {
+  readonly timers: Timers;
   readonly clock: Pick<PluginContext['clock'], 'monotonicMs'>;
   /** Returns a container's main process, or null if it cannot be inspected now. Never rejects. */
   processOf(containerId: string): Promise<Process | null>;
@@ -81,7 +83,7 @@ export class Listeners {
   /** How long each instance took to start listening, by instance name. */
   readonly #tookMs = new Map<string, number>();
   readonly #limiter = new Limiter(checksMax);
-  #timer: NodeJS.Timeout | null = null;
+  #isScheduled = false;
 
   constructor(options: ListenersOptions) {
     this.#options = options;
@@ -115,22 +117,16 @@ export class Listeners {
     return this.#watched.get(instance)?.fault ?? null;
   }
 
-  stop(): void {
-    if (this.#timer !== null) clearTimeout(this.#timer);
-    this.#timer = null;
-    this.#watched.clear();
-  }
-
   #schedule(): void {
     const isWaiting = [...this.#watched.values()].some(({ isSettled }) => !isSettled);
-    if (this.#timer !== null || !isWaiting) return;
-    this.#timer = setTimeout(() => {
+    if (this.#isScheduled || !isWaiting) return;
+    this.#isScheduled = true;
+    this.#options.timers.after(pollMs, () => {
       void this.look().finally(() => {
-        this.#timer = null;
+        this.#isScheduled = false;
         this.#schedule();
       });
-    }, pollMs);
-    this.#timer.unref();
+    });
   }
 
   /** Checks all processes that are due. Never rejects. */

@@ -4,10 +4,11 @@
  *
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
-import type {
-  InstanceExit,
-  InstanceFact,
-  InstancesFact,
+import {
+  type InstanceExit,
+  type InstanceFact,
+  type InstancesFact,
+  instancesTopic,
 } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { Containers } from '../containers/containers.ts';
@@ -56,21 +57,18 @@ export class Observer {
   #view: DesiredView | null = null;
   #fact: InstancesFact = { engine: { state: 'absent' }, instances: [] };
   #published = '';
-  #publishTimer: NodeJS.Timeout | null = null;
-  #scanTimer: NodeJS.Timeout | null = null;
+  #isPublishDue = false;
   #scanning: Promise<void> | null = null;
   #shouldRescan = false;
   #firstChangeMs: number | null = null;
   /** When the first scan finished. */
   #firstScanMs: number | null = null;
-  #isStopped = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#seen = new SeenContainers(parts);
-    const onChange = (): void => this.changed();
     const descriptions = this.#descriptions;
-    this.#health = new HealthTargets({ ...parts, seen: this.#seen, descriptions, onChange });
+    this.#health = new HealthTargets({ ...parts, seen: this.#seen, descriptions });
   }
 
   fact(): InstancesFact {
@@ -130,26 +128,22 @@ export class Observer {
   /** Runs a full scan now and then periodically. */
   start(): void {
     void this.look();
-    this.#scanTimer = setInterval(() => void this.look(), this.#parts.config.lookIntervalMs);
-    this.#scanTimer.unref();
+    this.#parts.context.timers.every(this.#parts.config.lookIntervalMs, () => void this.look());
   }
 
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    if (this.#scanTimer !== null) clearInterval(this.#scanTimer);
-    if (this.#publishTimer !== null) clearTimeout(this.#publishTimer);
-    this.#seen.stop();
-    this.#health.stop();
+  /** Resolves when the scan in progress has finished. */
+  async settled(): Promise<void> {
     await this.#scanning;
   }
 
   /** Schedules publishing the status of this host's containers after a possible change. */
   changed(): void {
-    if (this.#isStopped || this.#publishTimer !== null) return;
-    this.#publishTimer = setTimeout(() => {
-      this.#publishTimer = null;
+    if (this.#isPublishDue) return;
+    this.#isPublishDue = true;
+    this.#parts.context.timers.after(publishDelay(this.#parts.containers.busyCount), () => {
+      this.#isPublishDue = false;
       this.#publish();
-    }, publishDelay(this.#parts.containers.busyCount));
+    });
   }
 
   /** Handles an engine event for a Trellis container. */
@@ -197,7 +191,7 @@ export class Observer {
       )
       .finally(() => {
         this.#scanning = null;
-        if (!this.#shouldRescan || this.#isStopped) return;
+        if (!this.#shouldRescan || this.#parts.context.timers.stopped.aborted) return;
         this.#shouldRescan = false;
         void this.look();
       });
@@ -253,7 +247,7 @@ export class Observer {
   }
 
   #wantReconcile(container: string, reason: string): void {
-    if (!this.#isStopped && !this.#parts.containers.isBusy(container))
+    if (!this.#parts.context.timers.stopped.aborted && !this.#parts.containers.isBusy(container))
       this.#parts.context.requestReconcile(reason);
   }
 
@@ -276,10 +270,8 @@ export class Observer {
     if (text === this.#published) return;
     this.#published = text;
     this.#parts.containers.exclusive.factChanged();
-    this.#parts.context.publish('docker', {
-      ...this.#fact,
-      atMs: this.#parts.context.clock.wallMs(),
-    });
+    const { context } = this.#parts;
+    context.publish(instancesTopic, { ...this.#fact, atMs: context.clock.wallMs() });
   }
 
   /**

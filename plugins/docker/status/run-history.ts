@@ -15,9 +15,12 @@ import { mergeLines } from '../logs/instance-output.ts';
 import { label } from '../labels.ts';
 import type { LastExits } from './last-exits.ts';
 import type { FoundRun } from '../containers/container-state.ts';
-import { replaceFile, readJson } from '../../shared/atomic-file.ts';
+import { replaceFile } from '../../shared/atomic-file.ts';
 import { KeyedQueue } from '../queues.ts';
 import { namesIn } from '../state-files.ts';
+import { z } from 'zod';
+import { defineState, readState } from '../../shared/state.ts';
+import { listOf } from '../../../crdt/shapes.ts';
 
 /** The limit on saved log lines across all previous containers of an instance. The newest lines are kept. */
 export const keptLinesMax = 1_000;
@@ -28,7 +31,7 @@ const keepMsMax = 3_000;
 export interface RunHistoryOptions {
   /** A directory used only for this history. */
   readonly dir: string;
-  readonly context: Pick<PluginContext, 'clock' | 'log'>;
+  readonly context: Pick<PluginContext, 'clock' | 'log' | 'timers'>;
   /** Describes how a container's process has just exited. */
   readonly howOf: LastExits['howOf'];
   /** Reads a container's most recent log lines, oldest first. */
@@ -37,6 +40,17 @@ export interface RunHistoryOptions {
     options: { tail: number; signal: AbortSignal },
   ) => AsyncIterable<OutputLine>;
 }
+
+const entries = <T>() =>
+  listOf(z.custom<T>((one) => typeof (one as OutputLine | null)?.text === 'string'));
+
+/** Each file has one of the lists. They are written without fsync, so a power failure may lose them. */
+const historyState = defineState({
+  name: 'runs.json',
+  shape: z.object({ v: z.literal(1), runs: entries<InstanceRun>(), lines: entries<OutputLine>() }),
+  empty: { v: 1, runs: [], lines: [] },
+  ifDamaged: 'recompute',
+});
 
 export class RunHistory {
   readonly #options: RunHistoryOptions;
@@ -55,21 +69,15 @@ export class RunHistory {
     if (!instancePattern.test(instance)) return [];
     const known = this.#runs.get(instance);
     if (known !== undefined) return known;
-    const read = this.#read(instance, 'runs') as Runs;
+    const read = readState(historyState, { stateDir: join(this.#options.dir, instance) }).runs;
     this.#runs.set(instance, read);
     return read;
   }
 
   /** Returns the saved log lines of an instance's previous containers, oldest first. */
   lines(instance: string): readonly OutputLine[] {
-    return this.#read(instance, 'lines') as readonly OutputLine[];
-  }
-
-  /** Reads a history file. Returns an empty list if it is missing, damaged, or in the format of a later release. */
-  #read(instance: string, what: 'runs' | 'lines'): readonly unknown[] {
-    const kept = (readJson(this.#pathOf(instance, what)) ?? {}) as Record<string, unknown>;
-    const list = kept[what];
-    return kept['v'] === 1 && Array.isArray(list) ? list : [];
+    const stateDir = join(this.#options.dir, instance);
+    return readState({ ...historyState, name: 'lines.json' }, { stateDir }).lines;
   }
 
   onEvent({ id, action, labels, at }: EngineEvent): void {
@@ -108,15 +116,11 @@ export class RunHistory {
    */
   async keep(instance: string, containerId: string): Promise<void> {
     const { read, context } = this.#options;
-    const signal = AbortSignal.timeout(keepMsMax);
+    const signal = context.timers.timeout(keepMsMax);
     const output: OutputLine[] = [];
     try {
       for await (const line of read(containerId, { tail: keptLinesMax, signal })) output.push(line);
-      const text = JSON.stringify({
-        v: 1,
-        lines: newest(mergeLines(this.lines(instance), output)),
-      });
-      await this.#write(instance, 'lines', text);
+      await this.#write(instance, 'lines', newest(mergeLines(this.lines(instance), output)));
     } catch (error) {
       context.log.warn('docker.output-not-kept', { instance, reason: reasonOf(error) });
     }
@@ -147,21 +151,17 @@ export class RunHistory {
     if (!instancePattern.test(instance) || runs === this.runs(instance)) return;
     this.#runs.set(instance, runs);
     const { log } = this.#options.context;
-    void this.#write(instance, 'runs', JSON.stringify({ v: 1, runs })).catch((error: unknown) =>
+    void this.#write(instance, 'runs', runs).catch((error: unknown) =>
       log.warn('docker.runs-not-kept', { instance, reason: reasonOf(error) }),
     );
   }
 
   /** Writes a history file. Writes to the same file run in order, so the newest wins. */
-  async #write(instance: string, what: 'runs' | 'lines', text: string): Promise<void> {
-    const path = this.#pathOf(instance, what);
+  async #write(instance: string, what: 'runs' | 'lines', list: readonly object[]): Promise<void> {
+    const path = join(this.#options.dir, instance, `${what}.json`);
     await this.#writes.run(path, async () => {
-      if (!this.#isForgotten) await replaceFile(path, text);
+      if (!this.#isForgotten) await replaceFile(path, JSON.stringify({ v: 1, [what]: list }));
     });
-  }
-
-  #pathOf(instance: string, what: 'runs' | 'lines'): string {
-    return join(this.#options.dir, instance, `${what}.json`);
   }
 }
 

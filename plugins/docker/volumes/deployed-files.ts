@@ -3,18 +3,16 @@
  * `content`, and is unpacked once per host in the plugin's state directory. Unpacked files are never modified, so all
  * containers see the same content.
  */
-import { execFile } from 'node:child_process';
 import { lstat, mkdir, mkdtemp, readFile, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { secretMountBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { DesiredInstance, DesiredMount, PluginContext } from '../../api.ts';
 import { namesIn } from '../state-files.ts';
 import type { MountSource } from './mount-source.ts';
+import { mustRunTool } from '../../shared/tools.ts';
 
 const unpackTimeoutMs = 60_000;
-const run = promisify(execFile);
 
 /**
  * Downloads an archive and unpacks it to `directory/content`, preserving modes and owners. Files get the current time
@@ -27,7 +25,7 @@ export async function unpack(
 ): Promise<string> {
   const file = await context.blobs.fetch(blob as Hash, {});
   const args = ['-x', '-m', '-p', '--numeric-owner', '-f', file, '-C', directory, '--', 'content'];
-  await run('tar', args, { timeout: unpackTimeoutMs });
+  await mustRunTool('tar', args, { timeoutMs: unpackTimeoutMs });
   return join(directory, 'content');
 }
 

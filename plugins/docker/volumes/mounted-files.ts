@@ -3,7 +3,7 @@
  * has its own directory, so an old container keeps its content while its replacement is being verified. A record next
  * to the files tracks which content the process has loaded. Mounts that contain secrets are in memory instead.
  */
-import { chmod, link, mkdir, readdir, rm } from 'node:fs/promises';
+import { chmod, link, mkdir, rm } from 'node:fs/promises';
 import { dirname, join, basename } from 'node:path';
 import type { DesiredInstance, DesiredMount, PluginContext } from '../../api.ts';
 import type { MountedFile } from '../../files-api.ts';
@@ -16,11 +16,14 @@ import {
   writeInPlace,
   type Writable,
 } from '../../shared/managed-file.ts';
-import { writeFileAtomic, readJson } from '../../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../shared/atomic-file.ts';
 import { conflict } from '../engine/errors.ts';
 import { KeyedQueue } from '../queues.ts';
 import type { MountSource } from './mount-source.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
+import { namesIn } from '../state-files.ts';
+import { z } from 'zod';
+import { defineState, readState } from '../../shared/state.ts';
 
 export type InstanceSpecKey = Pick<DesiredInstance, 'instance' | 'spec'>;
 
@@ -35,6 +38,20 @@ export interface LoadedFiles {
    */
   readonly isTrying?: true;
 }
+
+const usedFields = z.object({
+  files: z.array(z.object({ mount: z.string(), content: z.object({}) })),
+});
+
+const loadedState = defineState({
+  name: 'taken.json',
+  shape: z.custom<LoadedFiles | null>((value) => usedFields.safeParse(value).success),
+  empty: null,
+  ifDamaged: {
+    refuse:
+      'copy any edited files out of the container, because they will be overwritten, and then delete this file',
+  },
+});
 
 type Context = Pick<PluginContext, 'stateDir' | 'blobs' | 'secrets'>;
 
@@ -75,11 +92,13 @@ export class MountedFiles implements MountSource {
   /** Returns the record of which configuration files a container has loaded, or null if no files were written for it. */
   takenBy(of: InstanceSpecKey): LoadedFiles | null {
     const dir = this.#dirOf(of);
-    if (!this.#taken.has(dir)) {
-      const found = readJson(join(dir, 'taken.json')) as LoadedFiles | null;
-      this.#taken.set(dir, Array.isArray(found?.files) ? found : null);
+    try {
+      if (!this.#taken.has(dir)) this.#taken.set(dir, readState(loadedState, { stateDir: dir }));
+      return this.#taken.get(dir) ?? null;
+    } catch {
+      // The files are written again. `write` refuses if that could overwrite an edit.
+      return null;
     }
-    return this.#taken.get(dir) ?? null;
   }
 
   /** Whether the configuration files in the instance's container differ from the desired content. */
@@ -143,7 +162,7 @@ export class MountedFiles implements MountSource {
     return this.#work.run(dir, async () => {
       const text = JSON.stringify(taken);
       if (text === JSON.stringify(this.takenBy(of))) return;
-      await writeFileAtomic(join(dir, 'taken.json'), text);
+      await writeFileAtomic(join(dir, loadedState.name), text);
       this.#taken.set(dir, taken);
     });
   }
@@ -161,8 +180,11 @@ export class MountedFiles implements MountSource {
     return this.#work.run(dir, async () => {
       for (const [index, file] of files.entries()) {
         const path = this.#pathOf(dir, file, files);
-        const isSame = before[index]?.hash === file.hash;
-        if (file.isKept && isSame && (await statOf(path))?.isFile() === true) continue;
+        if (file.isKept && (await statOf(path))?.isFile() === true) {
+          if (before[index]?.hash === file.hash) continue;
+          // Throws if `before` is empty only because the record is damaged.
+          if (before.length === 0) readState(loadedState, { stateDir: dir });
+        }
         await this.#repair(path, file);
       }
       const secrets = secretsIn(files);
@@ -209,8 +231,7 @@ export class MountedFiles implements MountSource {
   async keepOnly(needed: readonly InstanceSpecKey[]): Promise<void> {
     const kept = new Set(needed.map((one) => this.#dirOf(one)));
     for (const dir of this.#taken.keys()) if (!kept.has(dir)) this.#taken.delete(dir);
-    if ((await statOf(this.#dir)) === null) return;
-    for (const name of await readdir(this.#dir)) {
+    for (const name of await namesIn(this.#dir)) {
       const dir = join(this.#dir, name);
       if (kept.has(dir) || this.#work.isBusy(dir)) continue;
       this.#verified.forget(dir);

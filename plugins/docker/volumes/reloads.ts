@@ -6,7 +6,7 @@
 import { PluginError, type DesiredInstance, type DesiredView } from '../../api.ts';
 import type { ContainerFiles } from '../../files-api.ts';
 import type { Observed } from '../containers/diff.ts';
-import { type Engine, pause } from '../engine/engine.ts';
+import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import type { InstanceSpecKey, MountedFiles, LoadedFiles } from './mounted-files.ts';
 import { isOurs, label, addressIn } from '../labels.ts';
@@ -125,7 +125,7 @@ export class Reloads {
   async #reload(instance: WithFiles, container: Observed): Promise<void> {
     const { context, situations, onChange } = this.#parts;
     const { instance: name } = instance;
-    const signal = this.#parts.stopping();
+    const signal = this.#parts.context.timers.stopped;
     try {
       situations.wait(name, { code: 'rollout', text: 'is reloading its files' });
       const reported = await this.#change(instance, container, signal);
@@ -243,7 +243,7 @@ export class Reloads {
       // Ignore restarts from before the reload, which were not caused by the new files.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;
-      await pause(pollMs, signal);
+      await context.timers.pause(pollMs, signal);
     }
   }
 }

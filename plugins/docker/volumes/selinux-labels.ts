@@ -10,8 +10,8 @@
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import type { PluginContext } from '../../api.ts';
-import { launch } from '../../shared/launcher.ts';
 import type { Engine } from '../engine/engine.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /** The label for files shared by all containers, without container-specific categories. */
 const sharedLabel = ':container_file_t:s0';
@@ -35,23 +35,22 @@ const inheritedTypes: ReadonlySet<string> = new Set([
 const statMsMax = 10_000;
 /** The timeout for relabeling, which writes to every file but happens only once. */
 const labelMsMax = 600_000;
-const outputCharsMax = 1 << 20;
 
 export class SelinuxLabels {
   readonly #engine: Pick<Engine, 'setup'>;
   readonly #log: PluginContext['log'];
-  readonly #launch: typeof launch;
+  readonly #run: typeof runTool;
   readonly #isInKernel: () => boolean;
 
   constructor(parts: {
     engine: Pick<Engine, 'setup'>;
     log: PluginContext['log'];
-    launch?: typeof launch;
+    run?: typeof runTool;
     isInKernel?: () => boolean;
   }) {
     this.#engine = parts.engine;
     this.#log = parts.log;
-    this.#launch = parts.launch ?? launch;
+    this.#run = parts.run ?? runTool;
     this.#isInKernel = parts.isInKernel ?? (() => existsSync('/sys/fs/selinux/enforce'));
   }
 
@@ -70,8 +69,7 @@ export class SelinuxLabels {
     // Skip a missing path, which the engine will report.
     const real = await realpath(path).catch(() => null);
     if (real === null) return;
-    const limits = { charsMax: outputCharsMax, timeoutMs: statMsMax };
-    const looked = await this.#launch('stat', ['--format=%C', '--', real], limits);
+    const looked = await this.#run('stat', ['--format=%C', '--', real], { timeoutMs: statMsMax });
     const label = looked.stdout.trim();
     if (label.endsWith(sharedLabel)) return;
     const type = label.split(':')[2] ?? '';
@@ -81,10 +79,7 @@ export class SelinuxLabels {
     }
     // chcon labels the top directory last, so its label shows that everything below it is done.
     const args = ['-R', '-t', 'container_file_t', '-l', 's0', '--', real];
-    const { code, stderr } = await this.#launch('chcon', args, {
-      ...limits,
-      timeoutMs: labelMsMax,
-    });
+    const { code, stderr } = await this.#run('chcon', args, { timeoutMs: labelMsMax });
     if (code !== 0) this.#log.warn('docker.not-labelled', { path, reason: stderr.trim() });
     else this.#log.info('docker.labelled', { path, former: label });
   }

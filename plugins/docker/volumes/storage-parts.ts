@@ -10,9 +10,7 @@
  * directory is renamed into place once it is complete, so a crash never leaves a partial copy.
  */
 import { chmod, chown, mkdir, mkdtemp, opendir, readdir, rename, rm, stat } from 'node:fs/promises';
-import { execFile } from 'node:child_process';
 import { basename, dirname, join, relative } from 'node:path';
-import { promisify } from 'node:util';
 import { replicatedName, missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import type { DesiredMount, DesiredStorage, PluginContext, DesiredInstance } from '../../api.ts';
 import { deployWritableFile } from './writable-files.ts';
@@ -27,10 +25,10 @@ import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { findUnsafeLink } from '../containers/host-resources.ts';
+import { mustRunTool } from '../../shared/tools.ts';
 
 /** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
-const run = promisify(execFile);
 
 /**
  * Where a mounted storage subdirectory gets its initial content and owner from, unless the content is deployed with the
@@ -171,7 +169,7 @@ export class StorageParts implements MountSource {
       if ((error as NodeJS.ErrnoException).code !== 'EXDEV') throw error;
       return await this.#initialize(source, async (directory) => {
         const content = join(directory, 'content');
-        await run('cp', ['-a', '--', previous, content], { timeout: initTimeoutMs });
+        await mustRunTool('cp', ['-a', '--', previous, content], { timeoutMs: initTimeoutMs });
         return content;
       });
     }

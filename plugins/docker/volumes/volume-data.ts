@@ -11,7 +11,10 @@ import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
-import { StateFile } from '../state-files.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { recordOf, type Parsed } from '../../../crdt/shapes.ts';
 
 /**
  * The maximum number of files and directories scanned per volume. A volume with more is assumed to contain data that
@@ -25,17 +28,27 @@ const entriesMax = 5_000;
 const initialContentsMax = 1_000;
 
 /** A fingerprint of a volume's files. Empty directories do not count as content. */
-interface Content {
-  readonly files: number;
+const contentShape = z.object({
+  files: z.number(),
   /** A hash of the files' names, sizes and modification times. */
-  readonly hash: string;
-}
+  hash: z.string(),
+});
+
+type Content = Parsed<typeof contentShape>;
 
 const nothing: Content = { files: 0, hash: createHash('sha256').digest('hex') };
 
+/** Without its record, a volume with any file counts as having data. */
+const contentsState = defineState({
+  name: 'volume-beginnings.json',
+  shape: z.object({ v: formatVersion, beginnings: recordOf(contentShape) }),
+  empty: { v: 1, beginnings: {} },
+  ifDamaged: 'recompute',
+});
+
 export class VolumeData {
   readonly #log: PluginContext['log'];
-  readonly #file: StateFile;
+  readonly #file: StateFile<typeof contentsState.empty>;
   /** The initial content that the image provided, by volume name. */
   readonly #initialContents: Map<string, Content>;
   /** Volumes that were empty just before their container was created. */
@@ -45,10 +58,8 @@ export class VolumeData {
 
   constructor({ log, stateDir }: Pick<PluginContext, 'log' | 'stateDir'>) {
     this.#log = log;
-    this.#file = new StateFile(join(stateDir, 'volume-beginnings.json'), 'beginnings');
-    this.#initialContents = this.#file.readMap<Content>(
-      (one) => typeof one?.files === 'number' && typeof one.hash === 'string',
-    );
+    this.#file = new StateFile(contentsState, { stateDir });
+    this.#initialContents = new Map(Object.entries(this.#file.now.beginnings));
   }
 
   /** Call this before creating a container with the volume. `directory` is null if the volume does not exist yet. */
@@ -74,7 +85,7 @@ export class VolumeData {
     const [oldest] = this.#initialContents.keys();
     if (this.#initialContents.size > initialContentsMax && oldest !== undefined)
       this.#initialContents.delete(oldest);
-    await this.#file.write(this.#initialContents);
+    await this.#file.save({ beginnings: Object.fromEntries(this.#initialContents) });
   }
 
   async holdsData(name: string, directory: string): Promise<boolean> {

@@ -10,14 +10,13 @@
  */
 import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
 import type {
   ContainerCreateOptions,
   HostConfig,
   MountSettings,
   VolumeInspectInfo,
 } from 'dockerode';
-import type { VolumeFact } from '../../../crdt/facts/instances-fact.ts';
+import { type VolumeFact, volumeShape } from '../../../crdt/facts/instances-fact.ts';
 import { PluginError, type DesiredInstance, type PluginContext } from '../../api.ts';
 import type { VolumeDetails } from '../../container-runtime.ts';
 import type { Observed } from '../containers/diff.ts';
@@ -27,7 +26,9 @@ import { containerNameOf, isOurs, label, hostFilter, type Self } from '../labels
 import { VolumeData } from './volume-data.ts';
 import { freePaths } from './volume-parts.ts';
 import { inspectImage, listVolumes } from '../engine/calls.ts';
-import { StateFile } from '../state-files.ts';
+import { z } from 'zod';
+import { formatVersion } from '../state-files.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
 /** The maximum number of volumes in this host's published status, whose size is limited. */
 const listedMax = 250;
@@ -42,15 +43,27 @@ const sizesTimeoutMs = 20_000;
 const dataScanMsMin = 2_000;
 const dataScanFactor = 50;
 
+/**
+ * The anonymous volumes that Trellis took over from older containers, newest first. If two have the same instance and
+ * path, the first is used.
+ */
+const adoptedState = defineState({
+  name: 'volumes.json',
+  shape: z.object({
+    v: formatVersion,
+    adopted: z.array(volumeShape.omit({ isUsed: true, hasData: true })),
+  }),
+  empty: { v: 1, adopted: [] },
+  ifDamaged: {
+    report:
+      'anonymous volumes without a container are no longer managed, and may hold data; find them with `docker volume ls -f dangling=true`',
+  },
+});
+
 export class Volumes {
   readonly #engine: Engine;
   readonly #self: Self;
-  readonly #file: StateFile;
-  /**
-   * The anonymous volumes that Trellis took over from older containers, newest first. If two have the same instance and
-   * path, the first is used.
-   */
-  #adopted: readonly Adopted[];
+  readonly #file: StateFile<typeof adoptedState.empty>;
   /** The volumes found by the last scan, or null before the first one. */
   #facts: readonly VolumeFact[] | null = null;
   readonly #data: VolumeData;
@@ -67,8 +80,7 @@ export class Volumes {
     this.#self = parts.context.self;
     this.#context = parts.context;
     this.#data = new VolumeData(parts.context);
-    this.#file = new StateFile(join(parts.context.stateDir, 'volumes.json'), 'adopted');
-    this.#adopted = this.#file.readList().filter(isAdopted);
+    this.#file = new StateFile(adoptedState, parts.context);
   }
 
   /** Returns the volumes found by the last scan, or null before the first one. */
@@ -76,30 +88,17 @@ export class Volumes {
     return this.#facts;
   }
 
-  /** Calls `onChange` when a volume that had no data gets some. Returns a function that stops watching. */
-  watchData(onChange: () => void): () => void {
-    const { clock, log } = this.#context;
-    let timer: NodeJS.Timeout | null = null;
-    let isStopped = false;
-    const wait = (pauseMs: number): void => {
-      timer = setTimeout(() => void scan(), pauseMs);
-      timer.unref();
-    };
-    const scan = async (): Promise<void> => {
-      const startedMs = clock.monotonicMs();
-      try {
-        if (await this.#hasNewData()) onChange();
-      } catch (error) {
-        log.debug('docker.volumes-not-looked', { reason: reasonOf(error) });
-      }
-      const tookMs = clock.monotonicMs() - startedMs;
-      if (!isStopped) wait(Math.max(dataScanMsMin, tookMs * dataScanFactor));
-    };
-    wait(dataScanMsMin);
-    return () => {
-      isStopped = true;
-      if (timer !== null) clearTimeout(timer);
-    };
+  /** Calls `onChange` when a volume that had no data gets some. */
+  async watchData(onChange: () => void): Promise<void> {
+    const { clock, log, timers } = this.#context;
+    const startedMs = clock.monotonicMs();
+    try {
+      if (await this.#hasNewData()) onChange();
+    } catch (error) {
+      log.debug('docker.volumes-not-looked', { reason: reasonOf(error) });
+    }
+    const pauseMs = Math.max(dataScanMsMin, (clock.monotonicMs() - startedMs) * dataScanFactor);
+    timers.after(pauseMs, () => void this.watchData(onChange));
   }
 
   async #hasNewData(): Promise<boolean> {
@@ -126,11 +125,12 @@ export class Volumes {
 
   /** Records the anonymous volumes of Trellis containers, and resolves once they are saved to disk. */
   async adopt(containers: readonly Observed[]): Promise<void> {
-    const known = new Set(this.#adopted.map(({ name }) => name));
+    const { adopted } = this.#file.now;
+    const known = new Set(adopted.map(({ name }) => name));
     const found = containers
       .flatMap((container) => anonymousOf(container, this.#self))
       .filter(({ name }) => !known.has(name));
-    if (found.length > 0) await this.#remember([...found, ...this.#adopted]);
+    if (found.length > 0) await this.#file.save({ adopted: [...found, ...adopted] });
   }
 
   /** Adds a volume mount for each path that the image declares and that has no mount yet. */
@@ -255,13 +255,15 @@ export class Volumes {
       if (!isMissing(error)) throw error;
     }
     this.#data.forget([name]);
-    if (this.#adopted.some((one) => one.name === name))
-      await this.#remember(this.#adopted.filter((one) => one.name !== name));
+    const adopted = this.#file.now.adopted.filter((one) => one.name !== name);
+    if (adopted.length < this.#file.now.adopted.length) await this.#file.save({ adopted });
     await this.look();
   }
 
   async #nameOf(instance: string, path: string): Promise<string> {
-    const adopted = this.#adopted.find((one) => one.instance === instance && one.path === path);
+    const adopted = this.#file.now.adopted.find(
+      (one) => one.instance === instance && one.path === path,
+    );
     // Check that the anonymous volume from an older container still exists, because `docker volume prune` may have
     // removed it.
     return adopted !== undefined && (await this.#inspect(adopted.name)) !== null
@@ -279,7 +281,7 @@ export class Volumes {
 
   async #all(): Promise<Adopted[]> {
     const ours = await listVolumes(this.#engine, { label: hostFilter(this.#self) });
-    const there = this.#adopted.length === 0 ? [] : await listVolumes(this.#engine);
+    const there = this.#file.now.adopted.length === 0 ? [] : await listVolumes(this.#engine);
     this.#directories = new Map(
       [...there, ...ours].map(({ Name, Mountpoint }) => [Name, Mountpoint]),
     );
@@ -292,7 +294,7 @@ export class Volumes {
         : [{ name, service, instance, path }];
     });
     const names = new Set(there.map(({ Name }) => Name));
-    return [...named, ...this.#adopted.filter(({ name }) => names.has(name))];
+    return [...named, ...this.#file.now.adopted.filter(({ name }) => names.has(name))];
   }
 
   async #sizes(): Promise<Map<string, number>> {
@@ -309,11 +311,6 @@ export class Volumes {
         typeof usage?.Size === 'number' && usage.Size >= 0 ? [[Name, usage.Size]] : [],
       ),
     );
-  }
-
-  async #remember(adopted: readonly Adopted[]): Promise<void> {
-    await this.#file.write(adopted);
-    this.#adopted = adopted;
   }
 }
 
@@ -352,9 +349,4 @@ function anonymousOf({ names, labels, volumes }: Observed, self: Self): Adopted[
   return volumes
     .filter(({ name }) => /^[0-9a-f]{64}$/.test(name))
     .map(({ name, path }) => ({ name, service, instance, path }));
-}
-
-function isAdopted(raw: unknown): raw is Adopted {
-  const { name, service, instance, path } = (raw ?? {}) as Partial<Adopted>;
-  return [name, service, instance, path].every((text) => typeof text === 'string');
 }

@@ -13,6 +13,8 @@ import { eventually } from '../../await.ts';
 import { openDirBlobs } from './blobs.ts';
 import { TestGate } from './gate.ts';
 import { clusterId, instance, view } from './plugin-host.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const hostId = '11112222333344445555666677778888' as HostId;
 const lease = 'service/default/00000000000000aa';
@@ -23,6 +25,7 @@ let dir: string;
 let gate: TestGate;
 let plugin: RunningDocker;
 let server: Server;
+let timers: Timers;
 
 beforeEach(async () => {
   dir = mkdtempSync(join(tmpdir(), 'trellis-away-'));
@@ -31,6 +34,7 @@ beforeEach(async () => {
   // Once it listens, this server accepts connections but never responds.
   server = createServer(quiet);
   const settings = { endpoint: `unix://${join(dir, 'engine')}`, pingTimeoutMs: 100 };
+  timers = new Timers(systemClock);
   plugin = await dockerPlugin(() => null, settings).start({
     self: { clusterId, hostId, env: 'default' },
     clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
@@ -38,11 +42,14 @@ beforeEach(async () => {
     stateDir: join(dir, 'state'),
     requestReconcile: quiet,
     publish: quiet,
+    reportDamage: quiet,
+    timers,
     blobs: await openDirBlobs(join(dir, 'blobs'), []),
   });
 });
 
 afterEach(async () => {
+  timers.stop();
   await plugin.stop();
   server.close();
   await gate.dispose();

@@ -9,6 +9,8 @@ import type { InstanceRun, OutputLine, VolumeDetails } from '../../../plugins/co
 import { dockerPlugin } from '../../../plugins/docker/plugin.ts';
 import { openDirBlobs } from './blobs.ts';
 import { MinimalDaemon } from './minimal-daemon.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 export interface HostCalls {
   reconcile(view: DesiredView): Promise<{
@@ -84,6 +86,8 @@ const context: PluginContext = {
   clock: { monotonicMs: () => performance.now(), wallMs: () => Date.now() },
   log: { debug: print, info: print, warn: print, error: print },
   stateDir: join(dir, 'state'),
+  timers: new Timers(systemClock),
+  reportDamage: (copy) => print('damaged', { copy }),
   requestReconcile: (reason) => {
     counts.requested++;
     print('requested', { reason });
@@ -171,8 +175,14 @@ const calls: HostCalls = {
   stopAll: (lease) => plugin.exclusive.stopAll(lease, forever),
   volumes: () => plugin.runtime.volumes(),
   removeVolume: (name) => plugin.runtime.removeVolume(name),
-  purge: () => plugin.purge(forever),
-  stop: () => plugin.stop(),
+  purge: () => {
+    context.timers.stop();
+    return plugin.purge(forever);
+  },
+  stop: () => {
+    context.timers.stop();
+    return plugin.stop();
+  },
 };
 
 process.on('message', (message: { id: number; name: keyof HostCalls; args: never[] }) => {

@@ -16,6 +16,8 @@ import { engineRejected, unreachable } from '../../../plugins/docker/engine/erro
 import { Gates } from '../../../plugins/docker/exclusive/gates.ts';
 import { MountedFiles } from '../../../plugins/docker/volumes/mounted-files.ts';
 import { containerNameOf, label } from '../../../plugins/docker/labels.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
 const lease = 'service/prod/00000000000000aa';
@@ -107,6 +109,7 @@ function rig(
     engine,
     gates,
     context: {
+      timers: new Timers(systemClock),
       self,
       stateDir: '/nowhere',
       clock: { monotonicMs: () => 0 },
@@ -130,6 +133,7 @@ function rig(
       complete: (_instance: unknown, options: unknown) => Promise.resolve(options),
     },
     turns: {
+      failures: () => [],
       isOver: () => false,
       isOverHere: () => false,
       waitsFor,

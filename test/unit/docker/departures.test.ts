@@ -5,11 +5,14 @@ import { Departures } from '../../../plugins/docker/rollout/departures.ts';
 import type { Observed } from '../../../plugins/docker/containers/diff.ts';
 import { containerNameOf } from '../../../plugins/docker/labels.ts';
 import { eventually } from '../../await.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const self = { clusterId: 'ab'.repeat(16), hostId: 'cd'.repeat(16), env: 'prod' };
 const quiet = () => undefined;
 const soon = { withinMs: 10_000 };
 const context = {
+  timers: new Timers(systemClock),
   self,
   clock: { monotonicMs: () => performance.now() },
   log: { debug: quiet, info: quiet, warn: quiet, error: quiet },

@@ -9,6 +9,8 @@ import type { PluginContext } from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Engine } from '../../../plugins/docker/engine/engine.ts';
 import { findEngineProblems } from '../../../plugins/docker/engine/engine-client.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const quiet = (): void => undefined;
 const closers: (() => void)[] = [];
@@ -34,7 +36,10 @@ async function engineThat(answer: RequestListener): Promise<Engine> {
   closers.push(() => rmSync(dir, { recursive: true, force: true }));
   const socket = join(dir, 'docker.sock');
   await serve(answer, socket);
-  const context = { log: { debug: quiet, info: quiet, warn: quiet } } as unknown as PluginContext;
+  const context = {
+    timers: new Timers(systemClock),
+    log: { debug: quiet, info: quiet, warn: quiet },
+  } as unknown as PluginContext;
   return new Engine(context, { ...defaultDockerConfig, endpoint: `unix://${socket}` }, []);
 }
 

@@ -20,6 +20,8 @@ import {
 import { fromListEntry } from '../../../plugins/docker/containers/container-state.ts';
 import { cgroupParentOf, createOptions } from '../../../plugins/docker/containers/spec.ts';
 import { eventually } from '../../await.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const self = { clusterId: 'c'.repeat(32) as ClusterId, hostId: 'a'.repeat(32) as HostId };
 const lease = 'service/prod/00000000000000aa';
@@ -243,7 +245,11 @@ describe("a service that cannot start under its project's lease", () => {
     const exclusive = new Exclusive({
       gates,
       engine: { cgroupDriver: () => Promise.resolve('cgroupfs') },
-      context: { clock: { monotonicMs: () => 0 }, requestReconcile: () => undefined },
+      context: {
+        timers: new Timers(systemClock),
+        clock: { monotonicMs: () => 0 },
+        requestReconcile: () => undefined,
+      },
       turns: {
         hasEnded: () => false,
         waitsFor: ({ instance }: DesiredInstance) => (waits.includes(instance) ? 'app' : null),
@@ -348,6 +354,7 @@ test('may postpone creating standby containers, but not those that this host mus
 test('rechecks a container that waits for others as soon as their status changes', async () => {
   let checks = 0;
   const context = {
+    timers: new Timers(systemClock),
     clock: { monotonicMs: () => performance.now() },
     requestReconcile: () => (checks += 1),
   };

@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import {
   type InstanceExit,
   type InstanceFact,
-  readInstancesFact,
+  instancesTopic,
 } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../../plugins/api.ts';
 import { describeExit, parseStartFailure } from '../../../plugins/docker/status/exit-reasons.ts';
@@ -23,6 +23,7 @@ import type { ContainerState } from '../../../plugins/docker/containers/containe
 import { eventually } from '../../await.ts';
 import { dependencyWait } from '../../../plugins/docker/containers/start-order.ts';
 import { evaluateInstance } from '../../../daemon/operations/services/conditions.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 const runc = (what: string): string =>
   `failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: ${what}: unknown`;
@@ -114,7 +115,7 @@ function ownEnds(wallMs = () => 0): IntendedStops {
   const quiet = (): void => undefined;
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const context = { clock: { wallMs, monotonicMs: () => 0 }, log };
-  return new IntendedStops(join(stateDir, 'own-ends.json'), context);
+  return new IntendedStops({ ...context, stateDir });
 }
 
 test('deletes its records of intended stops when the host leaves, and does not recreate them for late events', async () => {
@@ -365,7 +366,7 @@ test.each(['created', 'exited'])(
       seen: [{ id: 'c', name: 'c', labels, state, ended: null }],
       whyWaiting: () => dependencyWait('db'),
     } as unknown as InstanceFactSources);
-    const fact = readInstancesFact({ instances })!.instances[0]!;
+    const fact = readFact(instancesTopic, { instances })!.instances[0]!;
     const row = {
       host: 'h1',
       reason: null,

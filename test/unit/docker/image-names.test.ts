@@ -46,7 +46,7 @@ const call = async (what: string, run: (signal: AbortSignal) => unknown): Promis
 const names = (): ImageNames =>
   new ImageNames({
     engine: { docker, call },
-    context: { stateDir, log: { debug: quiet } },
+    context: { stateDir, log: { debug: quiet }, reportDamage: quiet },
   } as unknown as ConstructorParameters<typeof ImageNames>[0]);
 
 test('tags an untagged image with its configured name, and remembers after a restart that Trellis added the tag', async () => {

@@ -6,6 +6,8 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Listeners, portsToServe } from '../../../plugins/docker/status/listeners.ts';
 import type { Process, Program } from '../../../plugins/docker/status/listeners.ts';
 import { listenersIn } from '../../../plugins/docker/status/tcp-list.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const id = 'c0ffee'.repeat(10);
 const head = '  sl  local_address rem_address   st tx_queue rx_queue tr tm->when retrnsmt   uid\n';
@@ -20,11 +22,14 @@ let nowMs: number;
 let changes: number;
 let process: Process | null;
 let listeners: Listeners;
+let timers: Timers;
 
 beforeEach(() => {
   procDir = mkdtempSync(join(tmpdir(), 'trellis-listeners-'));
   [nowMs, changes, process] = [0, 0, { pid: 7, mayForward: false }];
+  timers = new Timers(systemClock);
   listeners = new Listeners({
+    timers,
     clock: { monotonicMs: () => nowMs },
     processOf: () => Promise.resolve(process),
     onChange: () => changes++,
@@ -33,7 +38,7 @@ beforeEach(() => {
 });
 
 afterEach(() => {
-  listeners.stop();
+  timers.stop();
   rmSync(procDir, { recursive: true });
 });
 

@@ -18,6 +18,8 @@ import {
   type Runs,
 } from '../../../plugins/docker/status/run-history.ts';
 import { parseTimestamp, timestampFromMs } from '../../../plugins/shared/timestamps.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 /** Returns a timestamp at second `s` and the given nanoseconds of a fixed minute. */
 const at = (s: number, nano = 0): string =>
@@ -212,6 +214,7 @@ function pastOf(
   return new RunHistory({
     dir: join(dir, 'past'),
     context: {
+      timers: new Timers(systemClock),
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       log: { debug: say, info: say, warn: say, error: say },
     },

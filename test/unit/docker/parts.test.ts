@@ -25,6 +25,8 @@ import { hostnameOf } from '../../../plugins/docker/containers/spec.ts';
 import { Tasks, newBatch } from '../../../plugins/docker/containers/tasks.ts';
 import { writeFileAtomic } from '../../../plugins/shared/atomic-file.ts';
 import { Limiter } from '../../../plugins/docker/queues.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 test('demultiplexes output frames however the bytes are chunked', async () => {
   const frame = (stream: number, text: string): Buffer => {
@@ -98,7 +100,7 @@ test('round-trips manifests deterministically and returns null for invalid ones'
 test('rewrites hosts files in place, rejects unsafe names and removes unused files', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-hosts-'));
   try {
-    const files = new HostsFiles(dir);
+    const files = new HostsFiles({ stateDir: dir, clock: systemClock });
     const view = (...names: string[]) => ({
       virtualAddress: '169.254.1.2',
       routes: names.map((name) => ({ service: name, name, ports: [] })),
@@ -193,7 +195,8 @@ test('reports a responding server as healthy, and an invalid path or closed port
   const { port } = server.address() as AddressInfo;
   let changes = 0;
   const clock = { wallMs: () => Date.now(), monotonicMs: () => performance.now() };
-  const prober = new Prober({ clock, onChange: () => changes++ });
+  const timers = new Timers(systemClock);
+  const prober = new Prober({ clock, timers }, () => changes++);
   const check = (kind: 'http' | 'tcp', path: string): HealthCheck => ({
     kind,
     path,
@@ -235,7 +238,7 @@ test('reports a responding server as healthy, and an invalid path or closed port
     prober.watch(new Map());
     expect(prober.of('ok')).toBeNull();
   } finally {
-    prober.stop();
+    timers.stop();
     server.close();
     server.closeAllConnections();
   }
@@ -245,7 +248,8 @@ test('counts health check retries of a slow starter at the configured interval, 
   const now = { wallMs: 1_000_000, monotonicMs: 0 };
   const clock = { wallMs: () => now.wallMs, monotonicMs: () => now.monotonicMs };
   let answers = 0;
-  const prober = new Prober({ clock, onChange: () => undefined });
+  const timers = new Timers(systemClock);
+  const prober = new Prober({ clock, timers }, () => undefined);
   const server = createServer((_, response) => {
     answers++;
     response.statusCode = 503;
@@ -275,7 +279,7 @@ test('counts health check retries of a slow starter at the configured interval, 
     now.monotonicMs = 16_000;
     await eventually(() => prober.of('slow')?.health === 'unhealthy', { withinMs: 5_000 });
   } finally {
-    prober.stop();
+    timers.stop();
     server.close();
     server.closeAllConnections();
   }

@@ -18,6 +18,8 @@ import {
   gatesOf,
   processesOf,
 } from '../../../plugins/docker/containers/orphaned-processes.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const memberOf = (cluster: string, host: string): Self => ({
   clusterId: cluster.repeat(32) as ClusterId,
@@ -180,7 +182,7 @@ test('kills processes that the engine has lost track of', async () => {
   mkdirSync(entry);
   writeFileSync(join(entry, 'cgroup'), `0::/docker/${id}\n`);
   child.once('exit', () => rmSync(entry, { recursive: true }));
-  await terminateProcesses(id, { graceMs: 30, proc: dir });
+  await terminateProcesses(id, { graceMs: 30, timers: new Timers(systemClock), proc: dir });
   expect(await ended).toEqual([null, 'SIGKILL']);
 });
 

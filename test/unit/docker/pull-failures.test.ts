@@ -8,6 +8,8 @@ import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import type { ImagePulls } from '../../../plugins/docker/images/image-pulls.ts';
 import { imagesOf } from '../../../plugins/docker/images/images.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'trellis-pull-'));
 afterAll(() => rmSync(directory, { recursive: true }));
@@ -36,6 +38,7 @@ function pulls(refusal = said, pulled: string[] = []): ImagePulls {
   return imagesOf({
     engine,
     context: {
+      timers: new Timers(systemClock),
       stateDir: directory,
       clock: { monotonicMs: () => 0 },
       blobs: { fetch: () => Promise.resolve(manifest) },

@@ -9,6 +9,8 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 import { loginFor } from '../../../plugins/docker/images/registry-credentials.ts';
 import { Registry } from '../../../plugins/docker/images/registry.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 let dir: string;
 const path = process.env['PATH'];
@@ -25,7 +27,12 @@ const quiet = (): void => undefined;
 test('sends an HTTP error to an engine that tries TLS first', async () => {
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const fetch = (): Promise<string> => Promise.reject(new Error('nothing is offered'));
-  const registry = await Registry.open({ log, stateDir: dir, fetch });
+  const registry = await Registry.open({
+    log,
+    stateDir: dir,
+    fetch,
+    timers: new Timers(systemClock),
+  });
   try {
     const offer = registry.offer({
       manifest: 'a'.repeat(64) as never,
@@ -49,7 +56,13 @@ test('sends the headers while a layer is still arriving from another host', asyn
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const arrival = Promise.withResolvers<string>();
   const fetch = (): Promise<string> => arrival.promise;
-  const registry = await Registry.open({ headersMs: 1, log, stateDir: dir, fetch });
+  const registry = await Registry.open({
+    headersMs: 1,
+    log,
+    stateDir: dir,
+    fetch,
+    timers: new Timers(systemClock),
+  });
   onTestFinished(() => registry.close());
   const [hash, { signal }] = ['a'.repeat(64) as never, new AbortController()];
   const offer = registry.offer({ manifest: hash, contents: [hash], signal, onProgress: quiet });

@@ -26,9 +26,9 @@ function rig(label: string, options: readonly string[] = ['name=seccomp', 'name=
     },
     log,
     isInKernel: () => true,
-    launch: (program, args) => {
+    run: (program, args) => {
       if (program !== 'stat') commands.push([program, ...args].join(' '));
-      return Promise.resolve({ stdout: `${label}\n`, stderr: '', code: 0 });
+      return Promise.resolve({ stdout: `${label}\n`, stderr: '', code: 0, isMissing: false });
     },
   });
   return { labels, commands };

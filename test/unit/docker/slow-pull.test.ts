@@ -9,6 +9,8 @@ import type { PluginContext } from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
 import { Engine } from '../../../plugins/docker/engine/engine.ts';
 import { imagesOf } from '../../../plugins/docker/images/images.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const pullIdleTimeoutMs = 1_000;
 
@@ -32,7 +34,7 @@ async function pull(ending: 'finish' | 'stall'): Promise<string> {
   await once(server.listen(join(stateDir, 'docker.sock')), 'listening');
   const quiet = (): void => undefined;
   const log = { debug: quiet, info: quiet, warn: quiet };
-  const context = { stateDir, log } as unknown as PluginContext;
+  const context = { timers: new Timers(systemClock), stateDir, log } as unknown as PluginContext;
   const endpoint = `unix://${stateDir}/docker.sock`;
   const config = { ...defaultDockerConfig, endpoint, pullIdleTimeoutMs };
   const parts = { engine: new Engine(context, config, []), context, config, repository: 'own' };

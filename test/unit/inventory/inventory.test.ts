@@ -13,9 +13,11 @@ import {
   type RunningInventory,
 } from '../../../plugins/inventory/inventory.ts';
 import { scopeOf } from '../../../plugins/inventory/network.ts';
-import { withinMs } from '../../../plugins/inventory/source.ts';
+import { inTime } from '../../../plugins/inventory/source.ts';
 import { eventually } from '../../await.ts';
 import { queryEngine, toolVersions } from '../../../plugins/inventory/tools.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const tree: Record<string, string> = {
   'proc/cpuinfo':
@@ -69,9 +71,10 @@ function start(settings: Partial<InventoryConfig>): {
     error: () => undefined,
   };
   const context = {
+    timers: new Timers(systemClock),
     clock: { monotonicMs: () => now.ms, wallMs: () => 77 },
     log,
-    publish: (value: InventoryFact) => published.push(value),
+    publish: (_topic: string, value: InventoryFact) => published.push(value),
   } as unknown as PluginContext;
   const plugin = inventoryPlugin({
     sysroot: root,
@@ -106,30 +109,30 @@ describe('inventory of a fake root file system', () => {
 
   test('lists each local file system once, skips network file systems, and decodes spaces in paths', async () => {
     const { running } = start({ stateDir: '/srv/big disk/state' });
-    const fact = (await running).current();
-    expect(fact?.filesystems.map(({ mount }) => mount)).toEqual(['/', '/srv/big disk']);
-    expect(fact?.stateDisk?.mount).toBe('/srv/big disk');
+    const fact = await (await running).rescan();
+    expect(fact.filesystems.map(({ mount }) => mount)).toEqual(['/', '/srv/big disk']);
+    expect(fact.stateDisk?.mount).toBe('/srv/big disk');
   });
 
   test('lists interfaces with their MAC addresses, and skips container veth interfaces', async () => {
-    const fact = (await start({}).running).current();
-    expect(fact?.interfaces).toEqual([
+    const fact = await (await start({}).running).rescan();
+    expect(fact.interfaces).toEqual([
       { name: 'eth0', mac: '52:54:00:12:34:56', mtu: 1500, isUp: true, addresses: [] },
     ]);
   });
 
   test('lists the files that could not be read and returns the remaining data', async () => {
     rmSync(path.join(root, 'proc/meminfo'));
-    const fact = (await start({}).running).current();
-    expect(fact?.gaps).toEqual([expect.stringContaining('proc/meminfo: ENOENT')]);
-    expect(fact?.memory.totalBytes).toBe(0);
-    expect(fact?.cpu.count).toBe(2);
+    const fact = await (await start({}).running).rescan();
+    expect(fact.gaps).toEqual([expect.stringContaining('proc/meminfo: ENOENT')]);
+    expect(fact.memory.totalBytes).toBe(0);
+    expect(fact.cpu.count).toBe(2);
   });
 
   test('reads the boot ID from a custom path if one is configured', async () => {
     writeFileSync(path.join(root, 'boot'), 'second-boot\n');
-    const fact = (await start({ bootIdPath: path.join(root, 'boot') }).running).current();
-    expect(fact?.bootId).toBe('second-boot');
+    const fact = await (await start({ bootIdPath: path.join(root, 'boot') }).running).rescan();
+    expect(fact.bootId).toBe('second-boot');
   });
 });
 
@@ -162,12 +165,12 @@ describe('inventory refresh', () => {
 
 test("reads a complete inventory of the test machine that matches Node's os module", async () => {
   const { running } = start({ sysroot: '/' });
-  const fact = (await running).current();
-  expect(fact?.gaps).toEqual([]);
-  expect(fact?.cpu.count).toBe(os.cpus().length);
-  expect(fact?.memory.totalBytes).toBeGreaterThan(0.95 * os.totalmem());
-  expect(fact?.kernel.release).toBe(os.release());
-  const addresses = fact?.interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
+  const fact = await (await running).rescan();
+  expect(fact.gaps).toEqual([]);
+  expect(fact.cpu.count).toBe(os.cpus().length);
+  expect(fact.memory.totalBytes).toBeGreaterThan(0.95 * os.totalmem());
+  expect(fact.kernel.release).toBe(os.release());
+  const addresses = fact.interfaces.flatMap((one) => one.addresses.map(({ address }) => address));
   expect(addresses).toContain('127.0.0.1');
 });
 
@@ -268,14 +271,15 @@ test('retries the version query of a tool that timed out', async () => {
 });
 
 test('times out a check that hangs, but not one that was delayed by a blocked process', async () => {
-  await expect(withinMs(50, new Promise(() => {}), 'disk')).rejects.toThrow(
+  const timers = new Timers(systemClock);
+  await expect(inTime(timers, new Promise(() => {}), 'disk', 50)).rejects.toThrow(
     'disk: timed out after 50 ms',
   );
   // The check is queued, but does not start until the next event loop tick.
   const answer = new Promise<{ blocks: number }>((resolve) =>
     setImmediate(() => resolve(statfs(root))),
   );
-  const asked = withinMs(200, answer, 'disk');
+  const asked = inTime(timers, answer, 'disk', 200);
   // Block the whole process for longer than the timeout.
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 400);
   expect((await asked).blocks).toBeGreaterThan(0);
