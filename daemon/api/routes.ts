@@ -20,10 +20,8 @@ import { addCalls } from './calls.ts';
 import type { ApiContext } from './context.ts';
 import { describedApi } from './description.ts';
 import type { EventFollowers } from './events.ts';
-import { isInvalidToken, loginRequired, displayTokenError } from './login-required.ts';
 import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
-import { trackMethods, type WrongMethod } from './served-methods.ts';
 import { routeCall } from './linked-calls.ts';
 import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
@@ -364,4 +362,66 @@ async function runOperation(
     return (await bus.run(call, caller, { signal: disconnectSignal(reply.raw) })) ?? null;
   const beats = heartbeatOptIn.test(request.headers.accept ?? '') ? options.context.clock : null;
   return streamResponse(reply, (control) => bus.run(call, caller, control), { beats });
+}
+
+const login = 'POST /api/v1/operator/login';
+
+/**
+ * Builds the error for a missing or invalid token. `header` is the request's `authorization` header. `details.token`
+ * tells a client whether to ask the user to log in again, and `details.env` whether this is the host that it expects.
+ */
+function loginRequired(action: string, header: unknown, env?: string): ClusterError {
+  const token = /^Bearer /i.test(String(header)) ? 'ended' : 'missing';
+  const error = new ClusterError('LOGIN_REQUIRED', { action, token, env });
+  error.message =
+    token === 'missing'
+      ? `${action} requires an operator login; log in with ${login}, and send the token in the header \`authorization: Bearer TOKEN\``
+      : `this token is no longer valid or was issued by another host; log in again with ${login}`;
+  return error;
+}
+
+/**
+ * Builds the error for a request that uses the token of a wall display (a read-only status screen). Such a token grants
+ * access only to the live status stream.
+ */
+function displayTokenError(display: string, action: string): ClusterError {
+  const error = new ClusterError('LOGIN_REQUIRED', { action, token: 'display' });
+  error.message = `${action} requires an operator login, but this token is for the wall display ${display}; log in with ${login}`;
+  return error;
+}
+
+/** Whether the request was rejected because its token is expired, revoked or unknown, rather than missing. */
+function isInvalidToken({ code, details }: ClusterError): boolean {
+  return code === 'LOGIN_REQUIRED' && details['token'] === 'ended';
+}
+
+/** Returns a WRONG_METHOD error that lists the allowed methods, or null if the path does not exist. */
+type WrongMethod = (method: string, path: string) => ClusterError | null;
+
+/** Must be called before any route is added to `app`. */
+function trackMethods(app: FastifyInstance, bus: Pick<Bus, 'find'>): WrongMethod {
+  const served: { readonly pattern: RegExp; readonly methods: readonly string[] }[] = [];
+  app.addHook('onRoute', ({ url, method }) => {
+    served.push({ pattern: patternOf(url), methods: [method].flat() });
+  });
+  return (method, path) => {
+    const fitting = served.filter(({ pattern }) => {
+      const match = pattern.exec(path);
+      // All operations share one route, so also check that the matched operation exists.
+      const { group, command = '' } = match?.groups ?? {};
+      return match !== null && (group === undefined || bus.find(group, command) !== null);
+    });
+    const allow = [...new Set(fitting.flatMap(({ methods }) => methods))].toSorted();
+    if (allow.length === 0) return null;
+    return new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
+  };
+}
+
+/**
+ * Converts a route to a regular expression. Only named parameters ('/api/v1/:group/:command') and wildcards
+ * ('/bundle/*') are supported.
+ */
+function patternOf(url: string): RegExp {
+  const plain = url.replaceAll(/[.+?^${}()|[\]\\]/g, '\\$&');
+  return new RegExp(`^${plain.replaceAll(/:(\w+)/g, '(?<$1>[^/]+)').replaceAll('*', '.*')}$`);
 }

@@ -137,7 +137,7 @@ async function composeProjectInput(
   file: Pick<FileText, 'text' | 'fileName'> &
     Partial<FileText> & { readonly isChosen?: boolean; readonly more?: readonly FileText[] },
 ): Promise<DesiredInput> {
-  const { composeInput } = await import('../compose/compose-input.ts');
+  const { composeInput } = await import('./compose/compose-input.ts');
   const { text, fileName, isPipe = false, isChosen = true, more = [] } = file;
   const directory = file.path ? path.dirname(file.path) : process.cwd();
   const shown = more.map((one) => ({

@@ -68,7 +68,7 @@ export async function previewFile(run: Run, input: DesiredInput, params: Params)
   const lookups = imageLookupsBeforeBuild(input, uploads);
   const answer = await callWithFile(run, input, { ...params, ...lookups });
   if (images === undefined || images.builds.length === 0) return show(run, answer);
-  const { withPlannedBuilds } = await import('../compose/build-images.ts');
+  const { withPlannedBuilds } = await import('./compose/build-images.ts');
   show(run, withPlannedBuilds(run, answer, images));
 }
 
@@ -79,7 +79,7 @@ export async function plannedUploads(
   params: Params,
 ): Promise<readonly string[]> {
   if (run.options.context === undefined || params['text'] === undefined) return [];
-  const { imagesToUpload } = await import('../compose/local-images.ts');
+  const { imagesToUpload } = await import('./compose/local-images.ts');
   return await imagesToUpload(run, await existingImages(run, input, params), input.images);
 }
 

@@ -17,7 +17,7 @@ export async function withProject(
   const isAsked = error instanceof ClusterError && error.code === 'USAGE';
   // Give no hint if there are arguments: `restart db` refers to one service, not to the project.
   if (!isAsked || others.length > 0 || commandForProject(word, '') === null) return error;
-  const { projectHere } = await import('../compose/project-here.ts');
+  const { projectHere } = await import('./compose/project-here.ts');
   const project = projectHere(terminal.env);
   if (project === null) return error;
   const command = commandForProject(word, project);

@@ -3,8 +3,9 @@ import { ClusterError, refuse } from '../errors.ts';
 import type { Desired } from './file-input.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
-import type { ComposeVolume } from '../../crdt/compose/read.ts';
+import type { ComposeVolume, ComposeProject } from '../../crdt/compose/read.ts';
 import { shellWord } from '../../crdt/compose/shell-words.ts';
+import { gpuDevices, lacksGpu } from '../../crdt/containers/gpus.ts';
 
 type ClusterInfo = Pick<ProjectGround, 'hosts'>;
 type Host = ProjectGround['hosts'][number];
@@ -176,4 +177,26 @@ function migrationHint(
   });
   const there = host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
   return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
+}
+
+/** Returns `usual`, unless another host has to be chosen for its GPU. `ask` checks the hosts for paths. */
+export async function withGpu(
+  usual: StartHost,
+  { services, bound, role }: ComposeProject & { readonly role: string | null },
+  ask: (paths: readonly string[]) => Promise<ProjectGround>,
+): Promise<StartHost> {
+  const needsGpu = services.some(
+    ({ fields }) => fields['gpus'] !== undefined && fields['follows'] !== undefined,
+  );
+  if (!needsGpu || bound.length > 0) return usual;
+  const { hosts } = await ask(gpuDevices);
+  const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
+  // A host with the files of an earlier project comes first, and an offline host may have some.
+  if (able.some(({ hasFiles, isAlive }) => hasFiles || !isAlive)) return usual;
+  const equipped = able.flatMap(({ name, lacks }) =>
+    lacks === undefined || lacksGpu(lacks) ? [] : name,
+  );
+  const [host] = equipped;
+  if (host === undefined || equipped.includes(usual.host ?? '')) return usual;
+  return { host, notes: [`the project starts on ${host}, which has a GPU`] };
 }

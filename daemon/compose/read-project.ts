@@ -35,10 +35,9 @@ import {
   warningNotes,
   type FilePlace,
 } from './file-messages.ts';
-import { firstHost, noFailoverReason, leftoverVolumesError } from './first-host.ts';
+import { firstHost, noFailoverReason, leftoverVolumesError, withGpu } from './first-host.ts';
 import { checkSharing, volumeNamesParam } from './shared-resources.ts';
 import { protectLiveFiles } from './live-files.ts';
-import { withGpu } from './gpu-host.ts';
 import { withoutNewLimits } from './older-hosts.ts';
 import type { DesiredInput, ProjectInput, Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';

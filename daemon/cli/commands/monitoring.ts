@@ -26,8 +26,8 @@ import {
   findingsTable,
   infoReport,
   statusReport,
+  doctorReport,
 } from '../views/monitoring.ts';
-import { doctorReport } from '../views/doctor.ts';
 import { editedText } from '../views/parts.ts';
 
 const onHost = hostFlag('Host to query (default: this host)');

@@ -34,9 +34,10 @@ import {
   serviceLs,
   serviceProgress,
   serviceShow,
+  describeMoveError,
+  projectMoved,
 } from '../views/services.ts';
 import { applyReport } from '../views/desired.ts';
-import { describeMoveError, projectMoved } from '../views/project-move.ts';
 import { serviceLoad } from '../views/load.ts';
 
 export const anyServiceArg = {

@@ -74,10 +74,10 @@ async function withImages(run: Run, input: DesiredInput, params: Params): Promis
   const looks: Record<string, unknown> = Object.fromEntries(images?.looks ?? []);
   // Builds and uploads can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, { ...params, ...before, dryRun: true });
-  const { buildImages } = await import('../../compose/build-images.ts');
+  const { buildImages } = await import('../compose/build-images.ts');
   const built = hasBuilds ? await buildImages(run, images, uploads) : [];
   if (run.options.context !== undefined) {
-    const { uploadImage } = await import('../../compose/upload-image.ts');
+    const { uploadImage } = await import('../compose/upload-image.ts');
     const uploaded: Record<string, string> = {};
     for (const image of [...built, ...uploads]) uploaded[image] = await uploadImage(run, image);
     return { looks, uploaded };

@@ -7,8 +7,9 @@ import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
-import { briefEvent, eventLine } from '../views/events.ts';
 import { count } from '../../../crdt/listed.ts';
+import { state, when } from '../layout.ts';
+import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options } = run;
@@ -62,4 +63,35 @@ async function showEventsAround(run: Run): Promise<number> {
   for (const { host, reason } of unheard)
     terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
   return 0;
+}
+
+/** What the events of a lease mean for the storage or service that needs it. */
+const effects: ReadonlyMap<string, string> = new Map([
+  ['lease.acquired', 'is now active on this host'],
+  ['lease.forced', 'was forced to start on this host'],
+  ['lease.released', 'is no longer active on this host'],
+  ['lease.lost', 'was stopped, because this host lost contact with the others'],
+  ['lease.taken', 'was forced to start on another host'],
+]);
+
+function eventLine(event: EventRow, style: Style): string {
+  const severity = state(event.severity, style);
+  return `${style.dim(when(event.at))}  ${event.host}  ${severity}  ${event.kind}  ${event.text}`;
+}
+
+/**
+ * Describes an event of the lease protocol by its effect on services, or returns null if it is routine and has none.
+ * `titles` maps the names of leases to titles such as 'storage shop'.
+ */
+function briefEvent(event: EventRow, titles: ReadonlyMap<string, string>): EventRow | null {
+  const [group, action] = event.kind.split('.');
+  if (group !== 'lease') return event.kind === 'names.changed' ? null : event;
+  const kind = `placement.${action}`;
+  const effect = effects.get(event.kind);
+  if (effect === undefined) return event.severity === 'info' ? null : { ...event, kind };
+  const lease = String(event.details?.['lease']);
+  const [type] = lease.split('/');
+  if (type !== 'storage' && type !== 'service')
+    return event.severity === 'info' || type === 'planner' ? null : event;
+  return { ...event, kind, text: `${titles.get(lease) ?? `a ${type}`} ${effect}` };
 }

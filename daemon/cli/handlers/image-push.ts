@@ -5,7 +5,7 @@ import type { Run } from '../spec.ts';
 export async function run(run: Run): Promise<number> {
   const params = { ...run.params };
   if (run.options.context !== undefined) {
-    const { uploadImage } = await import('../../compose/upload-image.ts');
+    const { uploadImage } = await import('../compose/upload-image.ts');
     params['manifest'] = await uploadImage(run, String(params['image']));
   }
   show(run, await callOperation(run, params));

@@ -7,7 +7,7 @@ import type {
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../operations/edit-answers.ts';
 import { inFileSyntax, formatUndoChange } from '../../operations/history/format-change.ts';
-import { value, when } from '../layout.ts';
+import { value, when, recordTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import {
   foreignLines,
@@ -19,13 +19,14 @@ import {
 } from './parts.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
 import {
-  ignoredSettingLines,
-  isProjectReport,
-  isRoutineUpdate,
-  reportLines,
-} from './project-report.ts';
-import { briefNotes, briefPlan } from '../../compose/project-report.ts';
-import { count, listed } from '../../../crdt/listed.ts';
+  briefNotes,
+  briefPlan,
+  describeDifference,
+  describeHandling,
+  describeSurvival,
+  type ProjectReport,
+} from '../../compose/project-report.ts';
+import { count, listed, firstOf } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
 
 const valueCharsMax = 60;
@@ -289,4 +290,40 @@ function conflictText(row: ConflictRow, style: Style): string {
 function short(leaf: unknown): string {
   const text = value(leaf);
   return text.length > valueCharsMax ? `${text.slice(0, valueCharsMax)}…` : text;
+}
+
+function isProjectReport(answer: object): answer is ProjectReport {
+  return 'differences' in answer;
+}
+
+/** The fields that have no effect on a project's report. */
+const routineFields =
+  /^(services\/[^/]+\/(image|env|command|entrypoint|labels)|images|files|secrets)(\/|$)/;
+
+/** Whether the report of an apply would only repeat that of the one before. */
+function isRoutineUpdate({ dryRun, hash, changes, more }: ApplyAnswer): boolean {
+  if (dryRun) return false;
+  return hash === null || (more === 0 && changes.every(({ path }) => routineFields.test(path)));
+}
+
+/** An ignored setting changes no field, so it may be new even in a routine update. */
+function ignoredSettingLines({ differences }: ProjectReport): readonly string[] {
+  return differences.filter(({ code }) => code.endsWith('setting-ignored')).map(describeDifference);
+}
+
+function reportLines(report: ProjectReport, style: Style): readonly string[] {
+  const { data, survival, differences } = report;
+  const rows = data.map((row) => ({
+    MOUNT: row.mount,
+    DATA: describeHandling(row),
+    SERVICES: firstOf(row.services),
+  }));
+  return [
+    '',
+    recordTable(rows, style).trimEnd(),
+    style[survival.survives ? 'good' : 'warn'](describeSurvival(report)),
+    ...survival.obstacles.map(({ message, remedy }) => `- ${message} ${remedy}`),
+    ...(differences.length === 0 ? [] : ['', style.bold('Differences from Docker Compose:')]),
+    ...differences.map((difference) => `- ${describeDifference(difference)}`),
+  ];
 }

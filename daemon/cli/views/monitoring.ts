@@ -10,6 +10,7 @@ import type { ViewContext } from '../view.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
+import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = params['all'] === true ? data.services : [];
@@ -165,4 +166,28 @@ function flat(data: Readonly<Record<string, unknown>>, prefix: string): [string,
       return flat(entry as Record<string, unknown>, `${prefix}${key}.`);
     return [[prefix + key, value(entry)]];
   });
+}
+
+/** Everyday names for the checks that are named after the parts of the lease protocol. */
+const labels: ReadonlyMap<string, string> = new Map([
+  ['guard', 'failover'],
+  ['gate', 'fencing'],
+  ['traffic gate', 'traffic fencing'],
+  ['voters', 'quorum'],
+]);
+
+/** Formats the output of `doctor`: each problem with its remedy, and one line for the checks that passed. */
+export function doctorReport(
+  { host, checks }: DoctorAnswer,
+  { style, params }: ViewContext,
+): string {
+  const isVerbose = params['verbose'] === true;
+  const problems = checks.filter(({ result }) => result !== 'ok');
+  const lines = (isVerbose ? checks : problems).flatMap(({ name, result, detail, todo }) => {
+    const label = isVerbose ? name : (labels.get(name) ?? name);
+    const line = `${state(result, style)}${' '.repeat(6 - result.length)}${style.bold(label)}  ${detail}`;
+    return todo === '' ? line : [line, `      ${todo}`];
+  });
+  const passed = problems.length === 0 ? 'all' : `${checks.length - problems.length} of`;
+  return [...lines, `${passed} ${count(checks.length, 'check')} passed on ${host}`].join('\n');
 }

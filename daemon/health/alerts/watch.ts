@@ -3,7 +3,7 @@
  * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Problem, Symptom } from '../problem.ts';
+import { type Problem, type Symptom, keyOf, type ObjectRef } from '../problem.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import {
   alertOf,
@@ -22,9 +22,13 @@ import type { NodeApi } from '../../node-api.ts';
 import { watchedServices } from './service-problems.ts';
 import type { Clock, Timer } from '../../ports.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { worldOf } from '../../operations/leases/lease-view.ts';
+import { worldOf, holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import { ServiceAlerts } from './service-alerts.ts';
-import { slowProblems } from './slow-problems.ts';
+import { hostState, instanceRows } from '../../operations/hosts/host-rows.ts';
+import { extraInstances } from '../../operations/services/service-rows.ts';
+import { backgroundWork } from '../checks.ts';
+import { failoverRisks } from '../failover-risks.ts';
+import { slowDeadlineMs } from './service-progress.ts';
 
 const checkIntervalMs = 1_000;
 const busyIntervalMs = 3_000;
@@ -201,4 +205,37 @@ export function datedByRuns(
   if (job?.run === undefined) return alert;
   const sinceWallMs = failuresIn(runs().get(job.id) ?? []).at(-1)?.endedMs;
   return sinceWallMs === undefined ? alert : { ...alert, sinceWallMs };
+}
+
+/** Finds the problems of this host that take a while to become alerts: no failover, and work that has stalled. */
+function slowProblems(world: LeaseWorld): readonly Problem[] {
+  const { node } = world;
+  const host = world.hosts.get(node.self.host);
+  if (host === undefined) return [];
+  const held = world.subjects.filter(({ name }) => holderOf(world, name)?.host === host.id);
+  const stalled = (object: ObjectRef, text: string): Problem => ({
+    code: 'stalled',
+    severity: 'warn',
+    subject: keyOf(object),
+    objects: [object],
+    text: `no progress for ${slowDeadlineMs / 60_000} minutes: ${text}`,
+    todo: `run \`trellis doctor --host ${host.name}\``,
+    holdMs: slowDeadlineMs,
+    stage: text,
+  });
+  return [
+    ...failoverRisks(world, held).filter(({ obstacle }) => obstacle !== 'known'),
+    ...backgroundWork(node)
+      .filter(({ name }) => held.some(({ storage }) => storage === name))
+      .map(({ kind, name, summary, details }) =>
+        stalled({ kind, name }, `${summary} (${details})`),
+      ),
+    ...extraInstances(node, instanceRows(node, { host })).map(({ instance }) => {
+      const name = `${instance} on ${host.name}`;
+      return stalled({ kind: 'instance', name }, `${name} is being removed`);
+    }),
+    ...(['joining', 'starting'].includes(hostState(node, host))
+      ? [stalled({ kind: 'host', name: host.name }, `${host.name} is not ready`)]
+      : []),
+  ];
 }

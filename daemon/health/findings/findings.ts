@@ -15,7 +15,7 @@ import type { Acknowledgement } from '../alerts/alert-rows.ts';
 import type { Situation } from '../situation.ts';
 import { alertFindings, withEvents } from './alerts.ts';
 import { Causes, type UnhealthyService } from './causes.ts';
-import { instanceName, line, ranks, statement, sinceOf, type Draft } from './draft.ts';
+import { instanceName, line, ranks, statement, sinceOf, type Draft, alertRefs } from './draft.ts';
 import { hostFindings } from './hosts.ts';
 import {
   conflictFindings,
@@ -29,15 +29,21 @@ import {
   noticeFindings,
   suspendedFailoverFindings,
 } from './environment.ts';
-import { idleFindings, serviceFindings, boundFindings, lostFindings } from './services.ts';
-import { awaitedDataFindings } from './services.ts';
-import type { Finding } from './finding.ts';
+import {
+  idleFindings,
+  serviceFindings,
+  boundFindings,
+  lostFindings,
+  awaitedDataFindings,
+} from './services.ts';
+import { type Finding, sentenceOf } from './finding.ts';
 import { keyOf, objectRefs } from '../problem.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { withOutages } from './outages.ts';
 import { withEnv } from '../../cli/env-hints.ts';
 import { commands } from '../../cli/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
+import { formatCauses } from '../../operations/services/service-states.ts';
+import { serviceAlertKind } from '../alerts/alert.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
@@ -240,4 +246,54 @@ function isSameFinding(
   // Older releases stored only a hash of the finding's text, which may have been reworded since. If the hash differs,
   // still accept the acknowledgement for a warning, but not for a failure.
   return words === textHash(finding) || (words !== null && finding.severity === 'warn');
+}
+
+/** The kinds of findings that are about the cause itself, and describe it better than a service does. */
+const aboutCause: ReadonlySet<string> = new Set(['storage', 'voters', 'alert', 'plan']);
+
+/** Adds to a finding what users notice: which of its services are down. */
+function withOutages({ services, alerts, world }: Situation, draft: Draft): Draft {
+  const keys = new Set(draft.objects.map(keyOf));
+  const own = services.filter(({ row }) => keys.has(`service ${row.name}`));
+  const raised = alerts.filter(
+    ({ kind, subject }) => kind === serviceAlertKind && keys.has(`service ${subject}`),
+  );
+  const objects = [
+    ...draft.objects,
+    ...alertRefs(raised.filter(({ id }) => !keys.has(`alert ${id}`))),
+  ];
+  // A job has no users that could notice an outage.
+  const rows = own
+    .map(({ row }) => row)
+    .filter(
+      ({ name, state }) => state === 'down' && world.view.services.get(name)?.run === undefined,
+    );
+  const [first] = rows;
+  if (first === undefined) return { ...draft, objects };
+  const down = rows.map(({ name }) => name);
+  if (draft.kind === inProgressKind) return { ...draft, objects, down, outage: draft.text };
+  const symptom = rows.every(({ condition }) => condition === 'unknown')
+    ? statement(down, 'may be down', 'may be down')
+    : statement(down, 'is down', 'are down');
+  const lead = own.find(({ row, waitsFor }) => row.state === 'down' && waitsFor === undefined);
+  const cause = !aboutCause.has(draft.kind)
+    ? (lead?.row.cause ?? formatCauses(first))
+    : draft.kind === 'storage'
+      ? sentenceOf(draft)
+      : draft.text;
+  const sources = new Set(down.map((name) => world.view.services.get(name)?.source));
+  const isShared = sources.size > 1 && lead?.judged.awaits === draft.subject;
+  const hostFault = isShared
+    ? `${draft.subject} is unreachable`
+    : draft.kind === 'host' && lead?.judged.code === 'engine'
+      ? `the container engine on ${draft.subject} is not responding`
+      : null;
+  const isAlarm = raised.some(({ subject }) => down.includes(subject));
+  return {
+    ...draft,
+    ...(isAlarm && { severity: 'alarm' }),
+    objects,
+    down,
+    outage: `${symptom}: ${hostFault ?? cause}`,
+  };
 }

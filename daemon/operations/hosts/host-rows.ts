@@ -18,13 +18,13 @@ import { isoOf } from '../format-time.ts';
 import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
 import type { RowCache } from '../row-cache.ts';
 import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
-import { awaitedSecrets } from '../services/awaited-secrets.ts';
 import { reportedServices } from '../services/reported-services.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { alertsOfAll, objectsOf } from '../../health/alerts/alert.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return node.fact(hostTopic, host.node)?.value ?? null;
@@ -474,4 +474,34 @@ function asJobInstance<Row extends Shown>(
   if (row.state !== 'done' || (isHolder && fact.state === 'exited')) return { row, remark: null };
   const remark = isHolder ? `${fact.instance} is waiting for its next run` : null;
   return { row: { ...row, state: 'standby' }, remark };
+}
+
+/** Takes the cause from the alerts of the secrets plugin, so that each cause has one alert however many services wait. */
+function awaitedSecrets(
+  node: NodeApi,
+  { service, host }: { readonly service: string; readonly host: string },
+  names: readonly string[],
+): AwaitedSecrets {
+  const { secrets } = node.envView();
+  const planned = node.committedPlan()?.inputs.services.find(({ name }) => name === service);
+  const unset = planned?.given?.secrets?.find(
+    ({ name, version }) => version === '' && secrets.get(name)?.version === undefined,
+  )?.name;
+  const alerts = alertsOfAll(node).map(({ alert }) => alert);
+  if (unset !== undefined) {
+    const alert = alerts.find(({ id }) => id === `secret-unset:${unset}`)?.id ?? null;
+    return { names, reason: 'no-value', todo: `run \`trellis secret put ${unset}\``, alert };
+  }
+  const closed = alerts.find(({ kind }) => kind === 'vault-closed');
+  const alert =
+    closed ??
+    alerts.find(
+      (one) => one.kind === 'secret-missing' && objectsOf(one).some(({ name }) => name === host),
+    );
+  return {
+    names,
+    reason: closed === undefined ? 'not-received' : 'vault-closed',
+    todo: alert?.todo ?? 'run `trellis secret vault`',
+    alert: alert?.id ?? null,
+  };
 }

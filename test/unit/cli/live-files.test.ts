@@ -3,7 +3,7 @@ import { chmodSync, chownSync, mkdtempSync, readFileSync, rmSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
+import { projectDirectory } from '../../../daemon/cli/compose/project-directory.ts';
 import { readProject } from '../../../daemon/compose/read-project.ts';
 import { permissionsIn } from '../../../daemon/compose/tar.ts';
 import type { Desired } from '../../../daemon/compose/file-input.ts';

@@ -8,7 +8,7 @@ import { desiredInput } from '../../../daemon/cli/desired-input.ts';
 import { run as plan } from '../../../daemon/cli/handlers/plan.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import { buildImages } from '../../../daemon/compose/build-images.ts';
+import { buildImages } from '../../../daemon/cli/compose/build-images.ts';
 import { fakeClient } from './fake-client.ts';
 import { fakeTerminal } from './terminal.ts';
 import type { TypedClient } from '../../../daemon/cli/client.ts';

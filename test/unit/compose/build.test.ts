@@ -1,7 +1,7 @@
 /** Tests image builds and pull policies in Compose files. */
 import { describe, expect, test } from 'vitest';
 import { read, service } from './project.ts';
-import { buildArguments } from '../../../daemon/compose/build-images.ts';
+import { buildArguments } from '../../../daemon/cli/compose/build-images.ts';
 
 /** Returns the build command for each image of a project named `shop`. */
 const commands = (services: string, more: Parameters<typeof read>[1] = {}) => {

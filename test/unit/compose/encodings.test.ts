@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
+import { projectDirectory } from '../../../daemon/cli/compose/project-directory.ts';
 import { service } from './project.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'trellis-encodings-'));

@@ -2,7 +2,7 @@ import { execSync } from 'node:child_process';
 import { mkdtempSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, expect, test } from 'vitest';
-import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
+import { projectDirectory } from '../../../daemon/cli/compose/project-directory.ts';
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-archive-`);
 afterAll(() => rmSync(dir, { recursive: true }));

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
-import { projectDirectory } from '../../../daemon/compose/project-directory.ts';
+import { projectDirectory } from '../../../daemon/cli/compose/project-directory.ts';
 import type { ProjectSalt } from '../../../daemon/compose/salt.ts';
 import { tarOf } from '../../../daemon/compose/tar.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';

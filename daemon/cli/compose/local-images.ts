@@ -1,9 +1,9 @@
 /** Compares the images in the Docker on the user's machine with those that a context's cluster can get without it. */
 import { spawnSync } from 'node:child_process';
-import { progressHooks } from '../cli/show.ts';
-import type { Run } from '../cli/spec.ts';
-import type { ImagesFound } from '../operations/desired/apply-answers.ts';
-import type { ProjectImages } from './file-input.ts';
+import { progressHooks } from '../show.ts';
+import type { Run } from '../spec.ts';
+import type { ImagesFound } from '../../operations/desired/apply-answers.ts';
+import type { ProjectImages } from '../../compose/file-input.ts';
 
 const lookupMsMax = 30_000;
 

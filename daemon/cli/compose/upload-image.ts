@@ -9,13 +9,13 @@ import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createGzip } from 'node:zlib';
-import type { Hash } from '../../crdt/ids.ts';
-import type { Blobs } from '../../plugins/api.ts';
-import { exportImage } from '../../plugins/docker/images/image-export.ts';
-import { encodeManifest } from '../../plugins/docker/images/manifest.ts';
-import type { Run } from '../cli/spec.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
-import { sendStream } from './send-blob.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import type { Blobs } from '../../../plugins/api.ts';
+import { exportImage } from '../../../plugins/docker/images/image-export.ts';
+import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
+import type { Run } from '../spec.ts';
+import { ClusterError, reasonOf } from '../../errors.ts';
+import { sendStream } from '../../compose/send-blob.ts';
 
 /** Returns the hash of the image's manifest. */
 export async function uploadImage(run: Run, image: string): Promise<string> {

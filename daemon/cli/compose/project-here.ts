@@ -4,15 +4,15 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { readVariables } from '../../crdt/compose/env-text.ts';
-import { mergeTags } from '../../crdt/compose/merge.ts';
-import { entryOf, textIn } from '../../crdt/compose/nodes.ts';
-import { projectName } from '../../crdt/compose/project-name.ts';
-import { withoutUndefined } from '../../crdt/compose/reading.ts';
-import { replaceVariables, type Variables } from '../../crdt/compose/variables.ts';
-import { decodeLeniently } from '../../crdt/file/file-text.ts';
-import { FileErrors, parseTree } from '../../crdt/file/file-tree.ts';
-import { composeFile } from '../cli/desired-input.ts';
+import { readVariables } from '../../../crdt/compose/env-text.ts';
+import { mergeTags } from '../../../crdt/compose/merge.ts';
+import { entryOf, textIn } from '../../../crdt/compose/nodes.ts';
+import { projectName } from '../../../crdt/compose/project-name.ts';
+import { withoutUndefined } from '../../../crdt/compose/reading.ts';
+import { replaceVariables, type Variables } from '../../../crdt/compose/variables.ts';
+import { decodeLeniently } from '../../../crdt/file/file-text.ts';
+import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
+import { composeFile } from '../desired-input.ts';
 
 /** Returns the project name, or null if there is no Compose file or its name cannot be determined. */
 export function projectHere(env: Readonly<Record<string, string | undefined>>): string | null {

@@ -5,15 +5,15 @@
  */
 import { accessSync, constants, statSync } from 'node:fs';
 import path from 'node:path';
-import { isRemoteContext } from '../../crdt/compose/build.ts';
-import type { ImageBuild } from '../../crdt/compose/image-build.ts';
-import type { Run } from '../cli/spec.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
-import type { ApplyNotes, ImageToBuild } from '../operations/desired/apply-answers.ts';
-import type { ProjectImages } from './file-input.ts';
+import { isRemoteContext } from '../../../crdt/compose/build.ts';
+import type { ImageBuild } from '../../../crdt/compose/image-build.ts';
+import type { Run } from '../spec.ts';
+import { ClusterError, reasonOf } from '../../errors.ts';
+import type { ApplyNotes, ImageToBuild } from '../../operations/desired/apply-answers.ts';
+import type { ProjectImages } from '../../compose/file-input.ts';
 import { findImages, localImage } from './local-images.ts';
 import { spawn, spawnSync } from 'node:child_process';
-import type { Terminal } from '../cli/terminal.ts';
+import type { Terminal } from '../terminal.ts';
 
 /**
  * Builds the required images and returns their names, with those that were pulled instead. Rejects like `buildImage`,

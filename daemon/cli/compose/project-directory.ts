@@ -10,13 +10,17 @@ import {
   statSync,
 } from 'node:fs';
 import path from 'node:path';
-import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
-import { decodeLeniently } from '../../crdt/file/file-text.ts';
-import { reasonOf, invalid } from '../errors.ts';
-import type { Run } from '../cli/spec.ts';
-import { Salting, type ProjectSalt } from './salt.ts';
-import { sendBlob } from './send-blob.ts';
-import { archiveBytesMax, tarOf, type TarEntry } from './tar.ts';
+import type {
+  PackError,
+  ProjectFiles,
+  FilePermissions,
+} from '../../../crdt/compose/project-files.ts';
+import { decodeLeniently } from '../../../crdt/file/file-text.ts';
+import { reasonOf, invalid } from '../../errors.ts';
+import type { Run } from '../spec.ts';
+import { Salting, type ProjectSalt } from '../../compose/salt.ts';
+import { sendBlob } from '../../compose/send-blob.ts';
+import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**

@@ -4,19 +4,19 @@
  */
 import { mkdirSync, existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, sep } from 'node:path';
-import type { Variables } from '../../crdt/compose/variables.ts';
-import type { DesiredInput, ProjectImages, ProjectInput } from './file-input.ts';
-import type { Run } from '../cli/spec.ts';
-import { plainName } from '../../crdt/compose/project-name.ts';
-import { shellWord } from '../../crdt/compose/shell-words.ts';
-import { ClusterError, reasonOf } from '../errors.ts';
+import type { Variables } from '../../../crdt/compose/variables.ts';
+import type { DesiredInput, ProjectImages, ProjectInput } from '../../compose/file-input.ts';
+import type { Run } from '../spec.ts';
+import { plainName } from '../../../crdt/compose/project-name.ts';
+import { shellWord } from '../../../crdt/compose/shell-words.ts';
+import { ClusterError, reasonOf } from '../../errors.ts';
 import { projectDirectory } from './project-directory.ts';
-import { readProject } from './read-project.ts';
-import type { ComposeFile } from './project-texts.ts';
-import type { ComposeProject } from '../../crdt/compose/read.ts';
-import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
-import type { ProjectGround } from '../operations/projects/project-answers.ts';
-import { withoutUndefined } from '../../crdt/compose/reading.ts';
+import { readProject } from '../../compose/read-project.ts';
+import type { ComposeFile } from '../../compose/project-texts.ts';
+import type { ComposeProject } from '../../../crdt/compose/read.ts';
+import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
+import type { ProjectGround } from '../../operations/projects/project-answers.ts';
+import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const isRemote = run.options.context !== undefined;
