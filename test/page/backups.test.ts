@@ -11,12 +11,17 @@ import { backupsTopic, tasksOf } from '../../plugins/backups/tasks/status.ts';
 import { launch, pageOf } from './browser.ts';
 import { hostile } from './small.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-backups-'));
 const repository = { name: 'nas', url: join(dir, 'nas'), passwordSecret: 'password' };
 const credential = (name: string) => ({ name, version: '', text: 'password', isNeeded: true });
 const host = {
   hostId: 'h1',
+  clock: systemClock,
+  timers: new Timers(systemClock),
   secrets: { credential },
   runDir: join(dir, 'run'),
   stateDir: join(dir, 'state'),
@@ -71,7 +76,7 @@ test('shows a failure as text, lists the backups, and asks before it restores on
   const { node } = world.host(0);
   const nowMs = world.clock.wallMs();
   const record = { goodMs: nowMs - 7_200_000, failedMs: nowMs, failures: 1, error: hostile };
-  node.publishFact(backupsTopic, { v: 1, tasks: { [tasksOf(node)[0]!.key]: record } });
+  publishPartial(node, backupsTopic, { v: 1, tasks: { [tasksOf(node)[0]!.key]: record } });
   mkdirSync(join(dir, 'shop'));
   writeFileSync(join(dir, 'shop/file'), 'text');
   const { id } = await backUp(

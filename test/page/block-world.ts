@@ -1,8 +1,9 @@
 /** A simulated cluster with a pool on each of three hosts, and the degraded volume pg on h1. */
 import { blockKey } from '../../plugins/block/operations/common.ts';
 import type { Reservation } from '../../plugins/block/pool-server.ts';
-import { blockPut, blockRecords } from '../../plugins/block/records.ts';
+import { blockTopic, blockPut, blockRecords } from '../../plugins/block/records.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 const poolBytes = 10 * 2 ** 30;
 
@@ -27,7 +28,7 @@ export async function blockWorld(): Promise<{ world: PageWorld; reserved: Reserv
   node.edit(world.session({}), 'env/prod', { message: 'add pools', puts }, () => undefined);
   const publish = (volumes: readonly object[]): void => {
     for (const index of [0, 1, 2])
-      world.host(index).node.publishFact('block', {
+      publishPartial(world.host(index).node, blockTopic, {
         pools: [{ name: `h${index + 1}`, freeBytes: poolBytes - index, error: '' }],
         copies: [],
         volumes: index === 0 ? volumes : [],

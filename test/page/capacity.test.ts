@@ -5,6 +5,7 @@ import { capacityTopic, emptyFact } from '../../plugins/capacity/fact.ts';
 import { contextKey } from '../../plugins/capacity/operations.ts';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 let world: PageWorld;
 let base: string;
@@ -35,7 +36,7 @@ test('shows the load and the machines, and moves and splits a service', async ()
   await go('capacity');
   const machines = [{ name: 'burst-1', host: '', state: 'stuck', reason: '<b>data</b>', todo: '' }];
   const burst = { price: '1 EUR an hour', machines, problem: null, isStopped: false, advice: '' };
-  node.publishFact(capacityTopic, { ...emptyFact, cores: { 'shop-0': 0.9 }, roles: { burst } });
+  publishPartial(node, capacityTopic, { ...emptyFact, cores: { 'shop-0': 0.9 }, roles: { burst } });
   await page.getByText('CPU 90% (target 70%)').waitFor();
   await page.getByText('<b>data</b>').waitFor();
   const hostNow = () => node.committedPlan()!.plan.placements[0]!.host;

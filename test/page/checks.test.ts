@@ -15,10 +15,13 @@ import { runnerKey, TaskRunner } from '../../plugins/tasks/runner.ts';
 import { launch, pageOf } from './browser.ts';
 import { hostile } from './small.ts';
 import { PageWorld } from './world.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-checks-'));
 const file = join(dir, 'watched');
 const runner = new TaskRunner({
+  timers: new Timers(systemClock),
   stateDir: join(dir, 'tasks'),
   runDir: join(dir, 'run'),
   log,
@@ -40,6 +43,7 @@ let world: PageWorld;
 let base: string;
 let browser: Browser;
 let agent: CheckAgent;
+let timers: Timers;
 
 beforeAll(async () => {
   [world, browser] = await Promise.all([
@@ -56,10 +60,13 @@ beforeAll(async () => {
   base = await world.open();
   const member = { node: world.host(0).node, bootId: 'boot 0' };
   const find = (key: string) => world.services.get(key) ?? null;
+  timers = new Timers(world.clock);
   agent = new CheckAgent({
     member,
     store: { pluginDir: () => dir },
+    statePlace: () => ({ stateDir: dir, reportDamage: expect.fail }),
     clock: world.clock,
+    timers,
     blobs,
     log,
     find,
@@ -70,6 +77,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   await browser?.close();
+  timers?.stop();
   await agent?.stop();
   runner.purge();
   await world?.stop();

@@ -6,6 +6,7 @@ import type { InviteRow } from '../../daemon/operations/cluster/invite-answers.t
 import { clonesTopic } from '../../plugins/clones/sightings.ts';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 let world: PageWorld;
 let base: string;
@@ -17,7 +18,7 @@ beforeAll(async () => {
   const { node } = world.host(1);
   const host = node.hosts().find(({ name }) => name === 'h2')?.id;
   const clone = { host, machine: 'm', address: '10.9.9.9', hardware: '<b>b</b>', recorded: 'a' };
-  node.publishFact(clonesTopic, { machines: [clone], duplicates: [] });
+  publishPartial(node, clonesTopic, { machines: [clone], duplicates: [] });
   await world.call('host/set', { host: 'h3', pairs: [`${heldKey}=yes`] });
   world.pass(2_000);
   base = await world.open();

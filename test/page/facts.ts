@@ -1,6 +1,8 @@
 /** Builds realistic status facts for simulated hosts. */
 import { knownLevel } from '../../crdt/levels.ts';
 import type { HostFact } from '../../crdt/facts/host-fact.ts';
+import { readFact, type Topic } from '../../crdt/facts/topic.ts';
+import type { NodeApi } from '../../daemon/node-api.ts';
 
 export const version = '0.1.0';
 export const guardPort = 7441;
@@ -62,4 +64,11 @@ export function inventoryOf(index: number): object {
     kernel: { release: '6.12.0' },
     engine: { state: 'ok', version: '20.10.24', endpoint: 'simulated' },
   };
+}
+
+/** Publishes a fact that has only the fields that a test needs. Its shape fills in the others. */
+export function publishPartial<Fact>(node: NodeApi, topic: Topic<Fact>, fields: object): void {
+  const fact = readFact(topic, fields);
+  if (fact === null) throw new Error(`the sample of the fact '${topic}' is invalid`);
+  node.publishFact(topic, fact);
 }

@@ -5,7 +5,7 @@
 import { mkdirSync } from 'node:fs';
 import { pinnedScript, renderInvitation } from '../../bootstrap/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
-import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
+import { storageTopic, type StorageFact } from '../../crdt/facts/storage-fact.ts';
 import { AlertWatch } from '../../daemon/health/alerts/watch.ts';
 import { TokenTable } from '../../daemon/api/tokens.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
@@ -43,7 +43,15 @@ import { rosterView, type RosterAccess } from '../../daemon/trust/roster-access.
 import type { KitHost } from '../cluster-kit.ts';
 import type { DaemonComponents } from '../sim/trellis-node.ts';
 import type { PageEngine } from './engine.ts';
-import { addressOf, guardPort, hostFactOf, inventoryOf, sizeOf, version } from './facts.ts';
+import {
+  publishPartial,
+  addressOf,
+  guardPort,
+  hostFactOf,
+  inventoryOf,
+  sizeOf,
+  version,
+} from './facts.ts';
 import type { PageGuards } from './guards.ts';
 import { simulatedLoad, simulatedHistory } from './load.ts';
 import { pageRuntime } from './runtime.ts';
@@ -56,6 +64,8 @@ import { originCheck } from '../../daemon/trust/call-origin.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { publishedFact } from '../../daemon/member/current-facts.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -184,14 +194,14 @@ export class PageHost implements DaemonComponents {
     const name = node.hosts().find(({ id }) => id === node.self.host)?.name ?? host.name;
     const plan = node.committedPlan()?.pointerHash ?? null;
     const fact = hostFactOf(index, { name, apiPort: shared.apiPort(index), plan });
-    node.publishFact('host', { ...fact, advertise: this.advertise ?? fact.advertise });
-    node.publishFact('inventory', inventoryOf(index));
+    node.publishFact(hostTopic, { ...fact, advertise: this.advertise ?? fact.advertise });
+    publishPartial(node, inventoryTopic, inventoryOf(index));
     const status = shared.guards.status(node.self.host);
     node.publishFact(
       leaseTopic,
       leaseFactOf(status, guardPort, node.self.host, leaseFactsOf(node)),
     );
-    if (node.envView().storage.size > 0) node.publishFact('storage', this.#storageFact());
+    if (node.envView().storage.size > 0) node.publishFact(storageTopic, this.#storageFact());
     if (node.envView().secrets.size > 0) node.publishFact(secretsTopic, shared.vault.factOf(node));
   }
 

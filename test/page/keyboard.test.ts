@@ -10,6 +10,7 @@ import { launch, pageOf } from './browser.ts';
 import { smallWorld } from './small.ts';
 import { squeezed } from './squeezed.ts';
 import type { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 const tabsMax = 120;
 /**
@@ -198,7 +199,7 @@ describe.each([
     const reason = 'its clock is wrong by 3 h';
     const attempt = { address: '127.0.0.9', name: 'h9', node: null, step: 'refused', reason };
     const attempts = [{ ...attempt, invite: invite?.id, todo: 'set its clock', atMs: Date.now() }];
-    world.host(1).node.publishFact(progressTopic, { v: 1, attempts });
+    publishPartial(world.host(1).node, progressTopic, { v: 1, attempts });
     await keyboard.page.getByText(reason).waitFor();
     await keyboard.use(new RegExp(`^Revoke ${invite?.id.slice(0, 8)}$`));
     await keyboard.page

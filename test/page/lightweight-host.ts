@@ -5,7 +5,11 @@
  */
 import { hex } from '../../crdt/ids.ts';
 import type { ClusterId, NodeId } from '../../crdt/ids.ts';
-import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import {
+  instancesTopic,
+  type InstanceFact,
+  type InstancesFact,
+} from '../../crdt/facts/instances-fact.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
 import { defaultConfig } from '../../daemon/config.ts';
 import { leaseFactOf, leaseTopic } from '../../daemon/exclusive/facts.ts';
@@ -18,6 +22,8 @@ import type { KitHost } from '../cluster-kit.ts';
 import type { SimNode, SimPorts } from '../sim/world.ts';
 import { guardPort, hostFactOf, inventoryOf } from './facts.ts';
 import type { PageGuards } from './guards.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 const apiPort = 8443;
 
@@ -84,8 +90,8 @@ export class LightweightHost implements SimNode {
       this.#rearm();
     });
     this.#membership.setRoster(members, this.#nowMs());
-    this.publish('host', hostFactOf(index, { name: host.name, apiPort, plan: null }));
-    this.publish('inventory', inventoryOf(index));
+    this.publish(hostTopic, hostFactOf(index, { name: host.name, apiPort, plan: null }));
+    this.publish(inventoryTopic, inventoryOf(index));
     this.publishLeases();
     this.#rearm();
   }
@@ -97,7 +103,7 @@ export class LightweightHost implements SimNode {
 
   say(instances: readonly InstanceFact[], wallMs: number): void {
     const fact: InstancesFact = { engine: { state: 'ok' }, instances, atMs: wallMs };
-    this.publish('docker', fact);
+    this.publish(instancesTopic, fact);
   }
 
   publish(topic: string, value: unknown): void {

@@ -1,8 +1,9 @@
 /** A simulated cluster in which h1 provisions one waiting machine, and h2 runs the older of two versions. */
 import { metalKey } from '../../plugins/metal/operations/common.ts';
-import { recordPut } from '../../plugins/metal/records.ts';
+import { metalTopic, recordPut } from '../../plugins/metal/records.ts';
 import { sampleReport, sampleVersion } from '../unit/metal/samples.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 export async function metalWorld(hostCount = 2): Promise<PageWorld> {
   const atMs = Date.now();
@@ -31,12 +32,12 @@ export async function metalWorld(hostCount = 2): Promise<PageWorld> {
       report,
     },
   ];
-  node.publishFact('metal', {
+  publishPartial(node, metalTopic, {
     provisioner: { seen: [], isServing: true, warning: '', error: '', machines },
   });
-  world
-    .host(1)
-    .node.publishFact('metal', { system: { booted: 'a', a: versions[0], b: null, step: null } });
+  publishPartial(world.host(1).node, metalTopic, {
+    system: { booted: 'a', a: versions[0], b: null, step: null },
+  });
   world.pass(3_000);
   return world;
 }

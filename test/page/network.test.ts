@@ -4,6 +4,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';
 import { tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
+import { publishPartial } from './facts.ts';
 
 let world: PageWorld;
 let base: string;
@@ -51,7 +52,7 @@ test('the map shows each pair of hosts as direct, relayed or unreachable', async
     world.host(index).publish();
   }
   const publish = (index: number, more = {}) =>
-    world.host(index).node.publishFact(tunnelTopic, { state: 'up', peerCount: 2, ...more });
+    publishPartial(world.host(index).node, tunnelTopic, { state: 'up', peerCount: 2, ...more });
   // Simulated hosts have no tunnel, so the test confirms each step of the switch for them.
   const stops = [0, 1, 2].map((index) => {
     const { node } = world.host(index);

@@ -2,13 +2,15 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
+import { storageTopic } from '../../crdt/facts/storage-fact.ts';
 
 test('the removal dialog names a sole copy, and abandons it only after a second review', async () => {
   const options = { hostCount: 3, roles: ['web'], startWallMs: Date.now() };
   const [world, browser] = await Promise.all([PageWorld.make('shop', options), launch()]);
   onTestFinished(() => browser.close().then(() => world.stop()));
   const left = [{ storage: 'gone', path: '/srv/<b>old</b>' }];
-  world.host(1).node.publishFact('storage', { v: 1, storage: [], left });
+  publishPartial(world.host(1).node, storageTopic, { v: 1, storage: [], left });
   world.pass(3_000);
   const { page, go } = await pageOf(browser, { world, base: await world.open() });
   await go('hosts/h2');

@@ -7,6 +7,7 @@ import { originOf } from '../../plugins/sites/certificates/status.ts';
 import { launch, pageOf, rowOf } from './browser.ts';
 import { hostile, smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
+import { publishPartial } from './facts.ts';
 
 let world: PageWorld;
 let base: string;
@@ -46,11 +47,11 @@ test('adds a site, shows its request counts and certificate, and removes it', as
   for (const index of world.host(0).node.hosts().keys()) {
     const { node } = world.host(index);
     const life = { fromMs: nowMs - 10.5 * dayMs, untilMs: nowMs + 79.5 * dayMs };
-    node.publishFact(balancerTopic, {
+    publishPartial(node, balancerTopic, {
       state: 'running',
       plan: world.host(0).node.committedPlan()?.pointerHash,
     });
-    node.publishFact(certificatesTopic, { held: [{ ...claim, ...life }] });
+    publishPartial(node, certificatesTopic, { held: [{ ...claim, ...life }] });
   }
   await page.getByText(`issued 10 days ago by ${hostile}`).waitFor();
   await rowOf(page, 'Serving')

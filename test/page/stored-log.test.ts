@@ -12,6 +12,8 @@ import { launch, pageOf } from './browser.ts';
 import { hostile } from './small.ts';
 import { PageStreams } from './streams.ts';
 import { PageWorld } from './world.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-logs-'));
 const rigs: LogRig[] = [];
@@ -74,7 +76,7 @@ test.each([
 test('a host without a signature reads only records, and only in its own environment', async () => {
   const streams = new PageStreams(() => true);
   const [{ node }, { store, scanner, self }] = [world.host(0), rigs[0]!];
-  servePeers(streams.of(node.self.node), node, store, scanner);
+  servePeers(streams.of(node.self.node), node, store, scanner, new Timers(systemClock));
   const request = { kind: 'lines', owner: self, filter: everything };
   const askFrom = (index: number) =>
     askPeer(
