@@ -45,7 +45,7 @@ import type { Login } from './trust/login-files.ts';
 import { recoveryFileText } from './trust/recovery.ts';
 import { writeSecretFile } from './trust/secret-file.ts';
 import { pinnedScript } from '../bootstrap/join-script.ts';
-import { firstLevel, knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
+import { knownLevel, newEnvironmentPuts } from '../crdt/levels.ts';
 import type { EditSession, NodeApi } from './node-api.ts';
 import type { MachineControl } from './member/machine-control.ts';
 import { discardRuntime, silenceGuard } from './member/discard-runtime.ts';
@@ -60,11 +60,13 @@ import {
 import { stopContainers } from './exclusive/stop-containers.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import { hintsOf } from './member/peer-addresses.ts';
-import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
+import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
 import { shortfalls } from '../crdt/facts/minimums.ts';
 import { mountKey } from './api/mount.ts';
 import { reportStep } from './operations/progress.ts';
-import { inventoryTopic } from '../crdt/facts/inventory-fact.ts';
+import { auditTopic } from './member/audit-heads.ts';
+import { Timers } from '../plugins/timers.ts';
+import { DamagedFiles } from './health/alerts/damaged-files.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -79,6 +81,7 @@ export class Daemon implements Lifecycle, MachineControl {
   readonly #settings: DaemonSettings;
   readonly #state: StateDir;
   readonly #tokens: TokenTable;
+  readonly #damaged = new DamagedFiles();
   readonly #bus: Bus;
   readonly #api: Api;
   readonly #joining: JoinFiles;
@@ -104,9 +107,9 @@ export class Daemon implements Lifecycle, MachineControl {
       clock,
       random,
       log,
-      onAuditHead: (head) => this.#life?.member.node.publishFact('audit', head),
+      onAuditHead: (head) => this.#life?.member.node.publishFact(auditTopic, head),
     });
-    const displays = new Displays(joinPath(paths.state, displaysFile), log);
+    const displays = new Displays(joinPath(paths.state, displaysFile), log, this.#damaged.report);
     this.#tokens = new TokenTable(() => clock.wallMs(), displays);
     this.#page = new PageSource({ keptDir: joinPath(paths.state, 'page'), log });
     this.#joining = new JoinFiles({ stateDir: paths.state, log, cluster: () => this.cluster() });
@@ -181,7 +184,10 @@ export class Daemon implements Lifecycle, MachineControl {
       await this.#state.keepRecords(founding.records);
       const membership = { v: 1, clusterId: founding.clusterId, hints: [] } as const;
       const life = await this.#becomeMember(membership, founding.login);
-      return { ...(await endFormerLife(life)), ...(await this.#restore(life, request, control)) };
+      return {
+        ...(await removePreviousMembership(life)),
+        ...(await this.#restore(life, request, control)),
+      };
     });
     return {
       ...created,
@@ -239,7 +245,7 @@ export class Daemon implements Lifecycle, MachineControl {
         `${warningMark}no other host has responded yet, so this host has no configuration; run \`trellis doctor\` to check the connection`,
       );
     return {
-      ...(await endFormerLife(life)),
+      ...(await removePreviousMembership(life)),
       clusterId,
       name: clusterName,
       env: member.env,
@@ -281,7 +287,7 @@ export class Daemon implements Lifecycle, MachineControl {
     const decided = Promise.withResolvers<void>();
     const onDecided = (): Promise<void> => {
       decided.resolve();
-      return new Promise((resolve) => clock.setTimer(responseMs, resolve));
+      return new Timers(clock).pause(responseMs);
     };
     this.#departure = decided.promise;
     this.leave({ isForced, reason, onDecided }, { signal: new AbortController().signal, progress })
@@ -340,8 +346,10 @@ export class Daemon implements Lifecycle, MachineControl {
     const { paths, clock, log } = this.#settings;
     log.warn('machine.quarantined', { reason: new ClusterError('QUARANTINED').message });
     silenceGuard(paths);
-    const context = { store: this.#state.store, machine: this, clock, log };
-    this.#quarantined = daemonPlugins.flatMap((one) => one.whileQuarantined?.(context) ?? []);
+    const timers = new Timers(clock);
+    const context = { store: this.#state.store, machine: this, clock, timers, log };
+    const stops = daemonPlugins.flatMap((one) => one.whileQuarantined?.(context) ?? []);
+    this.#quarantined = [() => timers.stop(), ...stops];
   }
 
   #endQuarantine(): void {
@@ -429,6 +437,7 @@ export class Daemon implements Lifecycle, MachineControl {
         store: this.#state.store,
         membership,
         repaired,
+        damaged: this.#damaged,
         api: this.#api,
         bus: this.#bus,
         machine: this,
@@ -531,7 +540,7 @@ export class Daemon implements Lifecycle, MachineControl {
 
   /** Records that this host became a member below the minimum requirements, as the installers allow with `--force`. */
   #auditShortfalls(node: NodeApi): void {
-    const inventory = node.fact(inventoryTopic, node.self.node)?.value as InventoryFact | undefined;
+    const inventory = node.fact(inventoryTopic, node.self.node)?.value;
     // A host without an engine is supported.
     const found = (inventory === undefined ? [] : shortfalls(inventory)).filter(
       ({ what }) => what !== 'engine' || inventory?.engine.state === 'ok',
@@ -563,7 +572,9 @@ export class Daemon implements Lifecycle, MachineControl {
 }
 
 /** Removes containers left over from this host's previous cluster membership and returns their names. */
-async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, 'ended'>> {
+async function removePreviousMembership(
+  life: MemberLifecycle,
+): Promise<Pick<JoinOutcome, 'ended'>> {
   const ended = await life.workload.removePreviousMembership();
   return ended.length === 0 ? {} : { ended };
 }
@@ -573,7 +584,6 @@ async function endFormerLife(life: MemberLifecycle): Promise<Pick<JoinOutcome, '
  * releases. Throws DISK_FULL.
  */
 async function initEnvironment(node: NodeApi, session: EditSession): Promise<void> {
-  if (knownLevel === firstLevel) return;
   const { env } = node;
   const edit = {
     message: `create environment ${env}`,

@@ -11,7 +11,7 @@ import {
   type PlanRows,
   type ServerLine,
 } from '../operations/wire.ts';
-import { splitLines } from '../operations/wire-lines.ts';
+import { splitLines, noInput, untilDrained, parseJson } from '../operations/wire-lines.ts';
 import { toWireError } from '../operations/wire-error.ts';
 
 /**
@@ -59,14 +59,7 @@ export class LineWriter {
   async write(line: ServerLine): Promise<void> {
     if (this.#isRefused || this.#out.destroyed || this.#out.writableEnded) return;
     this.begin();
-    if (this.#out.write(`${JSON.stringify(line)}\n`)) return;
-    await new Promise<void>((resolve) => {
-      const done = (): void => {
-        this.#out.off('drain', done).off('close', done);
-        resolve();
-      };
-      this.#out.on('drain', done).on('close', done);
-    });
+    if (!this.#out.write(`${JSON.stringify(line)}\n`)) await untilDrained(this.#out);
   }
 
   progress(text: string, plan?: PlanRows, code = progressCodeOf(text)): void {
@@ -102,19 +95,7 @@ export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGener
   const reason = `an input line exceeds the limit of ${wireLineBytesMax} bytes`;
   const tooLong = (): Error => new ClusterError('INVALID', { reason });
   for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
-    yield parseLine(line);
-}
-
-const noInput: AsyncIterable<unknown> = {
-  [Symbol.asyncIterator]: () => ({ next: () => Promise.resolve({ done: true, value: undefined }) }),
-};
-
-function parseLine(line: string): unknown {
-  try {
-    return JSON.parse(line) as unknown;
-  } catch (error) {
-    throw new ClusterError('INVALID', { reason: 'an input line is not valid JSON' }, error);
-  }
+    yield parseJson(line, 'an input line is not valid JSON');
 }
 
 /** The reason with which a call is aborted when its client goes away. */

@@ -1,7 +1,8 @@
 /** The CLI's interface to the user's terminal: output, prompts and interrupts. Tests provide their own implementation. */
-import { ClusterError } from '../errors.ts';
 import { interruptedExit } from './interrupted.ts';
 import { ProgressLine } from './progress-line.ts';
+import { untilDrained } from '../operations/wire-lines.ts';
+import { invalid } from '../errors.ts';
 
 export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -82,9 +83,9 @@ export function processTerminal(): Terminal {
       progress.show('');
       stdout.write(text);
     },
-    write: (stream, bytes) => {
+    write: async (stream, bytes) => {
       progress.show('');
-      return writeAll(stream === 'stdout' ? stdout : stderr, bytes);
+      if (!process[stream].write(bytes)) await untilDrained(process[stream]);
     },
     note: (text) => progress.printAbove(text),
     ...(canRedraw && { showProgress: (text: string) => progress.show(text) }),
@@ -109,23 +110,14 @@ export function terminalSize({ columns = 0, rows = 0 }: { columns?: number; rows
   return columns > 0 && rows > 0 ? { columns, rows } : { columns: 80, rows: 24 };
 }
 
-function writeAll(stream: NodeJS.WriteStream, bytes: Uint8Array): Promise<void> {
-  return new Promise((resolve) => {
-    if (stream.write(bytes)) resolve();
-    else stream.once('drain', resolve);
-  });
-}
-
 async function readAll(stdin: NodeJS.ReadStream, bytesMax: number): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let bytes = 0;
   for await (const chunk of stdin) {
     const piece = chunk as Buffer;
     bytes += piece.length;
-    if (bytes > bytesMax) {
-      const reason = `standard input exceeds the limit of ${bytesMax >> 20} MiB`;
-      throw new ClusterError('INVALID', { reason });
-    }
+    if (bytes > bytesMax)
+      throw invalid(`standard input exceeds the limit of ${bytesMax >> 20} MiB`);
     chunks.push(piece);
   }
   return Buffer.concat(chunks);

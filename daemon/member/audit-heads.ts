@@ -5,7 +5,6 @@
  *
  * Each host watches only the few hosts that follow it in ID order, so the cost does not grow with the cluster.
  */
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
@@ -13,7 +12,13 @@ import type { FactEntry } from '../node-api.ts';
 import type { AuditHead, SeenHead } from '../operations/audit/audit-line.ts';
 import type { Clock, Log } from '../ports.ts';
 import { writeSecretFile } from '../trust/secret-file.ts';
-import { every } from '../every.ts';
+import { z } from 'zod';
+import { defineFact } from '../../crdt/facts/topic.ts';
+import { defineState, readState } from '../../plugins/shared/state.ts';
+import type { StatePlace } from '../../plugins/api.ts';
+
+const auditHead = z.object({ seq: z.int(), hash: z.string().max(64) });
+export const auditTopic = defineFact('audit', auditHead);
 
 export const watchedMax = 8;
 /**
@@ -21,19 +26,26 @@ export const watchedMax = 8;
  * limit.
  */
 const headsMax = 48;
-const pollIntervalMs = 60_000;
 const apartMs = 3_600_000;
-const fileName = 'audit-heads.json';
 
-export interface AuditHeadsOptions {
-  readonly stateDir: string;
+const seenHeads = z.array(auditHead.extend({ atWallMs: z.number() }));
+const headsState = defineState({
+  name: 'audit-heads.json',
+  shape: z.object({ v: z.literal(1), seen: z.record(z.string(), seenHeads) }),
+  empty: { v: 1, seen: {} },
+  ifDamaged: {
+    report: "this host cannot detect changes to earlier entries of other hosts' audit logs",
+  },
+});
+
+export interface AuditHeadsOptions extends StatePlace {
   readonly self: NodeId;
   readonly clock: Clock;
   readonly log: Log;
   /** Returns the node IDs of all members, sorted. */
   members(): readonly NodeId[];
   /** Returns the latest audit log hash that each host has published. */
-  facts(): readonly FactEntry[];
+  facts(): readonly FactEntry<AuditHead>[];
 }
 
 /**
@@ -49,19 +61,10 @@ export function watchedBy(watcher: NodeId, members: readonly NodeId[]): readonly
 export class AuditHeads {
   readonly #options: AuditHeadsOptions;
   #seen: Readonly<Record<string, readonly SeenHead[]>>;
-  #stopPolling = (): void => {};
 
   constructor(options: AuditHeadsOptions) {
     this.#options = options;
-    this.#seen = this.#read();
-  }
-
-  start(): void {
-    this.#stopPolling = every(this.#options.clock, pollIntervalMs, () => this.look());
-  }
-
-  stop(): void {
-    this.#stopPolling();
+    this.#seen = readState(headsState, options).seen;
   }
 
   of(node: NodeId): readonly SeenHead[] {
@@ -70,7 +73,7 @@ export class AuditHeads {
 
   look(): void {
     const { self, clock } = this.#options;
-    const heads = new Map(this.#options.facts().map(({ owner, value }) => [owner, headOf(value)]));
+    const heads = new Map(this.#options.facts().map(({ owner, value }) => [owner, value]));
     const before = JSON.stringify(this.#seen);
     const kept = watchedBy(self, this.#options.members()).flatMap((node) => {
       const head = heads.get(node) ?? null;
@@ -82,34 +85,17 @@ export class AuditHeads {
     if (JSON.stringify(this.#seen) !== before) this.#write();
   }
 
-  #read(): Readonly<Record<string, readonly SeenHead[]>> {
-    try {
-      const text = readFileSync(join(this.#options.stateDir, fileName), 'utf8');
-      const value = JSON.parse(text) as { v?: unknown; seen?: Record<string, SeenHead[]> } | null;
-      return value?.v === 1 ? (value.seen ?? {}) : {};
-    } catch (error) {
-      // The file does not exist on the first start. If it is corrupt, start over, because its contents cannot be
-      // recovered.
-      this.#options.log.debug('audit.heads-not-read', { reason: reasonOf(error) });
-      return {};
-    }
-  }
-
   #write(): void {
     const { stateDir, log } = this.#options;
     try {
-      writeSecretFile(join(stateDir, fileName), `${JSON.stringify({ v: 1, seen: this.#seen })}\n`);
+      writeSecretFile(
+        join(stateDir, headsState.name),
+        `${JSON.stringify({ v: 1, seen: this.#seen })}\n`,
+      );
     } catch (error) {
       log.warn('audit.heads-not-kept', { reason: reasonOf(error) });
     }
   }
-}
-
-function headOf(value: unknown): AuditHead | null {
-  const head = value as Partial<AuditHead> | null;
-  return Number.isSafeInteger(head?.seq) && typeof head?.hash === 'string' && head.hash.length <= 64
-    ? { seq: Number(head.seq), hash: head.hash }
-    : null;
 }
 
 /**

@@ -5,7 +5,7 @@ import type { HostContext } from '../../daemon/plugin.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { formatSize } from './format.ts';
-import { CopyGate, type CopyState } from './copy-gate.ts';
+import { CopyGate } from './copy-gate.ts';
 import type { Targets } from './host/targets.ts';
 import { PoolFiles } from './pool-files.ts';
 import {
@@ -17,6 +17,7 @@ import {
   freeStepBytes,
   type PoolRecord,
 } from './records.ts';
+import type { CopyState } from './records.ts';
 
 export interface Reservation {
   readonly pool: string;
@@ -47,11 +48,12 @@ export class PoolServer {
 
   /** Keeps tgtd running and removes what no volume needs. Returns the status to publish. */
   async step(): Promise<Pick<BlockFact, 'pools' | 'copies'>> {
-    const status: Pick<BlockFact, 'pools' | 'copies'> = { pools: [], copies: [] };
+    const pools: BlockFact['pools'][number][] = [];
+    const copies: BlockFact['copies'][number][] = [];
     const own = this.#own();
-    if (own.length === 0) return await this.remove().then(() => status);
+    if (own.length === 0) return await this.remove().then(() => ({ pools, copies }));
     const { volumes } = blockRecords(this.#context.member.node.envView());
-    const used = new Set(volumes.values().flatMap(({ copies }) => copies.map(({ id }) => id)));
+    const used = new Set(volumes.values().flatMap((one) => one.copies.map(({ id }) => id)));
     for (const [name, pool] of own) {
       try {
         const files = await this.#filesOf(pool);
@@ -60,7 +62,7 @@ export class PoolServer {
           const isExpired = this.#context.clock.wallMs() > copy.createdMs + unusedReservationMs;
           if (epoch === 0 && isExpired && !used.has(id)) await files.delete(id);
           else
-            status.copies.push({
+            copies.push({
               id,
               volume,
               pool: name,
@@ -75,12 +77,12 @@ export class PoolServer {
         await this.#targets.retain((id) => used.has(id));
         const exact = await files.freeBytes(pool.sizeBytes);
         const freeBytes = exact - (exact % freeStepBytes);
-        status.pools.push({ name, freeBytes, error: '' });
+        pools.push({ name, freeBytes, error: '' });
       } catch (error) {
-        status.pools.push({ name, freeBytes: 0, error: reasonOf(error) });
+        pools.push({ name, freeBytes: 0, error: reasonOf(error) });
       }
     }
-    return status;
+    return { pools, copies };
   }
 
   remove(): Promise<void> {

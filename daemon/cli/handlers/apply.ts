@@ -49,10 +49,7 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const isRisky = plain['prune'] === true || isOthers;
   const mayRent = project === undefined && String(plain['text']).includes('provider');
   if ((isRisky || mayRent) && !run.options.isConfirmed) {
-    const dry = (await callWithFile(run, input, {
-      ...params,
-      dryRun: true,
-    })) as Partial<ApplyAnswer>;
+    const dry = await callWithFile(run, input, { ...params, dryRun: true });
     await askForConfirmation(run, [
       ...(isOthers ? changedObjects(dry) : []),
       ...(dry.pruned ?? []).map((name) => `delete ${name}`),
@@ -77,10 +74,10 @@ async function withImages(run: Run, input: DesiredInput, params: Params): Promis
   const looks: Record<string, unknown> = Object.fromEntries(images?.looks ?? []);
   // Builds and uploads can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, { ...params, ...before, dryRun: true });
-  const { buildImages } = await import('../../compose/build-images.ts');
+  const { buildImages } = await import('../compose/build-images.ts');
   const built = hasBuilds ? await buildImages(run, images, uploads) : [];
   if (run.options.context !== undefined) {
-    const { uploadImage } = await import('../../compose/upload-image.ts');
+    const { uploadImage } = await import('../compose/upload-image.ts');
     const uploaded: Record<string, string> = {};
     for (const image of [...built, ...uploads]) uploaded[image] = await uploadImage(run, image);
     return { looks, uploaded };

@@ -3,13 +3,13 @@
  * shows everything that happened near a given time.
  */
 import { ClusterError } from '../../errors.ts';
-import type { EventRow, MomentAnswer } from '../../operations/overview/overview-answers.ts';
-import type { LeaseRow } from '../../operations/leases/lease-answers.ts';
+import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
-import { briefEvent, eventLine } from '../views/events.ts';
 import { count } from '../../../crdt/listed.ts';
+import { state, when } from '../layout.ts';
+import type { Style } from '../terminal.ts';
 
 export async function run(run: Run): Promise<number> {
   const { terminal, options } = run;
@@ -23,8 +23,7 @@ export async function run(run: Run): Promise<number> {
     onData: (data) => {
       const event = titles === null ? (data as EventRow) : briefEvent(data as EventRow, titles);
       if (event === null) return;
-      if (!options.isJson)
-        terminal.out(`${eventLine(plainData(event) as EventRow, terminal.style)}\n`);
+      if (!options.isJson) terminal.out(`${eventLine(plainData(event), terminal.style)}\n`);
       else if (isFollowing) terminal.out(`${JSON.stringify(event)}\n`);
       else events.push(event);
     },
@@ -34,7 +33,7 @@ export async function run(run: Run): Promise<number> {
 }
 
 async function leaseTitles({ client, params: { env } }: Run): Promise<ReadonlyMap<string, string>> {
-  const rows = (await client.call('lease/ls', { env })) as readonly LeaseRow[];
+  const rows = await client.call('lease/ls', { env });
   return new Map(rows.map(({ name, title }) => [name, title]));
 }
 
@@ -46,13 +45,12 @@ async function showEventsAround(run: Run): Promise<number> {
     const reason = `--around cannot be combined with --${other}`;
     throw new ClusterError('USAGE', { reason, command: 'events' });
   }
-  const given = { at, ...(env === undefined ? {} : { env }) };
-  const answer = await client.call('cluster/moment', given, progressHooks(run));
+  const answer = await client.call('cluster/moment', { at: String(at), env }, progressHooks(run));
   if (options.isJson) {
     show(run, answer);
     return 0;
   }
-  const { rows, leftOut, unheard } = plainData(answer) as MomentAnswer;
+  const { rows, leftOut, unheard } = plainData(answer);
   for (const { at: time, what, host, operator = '', severity, kind = what, text } of rows) {
     const event = { at: time, host: host ?? operator, seq: 0, severity, kind, text };
     terminal.out(`${eventLine(event, terminal.style)}\n`);
@@ -65,4 +63,35 @@ async function showEventsAround(run: Run): Promise<number> {
   for (const { host, reason } of unheard)
     terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
   return 0;
+}
+
+/** What the events of a lease mean for the storage or service that needs it. */
+const effects: ReadonlyMap<string, string> = new Map([
+  ['lease.acquired', 'is now active on this host'],
+  ['lease.forced', 'was forced to start on this host'],
+  ['lease.released', 'is no longer active on this host'],
+  ['lease.lost', 'was stopped, because this host lost contact with the others'],
+  ['lease.taken', 'was forced to start on another host'],
+]);
+
+function eventLine(event: EventRow, style: Style): string {
+  const severity = state(event.severity, style);
+  return `${style.dim(when(event.at))}  ${event.host}  ${severity}  ${event.kind}  ${event.text}`;
+}
+
+/**
+ * Describes an event of the lease protocol by its effect on services, or returns null if it is routine and has none.
+ * `titles` maps the names of leases to titles such as 'storage shop'.
+ */
+function briefEvent(event: EventRow, titles: ReadonlyMap<string, string>): EventRow | null {
+  const [group, action] = event.kind.split('.');
+  if (group !== 'lease') return event.kind === 'names.changed' ? null : event;
+  const kind = `placement.${action}`;
+  const effect = effects.get(event.kind);
+  if (effect === undefined) return event.severity === 'info' ? null : { ...event, kind };
+  const lease = String(event.details?.['lease']);
+  const [type] = lease.split('/');
+  if (type !== 'storage' && type !== 'service')
+    return event.severity === 'info' || type === 'planner' ? null : event;
+  return { ...event, kind, text: `${titles.get(lease) ?? `a ${type}`} ${effect}` };
 }

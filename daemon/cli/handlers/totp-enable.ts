@@ -1,24 +1,21 @@
 /** Implements `trellis totp enable`, which shows a secret and confirms it with a first code. */
-import { ClusterError } from '../../errors.ts';
-import type { TotpEnabled, TotpSetup } from '../../operations/operators/operator-answers.ts';
+import type { TotpEnabled } from '../../operations/operators/operator-answers.ts';
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
+import { usageError } from '../args.ts';
 
 export async function run(run: Run): Promise<number> {
   const { passphraseFile: _, setup, code, ...rest } = run.params;
   if ((setup === undefined) !== (code === undefined))
-    throw new ClusterError('USAGE', {
-      reason: 'give both --setup and --code, or neither',
-      command: 'totp enable',
-    });
+    throw usageError('give both --setup and --code, or neither', 'totp enable');
   const params = { ...rest, passphrase: passphraseFromFile(run) ?? (await knownPassphrase(run)) };
   const enable = async (more: object): Promise<number> => {
     show(run, await callOperation(run, { ...params, ...more }), formatEnabled);
     return 0;
   };
   if (setup !== undefined) return await enable({ setup, code });
-  const made = (await run.client.call('totp/prepare', params)) as TotpSetup;
+  const made = await run.client.call('totp/prepare', params);
   const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\` with your passphrase`;
   if (!run.terminal.isInTty) {
     show(

@@ -3,13 +3,14 @@ import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
 import { serviceTotals, hasWarning } from '../../operations/services/health-classes.ts';
-import { ago, pairs, state, table, when, listView } from '../layout.ts';
+import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
+import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = params['all'] === true ? data.services : [];
@@ -159,14 +160,34 @@ function flat(data: Readonly<Record<string, unknown>>, prefix: string): [string,
   return Object.entries(data).flatMap(([key, entry]): [string, string][] => {
     if (entry === null || entry === undefined) return [];
     if (Array.isArray(entry)) {
-      return [[prefix + key, entry.map((item) => plain(item)).join(', ')]];
+      return [[prefix + key, entry.map((item) => value(item)).join(', ')]];
     }
     if (typeof entry === 'object')
       return flat(entry as Record<string, unknown>, `${prefix}${key}.`);
-    return [[prefix + key, plain(entry)]];
+    return [[prefix + key, value(entry)]];
   });
 }
 
-function plain(entry: unknown): string {
-  return typeof entry === 'string' ? entry : JSON.stringify(entry);
+/** Everyday names for the checks that are named after the parts of the lease protocol. */
+const labels: ReadonlyMap<string, string> = new Map([
+  ['guard', 'failover'],
+  ['gate', 'fencing'],
+  ['traffic gate', 'traffic fencing'],
+  ['voters', 'quorum'],
+]);
+
+/** Formats the output of `doctor`: each problem with its remedy, and one line for the checks that passed. */
+export function doctorReport(
+  { host, checks }: DoctorAnswer,
+  { style, params }: ViewContext,
+): string {
+  const isVerbose = params['verbose'] === true;
+  const problems = checks.filter(({ result }) => result !== 'ok');
+  const lines = (isVerbose ? checks : problems).flatMap(({ name, result, detail, todo }) => {
+    const label = isVerbose ? name : (labels.get(name) ?? name);
+    const line = `${state(result, style)}${' '.repeat(6 - result.length)}${style.bold(label)}  ${detail}`;
+    return todo === '' ? line : [line, `      ${todo}`];
+  });
+  const passed = problems.length === 0 ? 'all' : `${checks.length - problems.length} of`;
+  return [...lines, `${passed} ${count(checks.length, 'check')} passed on ${host}`].join('\n');
 }

@@ -5,7 +5,7 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
 import { takeoverWarnings } from '../data/storage-copies.ts';
@@ -79,8 +79,7 @@ export const envOperations: readonly Operation[] = [
     if (name === undefined || name === node.env) return envDetails(leaseWorld(context, {}));
     assertExists(node, name);
     // Calling again lets the bus check the chain and the permission.
-    const call = callOf('env/show', { env: name });
-    return context.at(node.homeEnv).remote(node.self.host, call) as Promise<EnvDetails>;
+    return context.at(node.homeEnv).remote(node.self.host, callOf('env/show', { env: name }));
   }),
   handle(commands['env set'], { params: setParams, run: set }),
   handle(commands['env force-voters'], forceVoters),
@@ -140,9 +139,7 @@ async function set(
   // Let the `window` parser reject an empty value, because its error explains the syntax and how to turn the
   // maintenance window off.
   if (key !== 'window' && value.includes(''))
-    throw new ClusterError('INVALID', {
-      reason: `${key} requires a value: see \`trellis help env set\``,
-    });
+    throw invalid(`${key} requires a value: see \`trellis help env set\``);
   const setting = otherSettings.get(key);
   if (setting !== undefined) return setting.set(context, given, value);
   const message = `environment ${node.env}: ${key} ${value.join(' ')}`;
@@ -271,8 +268,7 @@ async function forceVoters(
     // Leave removed hosts out of the forwarded call, because the receiving host treats them as dead anyway.
     const members = dead.filter(({ id }) => !removed.some((one) => one.id === id));
     const params = { voters: answer.voters, dead: members.map(nameOf), confirm: node.env };
-    const call = callOf('env/force-voters', params);
-    return (await runOn(context, survivor, call)) as ForceVotersAnswer;
+    return await runOn(context, survivor, callOf('env/force-voters', params));
   }
   context.progress('waiting for all leases granted by the old voters to expire');
   const ids = { voters: voters.map(({ id }) => id), assertDead: dead.map(({ id }) => id) };

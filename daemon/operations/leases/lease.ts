@@ -3,7 +3,7 @@
  * Operations that change the holder run on the holder, because only the holder can give up a lease.
  */
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import {
   handOverOrRelease,
   noStandbyReason,
@@ -34,13 +34,17 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
-import { waitForRollouts } from './open-rollouts.ts';
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle } from '../handle.ts';
 import { callOf } from '../call.ts';
+import { listed } from '../../../crdt/listed.ts';
+import { nodeOf } from '../member-access.ts';
+import { activeRollouts } from '../services/rollout-progress.ts';
+import { reportStep } from '../progress.ts';
+import { waitAtMost } from '../until.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
@@ -86,9 +90,8 @@ async function show(
   const isMine = holder === null || holder.host === world.node.self.host;
   if (given.here || isMine || context.caller.session === null) return mine;
   const host = { id: holder.host, name: hostName(world, holder.host) };
-  const call = callOf('lease/show', { name: subject.name, here: true });
   try {
-    return (await runOn(context, host, call)) as LeaseDetails;
+    return await runOn(context, host, callOf('lease/show', { name: subject.name, here: true }));
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     context.log.debug('lease.holder-not-asked', { holder: host.name, error: error.code });
@@ -117,8 +120,8 @@ async function switchOver(
   }
   if (given.dryRun) return switchPlan(asked, subject, given.to);
   const to = given.to === undefined ? {} : { to: given.to };
-  const call = { ...given, operation: 'switch', params: to };
-  return onHolder(context, call, subject, async (world, holder) => {
+  const forward = callOf('lease/switch', { ...to, name: subject.name, here: true });
+  return onHolder(context, { ...given, forward }, subject, async (world, holder) => {
     const target = given.to === undefined ? null : findHost(world.node, given.to);
     const from = hostName(world, holder.host);
     const { name, title } = subject;
@@ -164,7 +167,11 @@ function assertCanSwitch(
     throw new ClusterError('NO_CANDIDATE', { name, reason });
   }
   const host = target.name;
-  const row = requireCandidate(rows, subject, host);
+  const row = rows.find((one) => one.host === host);
+  if (row === undefined) {
+    const reason = 'it is not a candidate for this lease';
+    throw new ClusterError('LEASE_DENIED', { name, host, reason });
+  }
   const [first] = row.reasons;
   if (first === undefined || mayBeOutdated(row)) return;
   const reason = row.reasons.map(({ text }) => text).join(', ');
@@ -172,17 +179,6 @@ function assertCanSwitch(
   if (first.code === 'not-in-sync')
     throw new ClusterError('STALE_COPY', { name: subject.storage, host, reason });
   throw new ClusterError('LEASE_DENIED', { name, host, reason: [reason, ...advice].join('; ') });
-}
-
-function requireCandidate(
-  rows: readonly CandidateRow[],
-  { title }: LeaseSubject,
-  host: string,
-): CandidateRow {
-  const row = rows.find((one) => one.host === host);
-  if (row !== undefined) return row;
-  const reason = 'it is not a candidate for this lease';
-  throw new ClusterError('LEASE_DENIED', { name: title, host, reason });
 }
 
 /**
@@ -224,8 +220,8 @@ async function release(
           : 'there is no other candidate: the service will be down for at least 15 s',
     ]);
   }
-  const call = { ...given, operation: 'release', params: {} };
-  return onHolder(context, call, subject, async (world, holder) => {
+  const forward = callOf('lease/release', { name: subject.name, here: true });
+  return onHolder(context, { ...given, forward }, subject, async (world, holder) => {
     const startedMs = context.clock.monotonicMs();
     const reason = `released by ${context.caller.session?.operator ?? 'root'}`;
     const reply = await releaseOrHandOver(context, world, subject, reason);
@@ -298,11 +294,10 @@ function setFrozen(
 ): Promise<EditAnswer> {
   const subject = findLease(leaseWorld(context, given), given.name);
   const [own, ...followers] = subject.objects;
-  if (own === undefined) {
-    throw new ClusterError('INVALID', {
-      reason: `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
-    });
-  }
+  if (own === undefined)
+    throw invalid(
+      `${subject.title} cannot be frozen individually; freeze the whole environment with \`trellis env set frozen on\``,
+    );
   // A lease is frozen if its storage or any of its services has the flag, so unfreezing must clear the flag on all
   // of them.
   const objects = action === 'freeze' ? [own] : [own, ...followers];
@@ -314,4 +309,26 @@ function setFrozen(
       value: action === 'freeze' ? true : null,
     })),
   });
+}
+
+/** The move goes ahead after this time, because it may be the way out of a stalled rollout. */
+const rolloutWaitMsMax = 60_000;
+
+/**
+ * Lets a planned move wait for the rollouts of its services. A standby keeps the previous version until the new one has
+ * proved to work, so it could start recreating its containers just after the holder has stopped.
+ */
+async function waitForRollouts(
+  context: OperationContext,
+  services: readonly string[],
+): Promise<void> {
+  const updating = (): readonly string[] =>
+    [...activeRollouts(nodeOf(context)).values()].flatMap(({ service, state, isHeld }) => {
+      const isOpen = state === 'going' || (state === 'waiting' && isHeld !== true);
+      return isOpen && services.includes(service) ? service : [];
+    });
+  const found = updating();
+  if (found.length === 0) return;
+  reportStep(context, `waiting up to a minute for the rollout of ${listed(found)}`);
+  await waitAtMost(context, rolloutWaitMsMax, () => updating().length === 0 || null);
 }

@@ -2,8 +2,8 @@
  * Computes the progress of rollouts for each instance, and why one is stalled or was rolled back. The inputs are the
  * active plan and the status that hosts report. See `daemon/plan/rollout/rollout-steps.ts` for how rollout steps work.
  */
-import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import type { TurnsFact } from '../../../crdt/facts/rollout-steps-fact.ts';
+import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
+import { type TurnsFact, rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, UpdateSettings } from '../../../crdt/objects.ts';
@@ -18,7 +18,6 @@ import { imageOf, type RollbackTarget } from '../../plan/rollout/rollout-records
 import { slotKey } from '../../plan/failover/failover-input.ts';
 import { Goals, hasRejectedTarget, type Goal } from '../../plan/rollout/rollout-goals.ts';
 import { orderOf } from '../../plan/rollout/replacement.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { revisionOf } from '../../plan/rollout/revisions.ts';
 import { isServing } from '../../plan/rollout/slot-states.ts';
 import {
@@ -31,8 +30,7 @@ import { isoOf } from '../format-time.ts';
 import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
-import { rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** How many recent configuration changes to search for the one that started a rollout. */
 const editsMax = 200;
@@ -75,13 +73,7 @@ export function latestRollouts(
 const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
 
 /** Caches, for each plan, the version that each service is being rolled out to. A plan's inputs never change. */
-const known = new WeakMap<PlanInputs, Goals>();
-
-function goalsOf(inputs: PlanInputs): Goals {
-  const goals = known.get(inputs) ?? new Goals(inputs, sha256);
-  known.set(inputs, goals);
-  return goals;
-}
+const goalsOf = memoized((inputs: PlanInputs) => new Goals(inputs, sha256));
 
 interface RolloutContext {
   readonly node: NodeApi;
@@ -98,8 +90,8 @@ function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const names = hostNames(node);
   const facts = [...hosts.values()].flatMap((host) => {
-    const fact = stepsOf(node, host);
-    return host.liveness === 'dead' || fact === null ? [] : [{ host: host.name, ...fact }];
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value;
+    return host.liveness === 'dead' || fact === undefined ? [] : [{ host: host.name, ...fact }];
   });
   const [newest] = facts
     .flatMap(({ host, gives }) => (gives === undefined ? [] : [{ host, ...gives }]))
@@ -124,7 +116,7 @@ export function failsAsBefore(node: NodeApi, service: string, hostName: string):
   const inputs = node.committedPlan()?.inputs;
   const host = node.hosts().find(({ name }) => name === hostName);
   if (inputs === undefined || host === undefined) return false;
-  const own = reportedInstances(node.fact(instancesTopic, host.node)?.value).filter(
+  const own = (node.fact(instancesTopic, host.node)?.value.instances ?? []).filter(
     (one) => one.service === service,
   );
   const isAsBefore = ({ serviceId, revision, isDue }: InstanceFact): boolean =>
@@ -224,7 +216,7 @@ function slotOf(
   const host = around.hosts.get(id);
   const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
   const instances = isHeard
-    ? reportedInstances(around.node.fact(instancesTopic, host.node)?.value)
+    ? (around.node.fact(instancesTopic, host.node)?.value.instances ?? [])
     : [];
   const fact = instances.find(({ instance }) => instance === `${serviceName}-${slot}`);
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
@@ -347,24 +339,19 @@ function deadReplacingHost(service: ObjectId, node: NodeApi): HostView | undefin
 
 function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): HostView | undefined {
   return node.hosts().find((host) => {
-    const fact = host.liveness === 'dead' ? stepsOf(node, host) : null;
-    return fact !== null && hasReported(fact);
+    const fact = node.fact(rolloutStepsTopic, host.node)?.value;
+    return host.liveness === 'dead' && fact !== undefined && hasReported(fact);
   });
 }
 
-function stepsOf(node: NodeApi, host: HostView): TurnsFact | null {
-  return (node.fact(rolloutStepsTopic, host.node)?.value ?? null) as TurnsFact | null;
-}
-
-const moments = new WeakMap<PlanInputs, Map<ObjectId, number | null>>();
+const momentsOf = memoized((_: PlanInputs) => new Map<ObjectId, number | null>());
 
 /**
  * Returns when an operator last changed the service, ignoring scaling, or null if that change is no longer in the
  * history.
  */
 function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number | null {
-  const found = moments.get(inputs) ?? new Map<ObjectId, number | null>();
-  moments.set(inputs, found);
+  const found = momentsOf(inputs);
   const before = found.get(service);
   if (before !== undefined) return before;
   const { given } = inputs.services.find(({ id }) => id === service) ?? {};

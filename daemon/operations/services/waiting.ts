@@ -3,10 +3,9 @@
  * is certain, with the reason and the last log lines.
  */
 import { withMore } from '../../../crdt/listed.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { reportedInstances } from '../../plan/reported.ts';
 import { nodeOf } from '../member-access.ts';
 import { roundedSeconds } from '../format-time.ts';
 import type { ProgressCode } from '../wire.ts';
@@ -27,7 +26,6 @@ import { hasWarning, isServiceHealthy } from './health-classes.ts';
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
-import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -230,7 +228,7 @@ function describeBlocker(
   services: Wait['services'],
 ): string | null {
   const isOfOther = (host: HostView, subject: string): boolean =>
-    reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
+    instancesOf(node, host).instances.some(
       ({ instance, service }) =>
         subject === `${instance} on ${host.name}` && services?.includes(service) === false,
     );
@@ -266,7 +264,7 @@ function describeBlocker(
  * not block the wait.
  */
 function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
-  const lease = reportedInstances(node.fact(instancesTopic, host.node)?.value).find(
+  const lease = instancesOf(node, host).instances.find(
     ({ instance }) => subject === `${instance} on ${host.name}`,
   )?.lease;
   return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
@@ -289,9 +287,7 @@ interface WaitState {
 function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
   const all = serviceStatuses(node).map(withoutPastRuns);
   const own = all.filter(({ row }) => services === null || services.includes(row.name));
-  const alive = node
-    .hosts()
-    .filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect');
+  const alive = node.hosts().filter(isOnline);
   const onPlan = alive.filter((host) => hasPlan(node, host));
   const behind = alive.filter((host) => !onPlan.includes(host)).map(({ name }) => name);
   // A host that is busy only because it keeps retrying another service does not block this wait.
@@ -371,7 +367,7 @@ function isTrying(
   unrelated: ReadonlySet<string>,
   right: ReadonlySet<string>,
 ): boolean {
-  return reportedInstances(node.fact(instancesTopic, host.node)?.value).some(
+  return instancesOf(node, host).instances.some(
     ({ service, state }) =>
       (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
       (right.has(service) && state === 'failed'),

@@ -5,17 +5,25 @@
 import { useSignal, type Signal } from '@preact/signals';
 import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
-import { ApiError, call } from '../data/api.ts';
+import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { useIsShown } from '../parts/is-shown.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { capitalizeMessage } from '../parts/sentence.ts';
-import { MessageText } from '../parts/message-text.tsx';
-import { executeAction, currentLabels } from './execute.ts';
-import { current, notifyFailure, notice, planIn } from './action.ts';
-import type { Action, ActionAnswer, ActionLabels } from './action.ts';
+import { Problem, Paragraph } from '../parts/status.tsx';
+import { capitalizeMessage } from '../parts/format.ts';
+import { executeAction, currentLabels, callAction } from './execute.ts';
+import {
+  current,
+  notifyFailure,
+  notice,
+  planIn,
+  type Action,
+  type ActionAnswer,
+  type ActionLabels,
+} from './action.ts';
 import { cluster } from '../data/store.ts';
+import { submitting, bound } from '../parts/forms.tsx';
+import { Button } from '../parts/buttons.tsx';
+import { useLifetime } from '../data/requests.ts';
 
 export function ActionDialog() {
   const action = current.value;
@@ -32,9 +40,8 @@ function Confirmation({ action }: { readonly action: Action }) {
   const labeled = { ...action, ...words.value };
   const progress = useSignal<string | null>(null);
   const typed = useSignal('');
-  const isShown = useIsShown();
-  const make = async (event: Event): Promise<void> => {
-    event.preventDefault();
+  const lifetime = useLifetime();
+  const make = async (): Promise<void> => {
     const seen = preview.value;
     problem.value = null;
     progress.value = 'Applying…';
@@ -48,12 +55,12 @@ function Confirmation({ action }: { readonly action: Action }) {
         return;
       }
       notice.value = { text: labeled.done, hash: outcome.done.hash ?? null };
-      if (isShown.current) action.onDone?.(outcome.done);
+      if (!lifetime.aborted) action.onDone?.(outcome.done as never);
       if (current.value === action) current.value = null;
     }, problem);
     progress.value = null;
     const failure = problem.peek();
-    if (!isShown.current && failure !== null) notifyFailure(labeled.title, failure.message);
+    if (lifetime.aborted && failure !== null) notifyFailure(labeled.title, failure.message);
   };
   // If the dry run failed, the main button retries it.
   const isUnseen = preview.value === null && problem.value !== null;
@@ -68,17 +75,19 @@ function Confirmation({ action }: { readonly action: Action }) {
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
     <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
-      <form onSubmit={(event) => void make(event)}>
-        <About action={action} />
+      <form onSubmit={submitting(make)}>
+        {action.about?.map((line) => (
+          <Paragraph key={line} text={line} />
+        ))}
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
         {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
         <div class="buttons">
           <span role="status">{progress.value}</span>
-          <button type="button" onClick={() => (current.value = null)}>
+          <Button onClick={() => (current.value = null)}>
             {progress.value === null ? 'Cancel' : 'Continue in background'}
-          </button>
+          </Button>
           {problem.value?.code === 'SOLE_COPY' && <DataLossButton action={action} />}
           <button
             type="submit"
@@ -94,25 +103,9 @@ function Confirmation({ action }: { readonly action: Action }) {
   );
 }
 
-function About({ action: { about = [] } }: { readonly action: Action }) {
-  return (
-    <>
-      {about.map((line) => (
-        <p key={line}>
-          <MessageText text={line} />
-        </p>
-      ))}
-    </>
-  );
-}
-
 function DataLossButton({ action: { withDataLoss } }: { readonly action: Action }) {
   if (withDataLoss === undefined) return null;
-  return (
-    <button type="button" onClick={() => (current.value = withDataLoss)}>
-      Review the data loss…
-    </button>
-  );
+  return <Button onClick={() => (current.value = withDataLoss)}>Review the data loss…</Button>;
 }
 
 /** Performs the action's dry run. The result is null until the host responds. */
@@ -126,8 +119,7 @@ function usePreview(
     if (action.hasNoPlan === true) return undefined;
     const ending = new AbortController();
     void attempt(async () => {
-      const params = { ...action.params, dryRun: true };
-      const answer = await call<ActionAnswer>(action.call, params, { signal: ending.signal });
+      const answer = await callAction(action, { dryRun: true }, { signal: ending.signal });
       // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
       // changes in between, the host rejects the outdated plan.
       words.value = await currentLabels(action);
@@ -148,12 +140,7 @@ function Typed({ name, typed, field }: TypedProps) {
   return (
     <label>
       Type {name} to confirm
-      <input
-        ref={field}
-        value={typed}
-        autocomplete="off"
-        onInput={(event) => (typed.value = event.currentTarget.value)}
-      />
+      <input ref={field} autocomplete="off" {...bound(typed)} />
     </label>
   );
 }

@@ -1,10 +1,11 @@
 /** The dialog for each of the two warnings about an untested edit. The second requires typing the environment's name. */
 import { useSignal } from '@preact/signals';
-import { Field } from '../add/field.tsx';
+import { Field } from '../parts/forms.tsx';
 import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Warning } from './warning.tsx';
-import { capitalize } from '../parts/sentence.ts';
+import { Warning } from '../parts/status.tsx';
+import { capitalize } from '../parts/format.ts';
+import { Button } from '../parts/buttons.tsx';
 
 export function ChainWarningDialog() {
   const { value } = chainWarning;
@@ -23,14 +24,13 @@ function Step({ step, env, warning, lines, answer }: ChainWarning) {
       ))}
       {step === 2 && <Field label={`Type ${env} to confirm`} text={typed} />}
       <div class="buttons">
-        <button
-          type="button"
+        <Button
           class="main"
           disabled={step === 2 && typed.value.trim() !== env}
           onClick={() => answer(true)}
         >
           Continue in {env}
-        </button>
+        </Button>
       </div>
     </Dialog>
   );

@@ -1,10 +1,10 @@
 /** The Undo button for a configuration change. It is shown only if the change can be undone. */
 import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
-import { confirmAction, isUndoable } from './action.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
+import { isUndoable, type Action } from './action.ts';
+import { ActionButton } from '../parts/buttons.tsx';
 
 interface UndoProps {
   readonly edit: HistoryRow;
@@ -14,19 +14,18 @@ interface UndoProps {
 
 export function Undo({ edit, what = edit.message }: UndoProps) {
   if (!isUndoable(edit)) return null;
-  const ask = (): void =>
-    confirmAction({
-      title: `Undo: ${what}`,
-      call: 'history/undo',
-      params: { hash: edit.hash },
-      word: 'Undo',
-      done: `Reverted: ${what}`,
-    });
+  const action: Action = {
+    title: `Undo: ${what}`,
+    call: 'history/undo',
+    params: { hash: edit.hash },
+    word: 'Undo',
+    done: `Reverted: ${what}`,
+  };
   return (
-    <OperatorButton onClick={ask}>
+    <ActionButton of={action}>
       <Icon shapes={undo} />
       Undo
-    </OperatorButton>
+    </ActionButton>
   );
 }
 
@@ -39,7 +38,7 @@ const newestAsked = 10;
 /** The Undo button for a change that was just made, which is looked up by its hash. */
 export function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
   const asked = { values: true, max: newestAsked };
-  const { answer } = useAnswer<readonly HistoryRow[]>('history/ls', asked, hash);
+  const { answer } = useAnswer('history/ls', asked, hash);
   const edit = answer.value?.find((row) => row.hash === hash);
   return edit === undefined ? null : <Undo edit={edit} what={what} />;
 }

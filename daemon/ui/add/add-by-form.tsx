@@ -3,7 +3,7 @@ import { useSignal, signal, type Signal } from '@preact/signals';
 import { useMemo, useRef } from 'preact/hooks';
 import { firstRole } from '../data/first-role.ts';
 import { rolesNow, store } from '../data/store.ts';
-import { Field } from './field.tsx';
+import { Field, submitting } from '../parts/forms.tsx';
 import { FilePlan, type ApplyOptions, type PreparedFile } from './file-plan.ts';
 import {
   validateForm,
@@ -15,14 +15,12 @@ import {
   type FormField,
 } from './form-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
-import { Problem } from '../parts/problem.tsx';
-import type { ProjectGround } from '../../operations/projects/project-answers.ts';
+import { Problem } from '../parts/status.tsx';
 import { call } from '../data/api.ts';
 import { discard, draft } from '../data/drafts.ts';
 import { isDockerRun } from './docker-run.ts';
 import { pastedForm, pastedVariables } from './pasted.ts';
 import { withoutSecrets } from './secrets.ts';
-import { submitting } from '../parts/forms.ts';
 
 const begin = 'new service.';
 
@@ -229,7 +227,7 @@ async function prepareForm(form: Form): Promise<PreparedFile> {
  * leases, which ensure that only one host uses the data at a time.
  */
 async function canMove({ name, role }: Form): Promise<boolean> {
-  const { hosts, roles } = await call<ProjectGround>('project/ground', { project: name.trim() });
+  const { hosts, roles } = await call('project/ground', { project: name.trim() });
   const able = roles.length === 0 ? hosts : hosts.filter((host) => host.roles.includes(role));
   return able.some(({ leaseFault }) => leaseFault === null);
 }

@@ -4,12 +4,10 @@ import { useEffect, useRef } from 'preact/hooks';
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
-import { useIsShown } from '../parts/is-shown.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { formatValue } from '../parts/value.ts';
-import { MessageText } from '../parts/message-text.tsx';
-import type { FilePlan, Preview, ApplyOptions } from './file-plan.ts';
+import { Problem, MessageText, Warning, Paragraph } from '../parts/status.tsx';
+import { formatValue } from '../parts/format.ts';
+import { sourceOf, type FilePlan, type Preview, type ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
 import {
   replicationLines,
@@ -17,13 +15,21 @@ import {
   splitNetworkGroups,
   formatUnseenImage,
 } from '../../operations/desired/format-notes.ts';
-import { briefNotes, briefPlan } from '../../compose/project-report.ts';
-import { ProjectReportPart } from './project-report.tsx';
+import {
+  briefNotes,
+  briefPlan,
+  describeDifference,
+  describeHandling,
+  describeSurvival,
+  type ProjectReport,
+} from '../../compose/project-report.ts';
 import { at, go } from '../route.ts';
 import { missingIn } from './secrets.ts';
-import { Warning } from '../actions/warning.tsx';
-import { count } from '../../../crdt/listed.ts';
-import { submitting } from '../parts/forms.ts';
+import { count, firstOf } from '../../../crdt/listed.ts';
+import { submitting } from '../parts/forms.tsx';
+import { Button } from '../parts/buttons.tsx';
+import { useLifetime } from '../data/requests.ts';
+import { ListTable } from '../parts/page.tsx';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -50,14 +56,14 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
   const isCurrent = looked?.of === of;
   const progress = plan.progress.value;
   const refusal = plan.refusal.value;
-  const isShown = useIsShown();
+  const lifetime = useLifetime();
   const apply = async (): Promise<void> => {
     const answer = await plan.apply();
     if (answer !== null) {
       notice.value = { text: done, hash: answer.hash };
       forget();
-      if (isShown.current) leave(answer);
-    } else if (!isShown.current)
+      if (!lifetime.aborted) leave(answer);
+    } else if (lifetime.aborted)
       notifyFailure(
         title,
         replaceCliFlags(
@@ -78,9 +84,9 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
         <Problem text={replaceCliFlags(refusal.text)} />
       )}
       {refusal?.isStale === true && (
-        <button type="button" class="own-line" onClick={() => look({ overwrite: true })}>
+        <Button class="own-line" onClick={() => look({ overwrite: true })}>
           Overwrite changes
-        </button>
+        </Button>
       )}
       {looked !== null && isCurrent && <PlanPreview looked={looked} look={look} />}
       <div class="buttons">
@@ -97,14 +103,9 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
           Show plan
         </button>
         {looked !== null && isCurrent && !isEmpty && (
-          <button
-            type="button"
-            class="main"
-            disabled={progress !== null}
-            onClick={() => void apply()}
-          >
+          <Button class="main" disabled={progress !== null} onClick={() => void apply()}>
             {applyLabel(looked.answer)}
-          </button>
+          </Button>
         )}
       </div>
     </section>
@@ -183,7 +184,7 @@ function Absent({ looked, look }: PlanPreviewProps) {
   const { absent, pruned } = looked.answer;
   if (pruned.length > 0)
     return <Warning>Will be permanently removed: {pruned.join(', ')}.</Warning>;
-  if (absent.length === 0 || looked.brought.params['source'] === 'command') return null;
+  if (absent.length === 0 || sourceOf(looked.brought) === 'command') return null;
   return (
     <Warning button={{ word: 'Remove missing objects', act: () => look({ prune: true }) }}>
       {absent.join(', ')} {absent.length === 1 ? 'is' : 'are'} no longer in the file but will not be
@@ -271,4 +272,29 @@ export function missingSecrets(text: string): string | undefined {
   const missing = missingIn(text);
   if (missing.length === 0) return undefined;
   return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
+}
+
+const dataColumns = ['Mount', 'Data', 'Services'];
+
+/** Shows a Compose project's data, whether it survives the loss of a host, and its differences from Docker Compose. */
+function ProjectReportPart({ report }: { readonly report: ProjectReport }) {
+  return (
+    <>
+      <ListTable label="Data" columns={dataColumns} rows={report.data} by={['handling', 'mount']}>
+        {(row) => [<b>{row.mount}</b>, describeHandling(row), firstOf(row.services)]}
+      </ListTable>
+      <Paragraph text={describeSurvival(report)} />
+      {report.survival.obstacles.map(({ message, remedy }) => (
+        <Warning key={message}>
+          <MessageText text={`${message} ${remedy}`} />
+        </Warning>
+      ))}
+      {report.differences.length > 0 && <p>Differences from Docker Compose:</p>}
+      {report.differences.map((difference) => (
+        <Warning key={difference.message} word="Note">
+          <MessageText text={describeDifference(difference)} />
+        </Warning>
+      ))}
+    </>
+  );
 }

@@ -4,7 +4,7 @@
  */
 import { effect, signal } from '@preact/signals';
 import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
-import { retryUntilSuccess } from './answer.ts';
+import { retryUntilSuccess } from './requests.ts';
 import { call } from './api.ts';
 import { session } from './session.ts';
 import { cluster } from './store.ts';
@@ -27,10 +27,7 @@ effect(() => {
 });
 
 async function loadPermissions(operator: string, signal: AbortSignal): Promise<void> {
-  const rows = await retryUntilSuccess(
-    () => call<readonly OperatorRow[]>('operator/ls', {}, { signal }),
-    signal,
-  );
+  const rows = await retryUntilSuccess(() => call('operator/ls', {}, { signal }), signal);
   const own = rows?.find(({ name, state }) => name === operator && state === 'active');
   if (!signal.aborted) rights.value = own?.rights ?? null;
 }

@@ -1,16 +1,18 @@
 /** A modal dialog. The browser keeps the focus inside it and closes it on Escape. */
-import x from 'icon:x';
 import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { Icon } from './icon.tsx';
 import { rememberFocus } from './view-focus.ts';
+import { CloseButton } from './buttons.tsx';
 
-interface DialogProps {
+export interface Closable {
+  readonly onClose: () => void;
+}
+
+export interface DialogProps extends Closable {
   readonly title: string;
   readonly children: ComponentChildren;
   /** Whether to use the wide layout, which fits a plan or a file. */
   readonly isWide?: boolean;
-  readonly onClose: () => void;
 }
 
 export function Dialog({ title, children, isWide = false, onClose }: DialogProps) {
@@ -39,14 +41,7 @@ export function Dialog({ title, children, isWide = false, onClose }: DialogProps
     >
       <div class="title">
         <h2>{title}</h2>
-        <button
-          type="button"
-          class="plain"
-          aria-label="Close"
-          onClick={() => element.current?.close()}
-        >
-          <Icon shapes={x} />
-        </button>
+        <CloseButton onClick={() => element.current?.close()} />
       </div>
       {children}
     </dialog>

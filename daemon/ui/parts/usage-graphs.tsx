@@ -2,9 +2,10 @@
 import { useSignal } from '@preact/signals';
 import { availabilityPeriods, availabilityText, formatSpan, usageRows } from '../../load/usage.ts';
 import type { LoadSeries, UsageHistory } from '../../operations/hosts/load-answers.ts';
-import { useAnswer } from '../data/answer.ts';
-import { size } from '../data/size.ts';
-import { Problem } from './problem.tsx';
+import { useAnswer } from '../data/requests.ts';
+import { size } from './format.ts';
+import { Problem } from './status.tsx';
+import { Select } from './forms.tsx';
 
 const dayMs = 86_400_000;
 const periods = { '24 hours': dayMs, '7 days': 7 * dayMs, '30 days': 30 * dayMs };
@@ -18,7 +19,7 @@ export default function UsageGraphs(
 ) {
   const sinceMs = useSignal(dayMs);
   const call = 'host' in subject ? 'host/load' : 'service/load';
-  const { answer, problem } = useAnswer<{ history: UsageHistory }>(call, {
+  const { answer, problem } = useAnswer(call, {
     ...subject,
     sinceMs: sinceMs.value,
   });
@@ -27,17 +28,12 @@ export default function UsageGraphs(
     <section class="card usage" aria-labelledby="usage">
       <div class="over-list">
         <h2 id="usage">Usage and availability</h2>
-        <select
-          aria-label="Period"
-          value={sinceMs}
-          onChange={(event) => (sinceMs.value = Number(event.currentTarget.value))}
-        >
-          {Object.entries(periods).map(([label, ms]) => (
-            <option key={ms} value={ms}>
-              {label}
-            </option>
-          ))}
-        </select>
+        <Select
+          label="Period"
+          value={String(sinceMs.value)}
+          choices={Object.entries(periods).map(([label, ms]) => [String(ms), label] as const)}
+          onChange={(ms) => (sinceMs.value = Number(ms))}
+        />
       </div>
       <Problem text={problem.value} />
       {history !== undefined && <Graphs history={history} />}

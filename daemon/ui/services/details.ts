@@ -3,7 +3,7 @@ import type { ReadonlySignal } from '@preact/signals';
 import type { Service } from '../../../crdt/objects.ts';
 import type { LiveService } from '../../live/topics.ts';
 import type { ServiceDetails } from '../../operations/services/service-answers.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 
 export interface Details extends ServiceDetails {
   readonly spec: Service;
@@ -20,5 +20,6 @@ export function useDetails(
   const { image, role, desired, enabled, ports, condition, lastChange } = row ?? {};
   const wanted = JSON.stringify([image, role, desired, enabled, ports, condition, lastChange]);
   const params = row === undefined ? null : { service: name };
-  return useAnswer<Details>('service/show', params, wanted).answer;
+  // The API leaves the type of `spec` open, because plugins add fields to it.
+  return useAnswer('service/show', params, wanted).answer as ReadonlySignal<Details | null>;
 }

@@ -3,14 +3,10 @@
  * button.
  */
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { ActionButton } from '../actions/action-button.tsx';
+import { ActionButton } from '../parts/buttons.tsx';
 import { Age } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { MessageText } from '../parts/message-text.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { sentence } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { Badge, StatusIcon, MessageText, Reason } from '../parts/status.tsx';
+import { sentence } from '../parts/format.ts';
 import { at } from '../route.ts';
 import {
   describeCompletedRollout,
@@ -23,6 +19,7 @@ import {
   slotTone,
 } from './rollout-format.ts';
 import { updateNow, keepPrevious, rollback } from './service-actions.ts';
+import { ListTable } from '../parts/page.tsx';
 
 const slotsShown = 50;
 const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];
@@ -54,20 +51,21 @@ export function Progress({ change }: ProgressProps) {
           </>
         )}
       </p>
-      <DataTable label="Rollout" columns={columns} class="slots">
-        {slots.slice(0, slotsShown).map((slot) => (
-          <Row
-            key={`${slot.instance} ${slot.host}`}
-            cells={[
-              <b>{slot.instance}</b>,
-              <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
-              <a href={at(['hosts', slot.host])}>{slot.host}</a>,
-              slot.version ?? 'Not running',
-              <Reason text={slotDetails(slot, change)} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Rollout"
+        columns={columns}
+        class="slots"
+        rows={slots.slice(0, slotsShown)}
+        by={['instance', 'host']}
+      >
+        {(slot) => [
+          <b>{slot.instance}</b>,
+          <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
+          <a href={at(['hosts', slot.host])}>{slot.host}</a>,
+          slot.version ?? 'Not running',
+          <Reason text={slotDetails(slot, change)} />,
+        ]}
+      </ListTable>
       {slots.length > slotsShown && (
         <p class="muted">
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated

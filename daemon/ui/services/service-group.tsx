@@ -6,18 +6,17 @@ import type { LiveService } from '../../live/topics.ts';
 import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
-import { Badge, WorkBadge } from '../parts/badge.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, WorkBadge, StatusIcon, Reason } from '../parts/status.tsx';
+import { DataTable, Row, Card } from '../parts/page.tsx';
 import { Marks } from '../parts/marks.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
 import { shownCondition, toneOfWork } from '../parts/tone.ts';
 import { at, go } from '../route.ts';
 import { composeProjectOf, projectName, projectSummary, projectOf } from './list-order.ts';
 import { askToRemoveAll } from './removal.ts';
 import { projectAction } from './service-actions.ts';
 import { causeOf, countsOf } from './status-format.ts';
+import { NameLink } from '../parts/links.tsx';
 
 const place = 'trellis.folded';
 /**
@@ -55,10 +54,9 @@ export function ServiceGroup({ source, services, found, isOnly, isFiltered }: Se
   if (isOnly && (source ?? '') === '') return <section class="card list">{rows}</section>;
   if (source === null)
     return (
-      <section class="card list" aria-labelledby="wrong">
-        <h2 id="wrong">Unhealthy</h2>
+      <Card id="wrong" title="Unhealthy" class="list">
         {rows}
-      </section>
+      </Card>
     );
   if (services.length === 0)
     return (
@@ -191,9 +189,7 @@ function ServiceRow({ name, isApart }: ServiceRowProps) {
       class="service-row"
       cells={[
         <>
-          <a class="name" href={at(['services', name])}>
-            {name}
-          </a>
+          <NameLink href={at(['services', name])}>{name}</NameLink>
           {isApart && projectOf(service) !== '' && <small>{projectName(projectOf(service))}</small>}
         </>,
         <WorkBadge condition={shownCondition(service)} />,

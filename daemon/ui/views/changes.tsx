@@ -4,26 +4,25 @@
  */
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
-import type { PlanAnswer } from '../../operations/edit-answers.ts';
+import type { PlanAnswer, PendingApproval as Pending } from '../../operations/edit-answers.ts';
 import type { ConflictRow } from '../../operations/history/history-answers.ts';
-import { ActionButton } from '../actions/action-button.tsx';
-import { confirmAction, type Action } from '../actions/action.ts';
+import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
+import type { Action } from '../actions/action.ts';
 import { remedyFor } from '../actions/recommended.ts';
-import type { Answer } from '../client/api.ts';
-import { call, ApiError } from '../data/api.ts';
+import { call, ApiError, type Answer } from '../data/api.ts';
 import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, Problem } from '../parts/status.tsx';
+import { DataTable, Row, Card } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { sentence } from '../parts/sentence.ts';
-import { formatValue } from '../parts/value.ts';
+import { sentence, formatValue } from '../parts/format.ts';
 import { at } from '../route.ts';
-import { PendingApproval } from './pending-approval.tsx';
+import { ButtonLink } from '../parts/links.tsx';
+import { listed } from '../../../crdt/listed.ts';
+import { formatUndoChange } from '../../operations/history/format-change.ts';
+import { session } from '../data/session.ts';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
@@ -43,10 +42,9 @@ export default function Changes() {
         <p class="muted">No pending changes or conflicts.</p>
       )}
       <Recommendations />
-      <section class="card" aria-labelledby="edits">
-        <h2 id="edits">Recent changes</h2>
+      <Card id="edits" title="Recent changes">
         <Edits />
-      </section>
+      </Card>
     </>
   );
 }
@@ -59,14 +57,15 @@ function PendingPlan({ steps }: { readonly steps: number }) {
   const plan = useSignal<PlanAnswer | null>(null);
   const { problem, isBusy, attempt } = useRequest();
   const loadPlan = async (): Promise<void> => {
-    plan.value = await call<PlanAnswer>('plan/show');
+    plan.value = await call('plan/show', {});
   };
   useEffect(() => void attempt(loadPlan), [steps]);
   const approval = plan.value?.approval;
   const apply = (): Promise<void> =>
     attempt(async () => {
+      if (plan.value === null) return;
       try {
-        if (approval === undefined) await call('plan/apply', { id: plan.value?.id });
+        if (approval === undefined) await call('plan/apply', { id: plan.value.id });
         else await call('plan/approve', { id: approval.id });
       } catch (error) {
         // The first of two approvals was recorded, which the reloaded plan shows.
@@ -77,8 +76,11 @@ function PendingPlan({ steps }: { readonly steps: number }) {
       }
     });
   return (
-    <section class="card form-wide" aria-labelledby="waiting">
-      <h2 id="waiting">{approval === undefined ? 'Pending changes' : 'Awaiting approval'}</h2>
+    <Card
+      id="waiting"
+      title={approval === undefined ? 'Pending changes' : 'Awaiting approval'}
+      class="form-wide"
+    >
       {plan.value === null && problem.value === null && <p class="muted">Loading the plan…</p>}
       {plan.value !== null && <Plan plan={plan.value} />}
       <Problem text={problem.value} />
@@ -95,7 +97,7 @@ function PendingPlan({ steps }: { readonly steps: number }) {
           </OperatorButton>
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -164,8 +166,7 @@ function Recommendations() {
     void load();
   };
   return (
-    <section class="card about" aria-labelledby="recommended">
-      <h2 id="recommended">Recommendations</h2>
+    <Card id="recommended" title="Recommendations" class="about">
       {found.value === null && (
         <p class="muted">
           Check for moves that would make room for unplaced instances, and for hosts that are not
@@ -186,29 +187,67 @@ function Recommendations() {
       <Problem text={problem.value} />
       <div class="buttons">
         <span role="status">{progress.value}</span>
-        <button type="button" disabled={progress.value !== null} onClick={() => void load()}>
+        <Button disabled={progress.value !== null} onClick={() => void load()}>
           {found.value === null ? 'Get recommendations' : 'Refresh'}
-        </button>
+        </Button>
       </div>
-    </section>
+    </Card>
   );
 }
 
 function Remedy({ command, onDone }: { readonly command: string; readonly onDone: () => void }) {
   const way = remedyFor(command);
   if (way === null) return <code>{command}</code>;
-  if ('path' in way)
-    return (
-      <a class="button" href={at(way.path)}>
-        Invite host
-      </a>
-    );
+  if ('path' in way) return <ButtonLink href={at(way.path)}>Invite host</ButtonLink>;
   return (
-    <OperatorButton
-      aria-label={`Show plan: ${way.title}`}
-      onClick={() => confirmAction({ ...way, onDone })}
-    >
+    <ActionButton of={{ ...way, onDone }} aria-label={`Show plan: ${way.title}`}>
       Show plan
-    </OperatorButton>
+    </ActionButton>
+  );
+}
+
+const pendingColumns = ['Change', 'Operator', 'Time'];
+
+interface PendingApprovalProps {
+  readonly pending: Pending;
+  readonly isBusy: boolean;
+  readonly onApprove: () => void;
+}
+
+/** The changes that await a second operator's approval, with the buttons that approve or withdraw them. */
+function PendingApproval({ pending, isBusy, onApprove }: PendingApprovalProps) {
+  const { id, signedBy, approvers, changes, more } = pending;
+  const operator = session.value?.operator ?? '';
+  const hasSigned = signedBy.includes(operator) && !approvers.includes(operator);
+  const withdraw: Action = {
+    title: 'Withdraw all pending changes',
+    call: 'plan/withdraw',
+    params: { id },
+    word: 'Withdraw',
+    done: 'Withdrew the pending changes',
+  };
+  return (
+    <>
+      <DataTable label="Changes that await approval" columns={pendingColumns}>
+        {changes.map((change) => (
+          <Row
+            key={`${change.object} ${change.field}`}
+            cells={[formatUndoChange(change), change.operator, <Clock of={change.at} />]}
+          />
+        ))}
+      </DataTable>
+      {more > 0 && <p class="muted">{more} more changes</p>}
+      <p>
+        {signedBy.length === 0
+          ? 'Two operators must each approve this plan.'
+          : `Signed by ${listed(signedBy)}. A second operator must approve this plan.`}
+      </p>
+      <div class="buttons">
+        <ActionButton of={withdraw} />
+        <OperatorButton class="main" disabled={isBusy || hasSigned} onClick={onApprove}>
+          Approve
+        </OperatorButton>
+      </div>
+    </>
   );
 }

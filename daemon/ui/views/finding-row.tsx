@@ -7,12 +7,10 @@ import { store } from '../data/store.ts';
 import { isEnd } from '../log/rows.ts';
 import { readPast } from '../log/source.ts';
 import { Age } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
-import { Row } from '../parts/data-table.tsx';
+import { Badge, Problem, Reason } from '../parts/status.tsx';
+import { Row } from '../parts/page.tsx';
 import { lastLineBeforeExit } from '../parts/line-before-exit.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { Reason } from '../parts/reason.tsx';
+import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { toneOfWork } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { logNames, ServiceLog } from './service-log.tsx';
@@ -54,13 +52,12 @@ export function FindingRow({ finding }: { readonly finding: Finding }) {
         since !== null && <Age of={since} />,
         <div class="buttons">
           {service !== undefined && (
-            <button
-              type="button"
+            <Button
               aria-expanded={isOpen}
               onClick={() => setQuery({ ...logNames, log: isOpen ? null : finding.id })}
             >
               {isOpen ? 'Hide logs' : 'Logs'}
-            </button>
+            </Button>
           )}
           {place !== null && (
             <a class="button" href={place.address} aria-label={`${place.word}: ${subject}`}>

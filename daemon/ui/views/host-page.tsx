@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
 import type { LiveDrain, LiveHost } from '../../live/topics.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { ActionButton } from '../actions/action-button.tsx';
+import { ActionButton, OperatorButton, Button } from '../parts/buttons.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import {
   drain,
@@ -17,24 +17,21 @@ import {
 } from '../actions/host-actions.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
-import { size } from '../data/size.ts';
+import { size, shortenCause, sentence } from '../parts/format.ts';
 import { store, rolesNow } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
-import { Badge, WorkBadge } from '../parts/badge.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, WorkBadge, StatusIcon, Reason, Paragraph } from '../parts/status.tsx';
+import { DataTable, Row, ListTable, Card } from '../parts/page.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { bound, submitting } from '../parts/forms.ts';
+import { bound, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { shortenCause, sentence } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../operations/hosts/host-answers.ts';
-import { MessageText } from '../parts/message-text.tsx';
+import type { Params } from '../client/api.ts';
+import { NameLink } from '../parts/links.tsx';
 
 const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
 const drainColumns = ['Instance', 'Status', 'Details'];
@@ -124,17 +121,14 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
 function Note({ name, note }: { readonly name: string; readonly note: HostNote }) {
   const { label, text, todo, ack } = note;
   return (
-    <section class="card about" aria-label={statusLabel(label)}>
-      <h2>{statusLabel(label)}</h2>
-      <p>
-        <MessageText text={`${sentence(text)} ${sentence(todo)}`} />
-      </p>
+    <Card title={statusLabel(label)} class="about">
+      <Paragraph text={`${sentence(text)} ${sentence(todo)}`} />
       {ack !== undefined && (
         <div class="buttons">
           <ActionButton of={acknowledgeNote(name, ack)} />
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -143,8 +137,11 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
   const { since, endsWithBoot, left } = drain;
   const isHeld = left.some(({ code }) => code === 'window');
   return (
-    <section class="card about" aria-labelledby="drained">
-      <h2 id="drained">{left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}</h2>
+    <Card
+      id="drained"
+      title={left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}
+      class="about"
+    >
       <p>
         No new instances are placed on {name} until {endsWithBoot ? 'it reboots' : 'you undrain it'}
         .
@@ -156,25 +153,20 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
         )}
       </p>
       {left.length > 0 && (
-        <DataTable label="Remaining instances" columns={drainColumns}>
-          {left.map(({ instance, reason, stays, code }) => (
-            <Row
-              key={instance}
-              cells={[
-                <b>{instance}</b>,
-                <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
-                <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="Remaining instances" columns={drainColumns} rows={left} by="instance">
+          {({ instance, reason, stays, code }) => [
+            <b>{instance}</b>,
+            <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
+            <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
+          ]}
+        </ListTable>
       )}
       {isHeld && (
         <div class="buttons">
           <ActionButton of={drainNow(name, { endsWithBoot })} />
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -191,7 +183,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
       ? 'This is the only host'
       : 'You are connected to this host; open the web UI on another host';
   const notDrained = isDrained(state) ? 'The host is already drained' : undefined;
-  const removal = (how: object): Action => ({
+  const removal = (how: Omit<Params<'host/remove'>, 'host'>): Action => ({
     title: `Permanently remove ${name}`,
     call: 'host/remove',
     params: { host: name, ...how },
@@ -200,7 +192,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
     done: `Removed ${name}`,
     onDone: () => go(at(['hosts'])),
   });
-  const remove = (how: object): void =>
+  const remove = (how: Omit<Params<'host/remove'>, 'host'>): void =>
     confirmAction({
       ...removal(how),
       withDataLoss: {
@@ -238,8 +230,7 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
 function Instances({ host: { silentSince, instances } }: { readonly host: LiveHost }) {
   const rows = store.instances.all();
   return (
-    <section class="card" aria-labelledby="instances">
-      <h2 id="instances">{silentSince === null ? 'Instances' : 'Last known instances'}</h2>
+    <Card id="instances" title={silentSince === null ? 'Instances' : 'Last known instances'}>
       {rows.length === 0 && (
         <p class="muted">{instances > 0 ? 'Loading instances…' : 'No instances.'}</p>
       )}
@@ -250,7 +241,7 @@ function Instances({ host: { silentSince, instances } }: { readonly host: LiveHo
           ))}
         </DataTable>
       )}
-    </section>
+    </Card>
   );
 }
 
@@ -274,9 +265,7 @@ function InstanceLine({ row }: { readonly row: InstanceRow }) {
   return (
     <Row
       cells={[
-        <a class="name" href={at(['services', service])}>
-          {instance}
-        </a>,
+        <NameLink href={at(['services', service])}>{instance}</NameLink>,
         <WorkBadge condition={condition} />,
         <>
           {reason !== null && <Reason text={reason} />}
@@ -321,9 +310,7 @@ function HostRoles({ host }: { readonly host: LiveHost }) {
           return (
             <li key={role}>
               <span>{role}</span>
-              <button type="button" onClick={() => closeAndConfirm(action)}>
-                {has ? 'Remove' : 'Add'}
-              </button>
+              <Button onClick={() => closeAndConfirm(action)}>{has ? 'Remove' : 'Add'}</Button>
             </li>
           );
         })}

@@ -2,20 +2,20 @@
 import { count } from '../../../crdt/listed.ts';
 import type { LiveHost } from '../../live/topics.ts';
 import type { LoadSeries, HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
-import { sleep } from '../data/answer.ts';
+import { sleep, useAbortable } from '../data/requests.ts';
 import { ApiError, call } from '../data/api.ts';
 import { IdleTimeout } from '../data/idle-timeout.ts';
-import { useAbortable } from '../data/requests.ts';
-import { size } from '../data/size.ts';
+import { size } from '../parts/format.ts';
 import { store } from '../data/store.ts';
 import { Table } from '../data/table.ts';
 import { isPageActive } from '../data/visibility.ts';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { DataTable, Row } from '../parts/page.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { lastOf } from '../parts/load.tsx';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 import { toneOfHost } from '../parts/tone.ts';
 import { at } from '../route.ts';
+import { NameLink } from '../parts/links.tsx';
 
 const columns = ['Host', 'Status', 'Roles', 'Instances', 'CPU', 'Memory', 'Disk'];
 /**
@@ -57,9 +57,7 @@ function HostRow({ id, isMeasured }: { readonly id: string; readonly isMeasured:
     <Row
       cells={[
         <>
-          <a class="name" href={at(['hosts', name])}>
-            {name}
-          </a>
+          <NameLink href={at(['hosts', name])}>{name}</NameLink>
           {isSelf && <span class="muted"> (this host)</span>}
           <small>{addresses[0]}</small>
         </>,
@@ -126,7 +124,7 @@ function useHostUsage(names: readonly string[]): void {
 async function refresh(host: string, signal: AbortSignal): Promise<void> {
   const timeout = new IdleTimeout(signal, timeoutMs);
   try {
-    const usage = await call<HostLoadAnswer>('host/load', { host }, { signal: timeout.signal });
+    const usage = await call('host/load', { host }, { signal: timeout.signal });
     hostUsage.take({ [host]: usage }, [], false);
   } catch (error) {
     if (signal.aborted) return;

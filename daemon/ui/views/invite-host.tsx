@@ -2,31 +2,21 @@
 import { useSignal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
-import type {
-  InviteAnswer,
-  InvitedHost,
-  InviteRow,
-} from '../../operations/cluster/invite-answers.ts';
-import type { RoleRow } from '../../operations/hosts/host-answers.ts';
-import { Warning } from '../actions/warning.tsx';
-import { Field, Check } from '../add/field.tsx';
-import { useAnswer } from '../data/answer.ts';
+import type { InviteAnswer, InvitedHost } from '../../operations/cluster/invite-answers.ts';
+import { Warning, Problem, StatusIcon } from '../parts/status.tsx';
+import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';
+import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
 import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { draft } from '../data/drafts.ts';
-import { duration } from '../data/duration.ts';
+import { duration, capitalizeMessage } from '../parts/format.ts';
 import { firstRole } from '../data/first-role.ts';
-import { useRequest, useEditableList } from '../data/requests.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
-import { bound, submitting } from '../parts/forms.ts';
-import { OperatorButton } from '../parts/operator-button.tsx';
-import { Problem } from '../parts/problem.tsx';
-import { capitalizeMessage } from '../parts/sentence.ts';
-import { StatusIcon } from '../parts/status-icon.tsx';
+import { OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Tone } from '../parts/tone.ts';
 import { at } from '../route.ts';
+import { Card, ListTable } from '../parts/page.tsx';
 
 const pollIntervalMs = 1_500;
 
@@ -53,22 +43,18 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
   const isHeld = useSignal(false);
   const isWitness = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
-  const { answer } = useAnswer<readonly RoleRow[]>('role/ls', {});
+  const { answer } = useAnswer('role/ls', {});
   const known = (answer.value ?? []).filter(({ exists }) => exists).map(({ name }) => name);
   const make = async (): Promise<void> => {
-    const given = { roles: roles.value.split(/[\s,]+/).filter(Boolean), uses: Number(uses.value) };
+    const given = { roles: wordsOf(roles), uses: Number(uses.value) };
     const hold = isHeld.value && { hold: true };
     const witness = isWitness.value && { witness: true, roles: [] };
-    onMade(await call<InviteAnswer>('invite/create', { ...given, ...hold, ...witness }));
+    onMade(await call('invite/create', { ...given, ...hold, ...witness }));
   };
   return (
     <form class="card form" onSubmit={submitting(() => attempt(make))}>
       <p>The new host needs Debian 12 or 13. Missing packages are installed automatically.</p>
-      <Check
-        word="Witness: the host only votes, and needs no Docker"
-        isOn={isWitness.value}
-        onChange={(isOn) => (isWitness.value = isOn)}
-      />
+      <Switch word="Witness: the host only votes, and needs no Docker" isOn={isWitness} />
       {!isWitness.value && (
         <Field
           label="Roles"
@@ -85,10 +71,9 @@ function InviteForm({ onMade }: { readonly onMade: (invitation: InviteAnswer) =>
         Number of hosts
         <input type="number" min="1" max="1000" required {...bound(uses)} />
       </label>
-      <Check
+      <Switch
         word="Hold the host without roles or secrets until an operator accepts it"
-        isOn={isHeld.value}
-        onChange={(isOn) => (isHeld.value = isOn)}
+        isOn={isHeld}
       />
       <Problem text={problem.value} />
       <div class="buttons">
@@ -113,7 +98,7 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
   // is not responding.
   const { attempt } = useRequest();
   const poll = async (): Promise<void> => {
-    const rows = await call<readonly InviteRow[]>('invite/ls');
+    const rows = await call('invite/ls', {});
     progress.value = rows.find((row) => row.id === id)?.progress ?? [];
   };
   useEffect(() => {
@@ -149,9 +134,7 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
         </p>
       ))}
       <div class="buttons">
-        <button type="button" onClick={onAgain}>
-          Create another
-        </button>
+        <Button onClick={onAgain}>Create another</Button>
         <CopyButton text={command} />
       </div>
       <ul aria-live="polite" class="progress">
@@ -182,35 +165,29 @@ const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
 
 /** Lists the active invitations. The list reloads when `newest`, the ID of the most recently created one, changes. */
 function Invitations({ newest }: { readonly newest: string | null }) {
-  const { list, problem, change } = useEditableList<readonly InviteRow[]>('invite/ls', newest);
+  const { list, problem, change } = useEditableList(() => call('invite/ls', {}), newest);
   const open = (list ?? []).filter(
     ({ state, expiresAt }) => state === 'open' && Date.parse(expiresAt) > nowMs.value,
   );
   if (open.length === 0 && problem === null) return null;
   return (
-    <section class="card form" aria-labelledby="invitations">
-      <h2 id="invitations">Active invitations</h2>
+    <Card id="invitations" title="Active invitations" class="form">
       <Problem text={problem} />
-      <DataTable label="Invitations" columns={columns}>
-        {open.map((row) => (
-          <Row
-            key={row.id}
-            cells={[
-              <code>{row.id.slice(0, 8)}</code>,
-              row.roles.join(', ') || 'None',
-              `${row.used} of ${row.uses}`,
-              duration(Date.parse(row.expiresAt) - nowMs.value),
-              row.madeBy,
-              <OperatorButton
-                aria-label={`Revoke ${row.id.slice(0, 8)}`}
-                onClick={() => change(() => call('invite/revoke', { id: row.id }))}
-              >
-                Revoke
-              </OperatorButton>,
-            ]}
-          />
-        ))}
-      </DataTable>
-    </section>
+      <ListTable label="Invitations" columns={columns} rows={open} by="id">
+        {(row) => [
+          <code>{row.id.slice(0, 8)}</code>,
+          row.roles.join(', ') || 'None',
+          `${row.used} of ${row.uses}`,
+          duration(Date.parse(row.expiresAt) - nowMs.value),
+          row.madeBy,
+          <OperatorButton
+            aria-label={`Revoke ${row.id.slice(0, 8)}`}
+            onClick={() => change(() => call('invite/revoke', { id: row.id }))}
+          >
+            Revoke
+          </OperatorButton>,
+        ]}
+      </ListTable>
+    </Card>
   );
 }

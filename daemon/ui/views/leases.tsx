@@ -3,28 +3,23 @@
  * the lease to run it, the failover order and the quorum status.
  */
 import type { LiveRows } from '../../live/topics.ts';
-import type {
-  CandidateRow,
-  LeaseDetails,
-  LeaseHistoryRow,
-} from '../../operations/leases/lease-answers.ts';
+import type { CandidateRow, LeaseHistoryRow } from '../../operations/leases/lease-answers.ts';
 import { confirmAction, type Action } from '../actions/action.ts';
-import { useAnswer } from '../data/answer.ts';
+import { useAnswer } from '../data/requests.ts';
 import { nowMs } from '../data/clock.ts';
-import { duration } from '../data/duration.ts';
+import { duration } from '../parts/format.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { Badge } from '../parts/badge.tsx';
-import { DataTable, Row } from '../parts/data-table.tsx';
+import { Badge, Problem, Reason } from '../parts/status.tsx';
+import { DataTable, Row, Empty } from '../parts/page.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { Problem } from '../parts/problem.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
-import { Reason } from '../parts/reason.tsx';
-import { ServiceLinks } from '../parts/service-links.tsx';
+import { ServiceLinks } from '../parts/links.tsx';
 import { statusLabel, type Tone } from '../parts/tone.ts';
 import { at, route, setQuery } from '../route.ts';
 import { noHolder } from '../../../crdt/older-reasons.ts';
+import { Button } from '../parts/buttons.tsx';
 
 type Lease = LiveRows['leases'];
 
@@ -43,15 +38,19 @@ export default function Leases() {
     <>
       <h1>Leases</h1>
       <Voters />
-      {rows.length === 0 && <None />}
+      {rows.length === 0 && (
+        <Empty title="No exclusive services">
+          A service with <code>exclusive: true</code>, such as a database, runs only on the host
+          that holds its lease. If that host fails, another host takes over within seconds, but
+          never before the first one has stopped the service.
+        </Empty>
+      )}
       {rows.length > 0 && (
-        <section class="card">
-          <DataTable label="Leases" columns={columns} class="leases">
-            {rows.toSorted(byUrgency).map(({ name }) => (
-              <LeaseRow key={name} name={name} />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Leases" columns={columns} class="leases" isCard>
+          {rows.toSorted(byUrgency).map(({ name }) => (
+            <LeaseRow key={name} name={name} />
+          ))}
+        </DataTable>
       )}
     </>
   );
@@ -67,19 +66,6 @@ function byUrgency(a: Lease, b: Lease): number {
     Number(toneOf(a) !== 'bad') - Number(toneOf(b) !== 'bad') ||
     Number(isPlanner(a)) - Number(isPlanner(b)) ||
     a.title.localeCompare(b.title, 'en')
-  );
-}
-
-function None() {
-  return (
-    <section class="card empty">
-      <h2>No exclusive services</h2>
-      <p>
-        A service with <code>exclusive: true</code>, such as a database, runs only on the host that
-        holds its lease. If that host fails, another host takes over within seconds, but never
-        before the first one has stopped the service.
-      </p>
-    </section>
   );
 }
 
@@ -130,14 +116,13 @@ function LeaseRow({ name }: { readonly name: string }) {
         others.join(', ') || 'None',
         problems.length > 0 && <Reason text={problems.join('; ')} />,
         <div class="buttons">
-          <button
-            type="button"
+          <Button
             aria-expanded={isOpen}
             aria-label={`History of ${title}`}
             onClick={() => setQuery({ lease: isOpen ? null : name })}
           >
             History
-          </button>
+          </Button>
           <HandOver title={title} others={others} not={not} />
           <Menu
             label={`More actions for ${title}`}
@@ -178,11 +163,7 @@ interface HandOverProps {
 
 function HandOver({ title, others, not }: HandOverProps) {
   if (not !== undefined || others.length === 0)
-    return (
-      <button type="button" disabled title={not ?? 'No other host can take over'}>
-        Hand over
-      </button>
-    );
+    return <Button not={not ?? 'No other host can take over'}>Hand over</Button>;
   return (
     <Menu
       label={`Hand over ${title}`}
@@ -205,7 +186,7 @@ function HandOver({ title, others, not }: HandOverProps) {
 /** Shows a lease's history and the hosts that could take it over, and reloads them whenever the lease changes. */
 function Details({ row }: { readonly row: Lease }) {
   const asked = { name: row.title };
-  const { answer, problem } = useAnswer<LeaseDetails>('lease/show', asked, JSON.stringify(row));
+  const { answer, problem } = useAnswer('lease/show', asked, JSON.stringify(row));
   const { history = [], candidates = [] } = answer.value ?? {};
   const next = candidates
     .filter(({ isHolder, mayTake }) => mayTake && !isHolder)

@@ -1,16 +1,17 @@
 /** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
 import { computed, useSignal } from '@preact/signals';
-import type { MapAnswer, MapBox, MapFile } from '../../map/response.ts';
+import type { MapAnswer, MapBox } from '../../map/response.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
 import { call } from '../data/api.ts';
 import { useAbortable, useRequest } from '../data/requests.ts';
-import { save } from '../data/save.ts';
+import { save, fromBase64 } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
-import { Problem } from '../parts/problem.tsx';
+import { Problem } from '../parts/status.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 import { Connections } from '../parts/connections.tsx';
+import { Button } from '../parts/buttons.tsx';
 
 /** A fingerprint of the data that the map depends on. The map is reloaded when it changes. */
 const seen = computed(() =>
@@ -32,7 +33,8 @@ export default function ClusterMap() {
       ...(lane === null ? {} : { lane }),
       ...(selected === null ? {} : { select: selected }),
     };
-    map.value = await call<MapAnswer>('cluster/map', asked, { signal });
+    const answer = await call('cluster/map', asked, { signal });
+    if ('boxes' in answer) map.value = answer;
   };
   useAbortable((signal) => attempt(() => load(signal), signal), [seen.value, lane, selected]);
   const savePdf = (): void => void attempt(() => download(map.value?.cluster ?? 'cluster'));
@@ -46,16 +48,10 @@ export default function ClusterMap() {
         </span>
         <div class="buttons">
           {lane !== null && (
-            <button type="button" onClick={() => setQuery({ lane: null, box: null })}>
-              Show full map
-            </button>
+            <Button onClick={() => setQuery({ lane: null, box: null })}>Show full map</Button>
           )}
-          <button type="button" onClick={() => print()}>
-            Print
-          </button>
-          <button type="button" onClick={savePdf}>
-            Download PDF
-          </button>
+          <Button onClick={() => print()}>Print</Button>
+          <Button onClick={savePdf}>Download PDF</Button>
         </div>
       </div>
       <Problem text={problem.value} />
@@ -195,8 +191,8 @@ function Shapes({ shapes }: { readonly shapes: readonly Shape[] }) {
 }
 
 async function download(cluster: string): Promise<void> {
-  const file = await call<MapFile>('cluster/map', { format: 'pdf' });
-  if (file.format !== 'pdf') return;
-  const bytes = Uint8Array.from(atob(file.base64), (char) => char.charCodeAt(0));
+  const file = await call('cluster/map', { format: 'pdf' });
+  if (!('base64' in file)) return;
+  const bytes = fromBase64(file.base64);
   save(`${cluster}.pdf`, new Blob([bytes], { type: 'application/pdf' }));
 }

@@ -1,16 +1,15 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { notice, type ActionCall, type Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Field, optional, ActionForm, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import { store } from '../../../daemon/ui/data/store.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, ListTable, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const pollIntervalMs = 5_000;
 const keyColumns = ['Comment', 'Fingerprint', 'Actions'];
@@ -24,7 +23,7 @@ const badges = {
 
 export default function Accounts() {
   const newest = notice.value?.hash ?? '';
-  const accounts = usePolled<readonly AccountRow[]>('account/ls', {}, pollIntervalMs, newest);
+  const accounts = usePolled('account/ls', {}, pollIntervalMs, newest);
   /** The account to add keys to, '' for a new account, or null while the form is closed. */
   const adding = useSignal<string | null>(null);
   return (
@@ -33,10 +32,9 @@ export default function Accounts() {
         <AdminButton label="Add account" onClick={() => (adding.value = '')} />
       </PageHead>
       {accounts.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No accounts yet</h2>
-          <p>An account lets a person log in to the hosts with their SSH key.</p>
-        </section>
+        <Empty title="No accounts yet">
+          An account lets a person log in to the hosts with their SSH key.
+        </Empty>
       )}
       {accounts.data?.map((row) => (
         <Account key={row.name} row={row} onAddKey={() => (adding.value = row.name)} />
@@ -51,12 +49,9 @@ export default function Accounts() {
 function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
   const { name, role, hasSudo, keys, hosts, source } = row;
   const isEditable = source === 'command';
-  const button = (word: string, call: string, params: Action['params']) => {
+  const button = (word: string, call: ActionCall<'account/rm' | 'account/set'>) => {
     const [title, done] = [`${word}: ${name}`, `Updated the access of ${name}`];
-    const action = { title, call, params: { name, ...params }, word, done };
-    return (
-      <AdminButton label={word} onClick={() => confirmAction({ ...action, isToldInLines: true })} />
-    );
+    return <AdminAction {...call} title={title} word={word} done={done} isToldInLines />;
   };
   const groups = [...Map.groupBy(hosts, ({ state, reason }) => `${state} ${reason}`)];
   return (
@@ -68,21 +63,17 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
           {!isEditable && ` · Declared in ${source}`}
         </span>
       </div>
-      <DataTable label={`Keys of ${name}`} columns={keyColumns}>
-        {keys.map(({ fingerprint, comment, options }) => (
-          <Row
-            key={fingerprint}
-            cells={[
-              comment,
-              <>
-                <code>{fingerprint}</code>
-                {options !== '' && <small>{options}</small>}
-              </>,
-              isEditable && button('Remove key', 'account/rm', { key: fingerprint }),
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable label={`Keys of ${name}`} columns={keyColumns} rows={keys} by="fingerprint">
+        {({ fingerprint, comment, options }) => [
+          comment,
+          <>
+            <code>{fingerprint}</code>
+            {options !== '' && <small>{options}</small>}
+          </>,
+          isEditable &&
+            button('Remove key', { call: 'account/rm', params: { name, key: fingerprint } }),
+        ]}
+      </ListTable>
       <DataTable label={`Hosts of ${name}`} columns={hostColumns}>
         {groups.map(([key, own]) => (
           <Row
@@ -98,66 +89,50 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
       {isEditable && (
         <div class="buttons">
           <AdminButton label="Add key" onClick={onAddKey} />
-          {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', 'account/set', {
-            sudo: hasSudo ? 'off' : 'on',
+          {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', {
+            call: 'account/set',
+            params: { name, sudo: hasSudo ? 'off' : 'on' },
           })}
-          {button('Remove account', 'account/rm', {})}
+          {button('Remove account', { call: 'account/rm', params: { name } })}
         </div>
       )}
     </section>
   );
 }
 
-function AddDialog({
-  account,
-  onClose,
-}: {
-  readonly account: string;
-  readonly onClose: () => void;
-}) {
+function AddDialog({ account, onClose }: Closable & { readonly account: string }) {
   // The form is not saved as a draft, because people paste private keys by mistake.
   const [name, role, text] = [useSignal(account), useSignal(''), useSignal('')];
   const sudo = useSignal(false);
   const parsed = parseKeys(text.value);
   const isComplete = 'keys' in parsed && parsed.keys.length > 0 && name.value.trim() !== '';
   const title = account === '' ? 'Add account' : `Add key to ${account}`;
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    onClose();
-    const where = role.value.trim() === '' ? {} : { role: role.value.trim() };
-    const params = { name: name.value.trim(), keys: [text.value], sudo: sudo.value, ...where };
-    const done = `Updated the access of ${params.name}`;
-    confirmAction({ title, call: 'account/add', params, word: 'Grant access', done });
+  const params = {
+    name: name.value.trim(),
+    keys: [text.value],
+    sudo: sudo.value,
+    role: optional(role),
   };
+  const done = `Updated the access of ${params.name}`;
+  const action: Action = { title, call: 'account/add', params, word: 'Grant access', done };
   const roles = [...new Set(store.hosts.all().flatMap((host) => host.roles))];
   return (
-    <Dialog title={title} isWide onClose={onClose}>
-      <form onSubmit={submit}>
-        {account === '' && <Field label="User name" text={name} />}
-        <Field
-          label="Public keys"
-          text={text}
-          rows={4}
-          isCode
-          hint="The contents of a file such as ~/.ssh/id_ed25519.pub"
-          fault={'fault' in parsed ? `This text ${parsed.fault.replaceAll('`', '')}` : undefined}
-        />
-        {account === '' && (
-          <>
-            <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
-            <Check
-              word="Allow sudo without a password"
-              isOn={sudo.value}
-              onChange={(isOn) => (sudo.value = isOn)}
-            />
-          </>
-        )}
-        <div class="buttons">
-          <button type="submit" class="main" disabled={!isComplete}>
-            Show plan
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <ActionForm action={action} disabled={!isComplete} isWide onClose={onClose}>
+      {account === '' && <Field label="User name" text={name} />}
+      <Field
+        label="Public keys"
+        text={text}
+        rows={4}
+        isCode
+        hint="The contents of a file such as ~/.ssh/id_ed25519.pub"
+        fault={'fault' in parsed ? `This text ${parsed.fault.replaceAll('`', '')}` : undefined}
+      />
+      {account === '' && (
+        <>
+          <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
+          <Switch word="Allow sudo without a password" isOn={sudo} />
+        </>
+      )}
+    </ActionForm>
   );
 }

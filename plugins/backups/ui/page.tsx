@@ -1,17 +1,22 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import type { BackupStatus } from '../../../daemon/ui/client/api-types.ts';
-import type { BackupList, BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
+import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import {
+  DataTable,
+  Row,
+  ListTable,
+  PageHead,
+  Empty,
+  Card,
+} from '../../../daemon/ui/parts/page.tsx';
+import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;
@@ -31,31 +36,26 @@ const badges = {
 
 export default function Backups() {
   const because = notice.value?.text ?? '';
-  const all = usePolled<readonly RepositoryRow[]>('repository/ls', {}, pollIntervalMs, because);
-  const cluster = useAnswer<BackupStatus>('backup/copies', {}, all.refresh);
+  const all = usePolled('repository/ls', {}, pollIntervalMs, because);
+  const cluster = useAnswer('backup/copies', {}, all.refresh);
   const { isDaily = true, targets = [] } = cluster.answer.value ?? {};
   const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
   return (
     <>
-      <PageHead title="Backups" of={all}>
-        {null}
-      </PageHead>
+      <PageHead title="Backups" of={all} />
       {all.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No repositories yet</h2>
-          <p>
-            To back up storage, add a repository with <code>trellis repository add</code>.
-          </p>
-        </section>
+        <Empty title="No repositories yet">
+          To back up storage, add a repository with <code>trellis repository add</code>.
+        </Empty>
       )}
       {all.data?.map((row) => (
         <Repository key={row.name} row={row} />
       ))}
-      <section class="card" aria-labelledby="cluster-backup">
-        <div class="over-list">
-          <h2 id="cluster-backup">Configuration and secrets</h2>
-          <ActionButton of={backUp}>Back up now…</ActionButton>
-        </div>
+      <Card
+        id="cluster-backup"
+        title="Configuration and secrets"
+        beside={<ActionButton of={backUp}>Back up now…</ActionButton>}
+      >
         <Problem text={cluster.problem.value} />
         {!isDaily && (
           <p class="muted">
@@ -63,23 +63,31 @@ export default function Backups() {
           </p>
         )}
         {targets.length > 0 && (
-          <DataTable label="Copies of the cluster backup" columns={columns.slice(0, -1)}>
-            {targets.map((one) => (
-              <Row key={one.target} cells={[one.target, ...statusCells(one, '')]} />
-            ))}
-          </DataTable>
+          <ListTable
+            label="Copies of the cluster backup"
+            columns={columns.slice(0, -1)}
+            rows={targets}
+            by="target"
+          >
+            {(one) => [one.target, ...statusCells(one, '')]}
+          </ListTable>
         )}
-      </section>
+      </Card>
     </>
   );
 }
 
-function run(title: string, call: string, params: Record<string, string>, done: string) {
+function run<Name extends Operation>(
+  title: string,
+  call: Name,
+  params: Params<Name>,
+  done: string,
+) {
   const about = ['Services keep running. Closing this browser tab cancels the work.'];
   return { title, call, params, about, hasNoPlan: true, word: 'Start', done } as const;
 }
 
-function resume(storage: string) {
+function resume(storage: string): Action {
   return {
     title: `Resume the backups of ${storage}`,
     call: 'backup/resume',
@@ -107,11 +115,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
   const backUp = (one: string) =>
     run(`Back up ${one}`, 'backup/run', { storage: one }, `Backed up ${one}`);
   return (
-    <section class="card" aria-labelledby={`repository-${name}`}>
-      <div class="over-list">
-        <h2 id={`repository-${name}`}>{name}</h2>
-        <span class="muted">{url}</span>
-      </div>
+    <Card id={`repository-${name}`} title={name} beside={<span class="muted">{url}</span>}>
       <DataTable label={`Status of ${name}`} columns={columns}>
         {storage.map((one) => (
           <Row
@@ -139,17 +143,17 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
         />
       </DataTable>
       <div class="buttons">
-        <button type="button" onClick={() => (isListed.value = !isListed.value)}>
+        <Button onClick={() => (isListed.value = !isListed.value)}>
           {isListed.value ? 'Hide backups' : 'Show backups'}
-        </button>
+        </Button>
       </div>
       {isListed.value && <List name={name} refresh={storage.map((s) => s.lastGoodAt).join()} />}
-    </section>
+    </Card>
   );
 }
 
 function List({ name, refresh }: { readonly name: string; readonly refresh: string }) {
-  const { answer, problem } = useAnswer<BackupList>('backup/ls', { repository: name }, refresh);
+  const { answer, problem } = useAnswer('backup/ls', { repository: name }, refresh);
   const backups = answer.value?.backups;
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (!backups?.length) return <p class="muted">{backups ? 'No backups yet.' : 'Loading…'}</p>;
@@ -171,13 +175,13 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
 
 function Backup({ backup }: { readonly backup: BackupRow }) {
   const { id, storage, at, repository, isOwn, cluster, data } = backup;
-  const restore = {
+  const restore = (name: string): Action => ({
     title: `Restore ${storage} from backup ${id}`,
     call: 'backup/restore',
-    params: { name: storage, from: id, repository },
+    params: { name, from: id, repository },
     word: 'Restore',
     done: `Restored ${storage}. Its previous data is on the Storage page`,
-  };
+  });
   return (
     <Row
       cells={[
@@ -187,7 +191,7 @@ function Backup({ backup }: { readonly backup: BackupRow }) {
         versionText(data),
         <code>{id}</code>,
         isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
-        storage !== null && <ActionButton of={restore}>Restore…</ActionButton>,
+        storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
       ]}
     />
   );

@@ -1,17 +1,16 @@
 /** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
 import { useSignal } from '@preact/signals';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
-import type { PoolList, PoolRow, IscsiVolumeRow } from '../answers.ts';
+import { ActionButton, AdminButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
-import { AddPoolDialog, GrowDialog } from './dialogs.tsx';
+import { Field, ActionForm, optional } from '../../../daemon/ui/parts/forms.tsx';
+import { store } from '../../../daemon/ui/data/store.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const tones = {
   'in sync': 'ok',
@@ -23,7 +22,7 @@ const tones = {
 } as const;
 
 export default function Pools() {
-  const polled = usePolled<PoolList>('pool/ls', {}, 3_000, notice.value?.text ?? '');
+  const polled = usePolled('pool/ls', {}, 3_000, notice.value?.text ?? '');
   const [isAdding, growing] = [useSignal(false), useSignal('')];
   const { pools = [], volumes = [] } = polled.data ?? {};
   return (
@@ -32,25 +31,21 @@ export default function Pools() {
         <AdminButton label="Add pool" onClick={() => (isAdding.value = true)} />
       </PageHead>
       {polled.data && pools.length === 0 && (
-        <section class="card empty">
-          <h2>No pools yet</h2>
-          <p>
-            A pool is disk space that a host offers for iSCSI volumes. With pools on two hosts, a
-            database can fail over without losing a write.
-          </p>
-        </section>
+        <Empty title="No pools yet">
+          A pool is disk space that a host offers for iSCSI volumes. With pools on two hosts, a
+          database can fail over without losing a write.
+        </Empty>
       )}
       {pools.length > 0 && (
-        <section class="card">
-          <DataTable
-            label="Pools"
-            columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
-          >
-            {pools.map((one) => (
-              <Pool key={one.name} row={one} />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable
+          label="Pools"
+          columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
+          isCard
+        >
+          {pools.map((one) => (
+            <Pool key={one.name} row={one} />
+          ))}
+        </DataTable>
       )}
       {volumes.length > 0 && (
         <section class="card">
@@ -73,7 +68,7 @@ export default function Pools() {
 
 function Pool({ row }: { readonly row: PoolRow }) {
   const { name, path, problem, sizeBytes, reservedBytes, freeBytes } = row;
-  const remove = {
+  const remove: Action = {
     title: `Move the copies out of pool ${name}, and remove it`,
     call: 'pool/rm',
     params: { pool: name },
@@ -99,14 +94,14 @@ function Pool({ row }: { readonly row: PoolRow }) {
 function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow: () => void }) {
   const { name, state, details, sizeBytes, host, copies } = row;
   const params = { name };
-  const repair = {
+  const repair: Action = {
     title: `Replace the lost copy of ${name}`,
     call: 'storage/repair',
     params,
     word: 'Repair',
     done: `Repairing ${name}`,
   };
-  const discard = {
+  const discard: Action = {
     title: `Permanently delete the unused copies of ${name}`,
     call: 'pool/discard',
     params,
@@ -136,5 +131,45 @@ function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow
         </div>,
       ]}
     />
+  );
+}
+
+function AddPoolDialog({ onClose }: Closable) {
+  const [host, size, path, disk] = [useSignal(''), useSignal(''), useSignal(''), useSignal('')];
+  const action: Action = {
+    title: 'Add a pool',
+    call: 'pool/add',
+    params: {
+      host: host.value.trim(),
+      size: optional(size),
+      path: optional(path),
+      disk: optional(disk),
+    },
+    word: 'Add pool',
+    done: 'Added the pool',
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="Host" text={host} choices={store.hosts.all().map(({ name }) => name)} />
+      <Field label="Size" text={size} hint="Such as 100Gi. Optional for a whole disk" />
+      <Field label="Directory" text={path} placeholder="/var/lib/trellis-pool" />
+      <Field label="Disk" text={disk} hint="An empty disk to format instead, such as sdb" />
+    </ActionForm>
+  );
+}
+
+function GrowDialog({ name, onClose }: Closable & { readonly name: string }) {
+  const size = useSignal('');
+  const action: Action = {
+    title: `Grow ${name}`,
+    call: 'storage/grow',
+    params: { name, size: size.value.trim() },
+    word: 'Grow',
+    done: `Grew ${name}`,
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field label="Size" text={size} hint="The new size, or an increase such as +10Gi" />
+    </ActionForm>
   );
 }

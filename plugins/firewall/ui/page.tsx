@@ -13,20 +13,15 @@ import {
   formatPurpose,
   formatOutgoing,
 } from '../operations/format-firewall.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { Choice, choicesOf } from '../../../daemon/ui/parts/choice.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/sentence.ts';
-import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
+import { Badge, StatusIcon, MessageText, Paragraph } from '../../../daemon/ui/parts/status.tsx';
+import { Filter, filtered, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
 import type { Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { route } from '../../../daemon/ui/route.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;
@@ -46,15 +41,11 @@ const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
 export default function Firewall() {
   const host = route.value.query.get('host') ?? '';
   const params = host === '' ? {} : { host };
-  const { data, problem } = usePolled<FirewallAnswer>('firewall/show', params, pollIntervalMs);
+  const { data, problem } = usePolled('firewall/show', params, pollIntervalMs);
   return (
     <>
       <PageHead title="Firewall" of={{ data, problem }}>
-        <Choice
-          name="host"
-          all="This host"
-          choices={choicesOf(store.hosts.all().map(({ name }) => name))}
-        />
+        <NameChoice of="host" all="This host" />
         <Filter label="Filter ports" hint="port, service, network" />
       </PageHead>
       {data !== null && <State data={data} isStale={problem !== null} />}
@@ -78,11 +69,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
         <b>Policy: {policy}.</b> {policies[policy]}
       </p>
       {data.outgoing !== undefined && <p>{formatOutgoing(data)}.</p>}
-      {reason !== undefined && (
-        <p>
-          <MessageText text={sentence(reason)} />
-        </p>
-      )}
+      {reason !== undefined && <Paragraph text={sentence(reason)} />}
       {[...data.refused.map(formatBlocked), ...data.others.map(formatOtherFirewall)].map((line) => (
         <p key={line} class="warning">
           <StatusIcon tone="warn" />{' '}
@@ -105,8 +92,7 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
 }
 
 function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
-  const wanted = route.value.query.get('find') ?? '';
-  const found = rows.filter((row) => matches(wanted, [row.port, formatPurpose(row), ...row.from]));
+  const found = filtered(rows, (row) => [row.port, formatPurpose(row), ...row.from]);
   return (
     <section class="card" aria-label={`Ports of ${host}`}>
       <DataTable label="Ports" columns={columns}>

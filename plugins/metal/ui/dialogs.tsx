@@ -1,22 +1,20 @@
 /** The dialogs that open network boot and install machines. */
-import { type Signal, useSignal } from '@preact/signals';
+import { useSignal, type Signal } from '@preact/signals';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { ActionForm } from '../../../daemon/ui/parts/action-form.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { ActionForm, Field, wordsOf, optional, Switch } from '../../../daemon/ui/parts/forms.tsx';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
-const wordsOf = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
-
-export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
+export function OpenDialog({ onClose }: Closable) {
   const [macs, range] = [useSignal(''), useSignal('')];
   const isPrivate = useSignal(false);
   const action: Action = {
     title: 'Open network boot',
     call: 'hw/open',
     params: {
-      macs: wordsOf(macs.value),
-      range: range.value.trim() || undefined,
+      macs: wordsOf(macs),
+      range: optional(range),
       isPrivate: isPrivate.value,
     },
     about: ['For one hour, machines that boot from the network are audited and listed here.'],
@@ -31,10 +29,9 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
         text={range}
         hint="Only if the subnet has no DHCP server, such as 192.168.1.200-249"
       />
-      <Check
+      <Switch
         word="All machines in the subnet are trusted, which diskless hosts need"
-        isOn={isPrivate.value}
-        onChange={(isOn) => (isPrivate.value = isOn)}
+        isOn={isPrivate}
       />
     </ActionForm>
   );
@@ -43,33 +40,25 @@ export function OpenDialog({ onClose }: { readonly onClose: () => void }) {
 export function InstallDialog({
   machines,
   onClose,
-}: {
-  readonly machines: readonly MachineRow[];
-  readonly onClose: () => void;
-}) {
-  const [roles, system, name, address, chosen, diskless, clone] = [
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-    useSignal(''),
-  ];
+}: Closable & { readonly machines: readonly MachineRow[] }) {
+  const [roles, system, name] = [useSignal(''), useSignal(''), useSignal('')];
+  const [address, chosen] = [useSignal(''), useSignal('')];
+  const [diskless, clone] = [useSignal(''), useSignal('')];
   const single = machines.length === 1 ? machines[0] : undefined;
   const disk = single?.disks.find(({ id }) => id === chosen.value);
-  const texts = Object.entries({ system, name, address, diskless, clone }).map(
-    ([key, { value }]) => [key, value.trim() || undefined],
-  );
   const subject = single?.id ?? `${machines.length} machines`;
   const action: Action = {
     title: `Install ${subject}`,
     call: 'hw/install',
     params: {
       ids: machines.map(({ id }) => id),
-      roles: wordsOf(roles.value),
-      ...Object.fromEntries(texts),
-      [disk?.isEmpty === false ? 'erase' : 'disk']: disk?.id,
+      roles: wordsOf(roles),
+      system: optional(system),
+      name: optional(name),
+      address: optional(address),
+      diskless: optional(diskless),
+      clone: optional(clone),
+      ...(disk?.isEmpty === false ? { erase: disk.id } : { disk: disk?.id }),
     },
     about: ["Compare each ID with the one on the machine's screen."],
     word: 'Install',

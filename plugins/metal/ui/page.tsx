@@ -1,15 +1,13 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
 import { useSignal } from '@preact/signals';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { DataTable, Row, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { AdminAction } from './action.tsx';
-import type { MachineList, MachineRow } from '../answers.ts';
+import { AdminButton, AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
@@ -25,7 +23,7 @@ const tones = {
 } as const;
 
 export default function Machines() {
-  const polled = usePolled<MachineList>('hw/ls', {}, 2_000, notice.value?.text ?? '');
+  const polled = usePolled('hw/ls', {}, 2_000, notice.value?.text ?? '');
   const dialog = useSignal<'open' | readonly MachineRow[] | null>(null);
   const onClose = (): void => void (dialog.value = null);
   const { openUntil, provisioners = [], warnings = [], machines = [] } = polled.data ?? {};
@@ -38,7 +36,7 @@ export default function Machines() {
       <PageHead title="Machines" of={polled}>
         <div class="buttons">
           <AdminButton label="Open network boot" onClick={() => (dialog.value = 'open')} />
-          {openUntil && <CloseButton />}
+          {openUntil && <CloseBoot />}
           {empty.length > 1 && (
             <AdminButton
               label={`Install ${empty.length} empty machines`}
@@ -48,8 +46,7 @@ export default function Machines() {
         </div>
       </PageHead>
       {polled.data && (
-        <section class="card" aria-label="Network boot">
-          <h2>Network boot</h2>
+        <Card title="Network boot">
           {openUntil ? (
             <p>
               Open on {provisioners.join(', ') || 'no host'} until <Clock of={openUntil} />. Start
@@ -76,7 +73,7 @@ export default function Machines() {
               ))}
             </DataTable>
           )}
-        </section>
+        </Card>
       )}
       <Systems />
       {dialog.value === 'open' ? (
@@ -94,13 +91,7 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
   const actions = (
     <div class="buttons">
       {state === 'waiting' && <AdminButton label="Install" onClick={onInstall} />}
-      <button
-        type="button"
-        aria-expanded={isOpen.value}
-        onClick={() => (isOpen.value = !isOpen.value)}
-      >
-        Timeline
-      </button>
+      <ExpandButton isOpen={isOpen}>Timeline</ExpandButton>
       {['waiting', 'failed'].includes(state) && (
         <AdminAction
           word="Reboot"
@@ -154,7 +145,7 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
   );
 }
 
-function CloseButton() {
+function CloseBoot() {
   return (
     <AdminAction
       word="Close network boot"

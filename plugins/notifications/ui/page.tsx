@@ -1,22 +1,18 @@
 /** The Notifications view: the channels with their last delivery, and a form that adds one. */
 import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { notice, confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
+import { notice, confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
+import { Field, FormDialog, Switch, Select } from '../../../daemon/ui/parts/forms.tsx';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { useRequest } from '../../../daemon/ui/data/requests.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { submitting } from '../../../daemon/ui/parts/forms.ts';
-import { OperatorButton } from '../../../daemon/ui/parts/operator-button.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import type { ChannelAdded, ChannelRow, ChannelTest } from '../answers.ts';
+import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {
@@ -27,7 +23,7 @@ const badges = {
 
 export default function Notifications() {
   const isAdding = useSignal(false);
-  const all = usePolled<readonly ChannelRow[]>('channel/ls', {}, 5_000, notice.value?.text ?? '');
+  const all = usePolled('channel/ls', {}, 5_000, notice.value?.text ?? '');
   const rows = all.data ?? [];
   return (
     <>
@@ -35,10 +31,9 @@ export default function Notifications() {
         <AdminButton onClick={() => (isAdding.value = true)} label="Add channel…" />
       </PageHead>
       {all.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No channels yet</h2>
-          <p>Add a channel to get a message when a problem appears, and when it is resolved.</p>
-        </section>
+        <Empty title="No channels yet">
+          Add a channel to get a message when a problem appears, and when it is resolved.
+        </Empty>
       )}
       {rows.length > 0 && (
         <DataTable label="Channels" columns={columns}>
@@ -68,9 +63,8 @@ function detailsOf({ type, severity, afterMs, to }: ChannelRow): string {
 function ChannelLine({ row }: { readonly row: ChannelRow }) {
   const { name } = row;
   const { problem, isBusy, attempt } = useRequest();
-  const test = async (): Promise<void> =>
-    showTest(name, await call<ChannelTest>('channel/test', { name }));
-  const removal = {
+  const test = async (): Promise<void> => showTest(name, await call('channel/test', { name }));
+  const removal: Action = {
     title: `Remove ${name}`,
     call: 'channel/rm',
     params: { name },
@@ -97,56 +91,44 @@ function ChannelLine({ row }: { readonly row: ChannelRow }) {
   );
 }
 
-function AddDialog({ onClose }: { readonly onClose: () => void }) {
+function AddDialog({ onClose }: Closable) {
   const [name, url, to] = [useSignal(''), useSignal(''), useSignal('')];
   const type = useSignal<ChannelType>('ntfy');
   const isBadOnly = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
   const add = async (): Promise<void> => {
-    const params = {
+    const params: Params<'channel/add'> = {
       name: name.value.trim(),
       type: type.value,
       secretUrl: url.value,
       severity: isBadOnly.value ? 'bad' : 'warn',
       to: type.value === 'mail' ? to.value.split(/[\s,;]+/).filter(Boolean) : [],
     };
-    const { test, hash } = await call<ChannelAdded>('channel/add', params);
+    const { test, hash } = await call('channel/add', params);
     if (test === undefined)
       notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
     else showTest(params.name, test);
     onClose();
   };
   return (
-    <Dialog title="Add channel" onClose={onClose}>
-      <form onSubmit={submitting(() => attempt(add))}>
-        <Field label="Name" text={name} placeholder="phone" />
-        <label>
-          Type
-          <select
-            value={type}
-            onChange={(event) => (type.value = event.currentTarget.value as ChannelType)}
-          >
-            {channelTypes.map((one) => (
-              <option key={one}>{one}</option>
-            ))}
-          </select>
-        </label>
-        <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
-        {type.value === 'mail' && (
-          <Field label="Recipients" text={to} placeholder="ops@example.com" />
-        )}
-        <Check
-          word="Send only failures, and no warnings"
-          isOn={isBadOnly.value}
-          onChange={(isOn) => (isBadOnly.value = isOn)}
-        />
-        <Problem text={problem.value} />
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBusy.value}>
-            {isBusy.value ? 'Sending…' : 'Add and send a test'}
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog
+      title="Add channel"
+      onClose={onClose}
+      word={isBusy.value ? 'Sending…' : 'Add and send a test'}
+      disabled={isBusy.value}
+      onSubmit={() => attempt(add)}
+    >
+      <Field label="Name" text={name} placeholder="phone" />
+      <label>
+        Type
+        <Select value={type.value} choices={channelTypes} onChange={(one) => (type.value = one)} />
+      </label>
+      <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
+      {type.value === 'mail' && (
+        <Field label="Recipients" text={to} placeholder="ops@example.com" />
+      )}
+      <Switch word="Send only failures, and no warnings" isOn={isBadOnly} />
+      <Problem text={problem.value} />
+    </FormDialog>
   );
 }

@@ -1,28 +1,43 @@
 /** The Packages view, which imports a shipped package or an uploaded one. */
 import { useSignal } from '@preact/signals';
 import { useMemo } from 'preact/hooks';
-import { Check, Field } from '../../../daemon/ui/add/field.tsx';
-import { FilePlan, type ApplyOptions } from '../../../daemon/ui/add/file-plan.ts';
+import { Field, Switch } from '../../../daemon/ui/parts/forms.tsx';
+import {
+  FilePlan,
+  type ApplyOptions,
+  type PreparedFile,
+} from '../../../daemon/ui/add/file-plan.ts';
 import { openAppliedServices, PlanPart } from '../../../daemon/ui/add/plan-part.tsx';
-import { base64 } from '../../../daemon/ui/data/base64.ts';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
+import { base64 } from '../../../daemon/ui/data/bytes.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
 import { shippedNames } from '../names.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const uploads = {
   content: 'Package file',
   signature: 'Signature',
   hints: 'Hints',
   envFile: 'Variables',
-};
+} satisfies Partial<Params<'package/import'>>;
 
 export default function Packages() {
   const plan = useMemo(() => new FilePlan(), []);
   const [name, role, project] = [useSignal(''), useSignal(''), useSignal('')];
   const [files, unsigned] = [useSignal<{ content?: string }>({}), useSignal(false)];
-  const filled = Object.entries({ name, role, project, unsigned }).filter(([, one]) => one.value);
   const isShipped = shippedNames.includes(name.value);
-  const of = JSON.stringify({ ...Object.fromEntries(filled), ...(!isShipped && files.value) });
-  const prepare = async () => ({ operation: 'package/import', params: JSON.parse(of), notes: [] });
+  const params: Params<'package/import'> = {
+    name: name.value,
+    role: role.value || undefined,
+    project: project.value || undefined,
+    unsigned: unsigned.value || undefined,
+    ...(!isShipped && files.value),
+  };
+  const of = JSON.stringify(params);
+  const prepare = async (): Promise<PreparedFile> => ({
+    operation: 'package/import',
+    params,
+    notes: [],
+  });
   const look = (more?: ApplyOptions): void => void plan.look(of, prepare, more);
   const read = async (key: string, file: File | undefined): Promise<void> => {
     const bytes = file && base64(new Uint8Array(await file.arrayBuffer()));
@@ -42,11 +57,7 @@ export default function Packages() {
             <input type="file" onChange={(e) => void read(key, e.currentTarget.files?.[0])} />
           </label>
         ))}
-        <Check
-          word="Allow unsigned"
-          isOn={unsigned.value}
-          onChange={(on) => (unsigned.value = on)}
-        />
+        <Switch word="Allow unsigned" isOn={unsigned} />
       </section>
       <Problem text={plan.refusal.value?.errors.length ? plan.refusal.value.text : null} />
       <PlanPart

@@ -1,19 +1,16 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
 import { useSignal } from '@preact/signals';
 import { notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import type { ChangeDetails, ChangeList, ListedChange, PromoteAnswer } from '../answers.ts';
+import { Badge, Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
-import { Warning } from '../../../daemon/ui/actions/warning.tsx';
 import { count } from '../../../crdt/listed.ts';
+import { OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const pollIntervalMs = 3_000;
 
@@ -27,7 +24,7 @@ const badges = {
 } as const;
 
 export default function Promotion() {
-  const polled = usePolled<ChangeList>('change/ls', {}, pollIntervalMs, notice.value?.text);
+  const polled = usePolled('change/ls', {}, pollIntervalMs, notice.value?.text);
   const request = useSignal<Request | null>(null);
   const list = polled.data;
   const open = (one: Request): void => void (request.value = one);
@@ -35,10 +32,9 @@ export default function Promotion() {
     <>
       <PageHead title="Promotion" of={polled}>
         {list?.previous != null && (
-          <Button
-            label={`Promote from ${list.previous}`}
-            onClick={() => open({ verb: 'Promote', params: {} })}
-          />
+          <OperatorButton onClick={() => open({ verb: 'Promote', params: {} })}>
+            Promote from {list.previous}
+          </OperatorButton>
         )}
       </PageHead>
       {list !== null && <Waiting list={list} />}
@@ -54,18 +50,9 @@ export default function Promotion() {
   );
 }
 
-function Button({ label, onClick }: { readonly label: string; readonly onClick: () => void }) {
-  const missing = missingPermission('operator');
-  return (
-    <button type="button" disabled={missing !== undefined} title={missing} onClick={onClick}>
-      {label}
-    </button>
-  );
-}
-
 function Waiting({ list }: { readonly list: ChangeList }) {
   const { env, previous, revision } = list;
-  const { answer, problem } = useAnswer<PromoteAnswer>(
+  const { answer, problem } = useAnswer(
     'cluster/promote',
     previous === null ? null : { dryRun: true },
     revision,
@@ -99,7 +86,7 @@ function requestFor(
     !['pending', 'reverted'].includes(states[where ?? ''] ?? 'pending');
   if (type === 'waiting') return null;
   if (type === 'published' && has(env))
-    return origin === env ? null : { verb: 'Revert', params: { names: [id] } };
+    return origin === env ? null : { verb: 'Revert', params: { names: [id ?? name] } };
   const isOffered = type === 'draft' ? origin === env : has(previous) || origin === previous;
   return isOffered ? { verb: 'Promote', params: { what: [id ?? name] } } : null;
 }
@@ -131,11 +118,11 @@ function Changes({
       ),
       <>
         {(type !== 'waiting' || origin === list.env) && (
-          <button type="button" onClick={() => (shown.value = change)}>
-            Fields
-          </button>
+          <Button onClick={() => (shown.value = change)}>Fields</Button>
         )}{' '}
-        {request !== null && <Button label={request.verb} onClick={() => open(request)} />}
+        {request !== null && (
+          <OperatorButton onClick={() => open(request)}>{request.verb}</OperatorButton>
+        )}
       </>,
     ];
   };
@@ -157,11 +144,8 @@ function Changes({
 function Details({
   change: { id, name, type },
   onClose,
-}: {
-  readonly change: ListedChange;
-  readonly onClose: () => void;
-}) {
-  const { answer, problem } = useAnswer<ChangeDetails>(
+}: Closable & { readonly change: ListedChange }) {
+  const { answer, problem } = useAnswer(
     'change/show',
     type === 'waiting' ? {} : { name: id ?? name },
   );

@@ -3,21 +3,28 @@ import { useSignal } from '@preact/signals';
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
 import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Filter } from '../../../daemon/ui/parts/filter.tsx';
-import { matches } from '../../../daemon/ui/parts/matches.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/sentence.ts';
-import { ServiceLinks } from '../../../daemon/ui/parts/service-links.tsx';
-import { at, route } from '../../../daemon/ui/route.ts';
+import { Badge, Paragraph } from '../../../daemon/ui/parts/status.tsx';
+import {
+  DataTable,
+  Row,
+  ListTable,
+  PageHead,
+  Empty,
+  Card,
+} from '../../../daemon/ui/parts/page.tsx';
+import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
+import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
+import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
+import { at } from '../../../daemon/ui/route.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
+import type { Operation } from '../../../daemon/ui/data/api.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;
@@ -26,18 +33,12 @@ const operatorColumns = [...viewerColumns, 'Actions'];
 const vaultColumns = ['Host', 'Status', 'Versions', 'Details'];
 
 export default function Secrets() {
-  const secrets = usePolled<readonly SecretRow[]>(
-    'secret/ls',
-    {},
-    pollIntervalMs,
-    notice.value?.hash ?? '',
-  );
-  const vault = useAnswer<VaultAnswer>('secret/vault', {}, secrets.refresh);
+  const secrets = usePolled('secret/ls', {}, pollIntervalMs, notice.value?.hash ?? '');
+  const vault = useAnswer('secret/vault', {}, secrets.refresh);
   const editing = useSignal<{ readonly secret: string | null } | null>(null);
   const mayChange = missingPermission('operator') === undefined;
   const all = secrets.data ?? [];
-  const wanted = route.value.query.get('find') ?? '';
-  const shown = all.filter((row) => matches(wanted, [row.name, row.description, ...row.usedBy]));
+  const shown = filtered(all, (row) => [row.name, row.description, ...row.usedBy]);
   const edited = all.find(({ name }) => name === editing.value?.secret);
   const isOfRepository = edited?.usedBy.some((user) => user.startsWith('repository ')) === true;
   const problem = secrets.problem ?? vault.problem.value;
@@ -46,32 +47,23 @@ export default function Secrets() {
       <PageHead title="Secrets" of={{ data: secrets.data, problem }}>
         {all.length > 0 && <Filter label="Filter secrets" hint="name, service" />}
         {mayChange && (
-          <button type="button" class="main" onClick={() => (editing.value = { secret: null })}>
+          <Button class="main" onClick={() => (editing.value = { secret: null })}>
             Add secret
-          </button>
+          </Button>
         )}
       </PageHead>
       {secrets.data?.length === 0 && (
-        <section class="card empty">
-          <h2>No secrets yet</h2>
-          <p>
-            Secrets are passwords and keys. They are stored encrypted, and services receive them as
-            files or variables.
-          </p>
-        </section>
+        <Empty title="No secrets yet">
+          Secrets are passwords and keys. They are stored encrypted, and services receive them as
+          files or variables.
+        </Empty>
       )}
       {shown.length > 0 && (
-        <section class="card">
-          <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns}>
-            {shown.map((row) => (
-              <Secret
-                key={row.name}
-                row={row}
-                onSet={() => (editing.value = { secret: row.name })}
-              />
-            ))}
-          </DataTable>
-        </section>
+        <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns} isCard>
+          {shown.map((row) => (
+            <Secret key={row.name} row={row} onSet={() => (editing.value = { secret: row.name })} />
+          ))}
+        </DataTable>
       )}
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
@@ -116,19 +108,14 @@ function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () =>
         </>,
         <div class="buttons">
           {!row.isPerHost && (
-            <button type="button" aria-label={`Set ${name}`} onClick={onSet}>
+            <Button aria-label={`Set ${name}`} onClick={onSet}>
               Set
-            </button>
+            </Button>
           )}
           {actionsFor(row).map(([label, action]) => (
-            <button
-              key={label}
-              type="button"
-              aria-label={action.title}
-              onClick={() => confirmAction(action)}
-            >
+            <Button key={label} aria-label={action.title} onClick={() => confirmAction(action)}>
               {label}
-            </button>
+            </Button>
           ))}
         </div>,
       ]}
@@ -151,8 +138,12 @@ function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: Se
 /** Returns the actions that apply to a secret, each with the label of its button. */
 function actionsFor(row: SecretRow): readonly (readonly [string, Action])[] {
   const { name, generate, previous, source, usedBy } = row;
-  const action = (word: string, call: string, params: Action['params'], done: string) =>
-    [[word, { title: `${word} ${name}`, call, params, word, done: `${done} ${name}` }]] as const;
+  const action = <Name extends Operation>(
+    word: string,
+    call: Name,
+    params: Params<Name>,
+    done: string,
+  ) => [[word, { title: `${word} ${name}`, call, params, word, done: `${done} ${name}` }]] as const;
   // A secret that a file declares is removed by editing the file.
   const isRemovable = source === 'command' && usedBy.length === 0;
   return [
@@ -172,29 +163,16 @@ const tones = {
 
 function Vault({ vault: { state, hosts } }: { readonly vault: VaultAnswer }) {
   return (
-    <section class="card" aria-labelledby="vault">
-      <div class="over-list">
-        <h2 id="vault">Vault</h2>
-        <Badge tone={tones[state]} label={capitalize(state)} />
-      </div>
-      {state !== 'open' && (
-        <p>
-          <MessageText text={vaultStates[state]} />
-        </p>
-      )}
-      <DataTable label="Vault hosts" columns={vaultColumns}>
-        {hosts.map((host) => (
-          <Row
-            key={host.name}
-            cells={[
-              <a href={at(['hosts', host.name])}>{host.name}</a>,
-              <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
-              host.stored,
-              capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
-            ]}
-          />
-        ))}
-      </DataTable>
-    </section>
+    <Card id="vault" title="Vault" beside={<Badge tone={tones[state]} label={capitalize(state)} />}>
+      {state !== 'open' && <Paragraph text={vaultStates[state]} />}
+      <ListTable label="Vault hosts" columns={vaultColumns} rows={hosts} by="name">
+        {(host) => [
+          <a href={at(['hosts', host.name])}>{host.name}</a>,
+          <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
+          host.stored,
+          capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
+        ]}
+      </ListTable>
+    </Card>
   );
 }

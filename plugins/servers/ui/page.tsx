@@ -1,17 +1,18 @@
 /** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
-import type { EnvDetails } from '../../../daemon/operations/environments/env-answers.ts';
-import { confirmAction, notice } from '../../../daemon/ui/actions/action.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { AdminButton } from '../../../daemon/ui/parts/admin-button.tsx';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
+import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
+import { DataTable, Row, ListTable, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
-import { AddressDialog, SettingDialog } from './dialogs.tsx';
 import { Connections } from '../../../daemon/ui/parts/connections.tsx';
+import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
+import { store } from '../../../daemon/ui/data/store.ts';
+import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 3_000;
 
@@ -61,15 +62,12 @@ const groups = [
   ],
 ] as const;
 
-function useList<Answer>(call: string) {
-  return usePolled<Answer>(call, {}, pollIntervalMs, notice.value?.hash ?? '');
-}
-
 export default function Network() {
-  const addresses = useList<readonly FloatingAddressRow[]>('address/ls');
-  const servers = useList<readonly NetworkServerRow[]>('server/ls').data;
-  const env = useList<EnvDetails>('env/show').data;
-  const editing = useSignal<{ name: string; hint: string; value: string } | null>(null);
+  const newest = notice.value?.hash ?? '';
+  const addresses = usePolled('address/ls', {}, pollIntervalMs, newest);
+  const servers = usePolled('server/ls', {}, pollIntervalMs, newest).data;
+  const env = usePolled('env/show', {}, pollIntervalMs, newest).data;
+  const editing = useSignal<Setting | null>(null);
   return (
     <>
       <PageHead title="Network" of={addresses}>
@@ -79,15 +77,14 @@ export default function Network() {
       {addresses.data !== null && <Addresses rows={addresses.data} />}
       {env !== null &&
         groups.map(([group, title, keys]) => (
-          <section key={group} class="card" aria-label={title}>
-            <h2>{title}</h2>
+          <Card key={group} title={title}>
             <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
             <DataTable
               label={`${title} settings`}
               columns={['Setting', 'Value', 'Details', 'Actions']}
             >
               {Object.entries(keys).map(([key, hint]) => {
-                const name = `${group}.${key}`;
+                const name = `${group}.${key}` as Setting['name'];
                 const value = env.settings?.[name] ?? '';
                 const edit = (
                   <AdminButton
@@ -98,7 +95,7 @@ export default function Network() {
                 return <Row key={key} cells={[name, value || 'Not set', hint, edit]} />;
               })}
             </DataTable>
-          </section>
+          </Card>
         ))}
       {editing.value !== null && (
         <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />
@@ -118,32 +115,31 @@ function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
       done: `Removed ${address}`,
     });
   return (
-    <section class="card" aria-label="Floating addresses">
-      <h2>Floating addresses</h2>
+    <Card title="Floating addresses">
       {rows.length === 0 ? (
         <p>
           A floating address moves to another host of its role when the host that holds it fails.
         </p>
       ) : (
-        <DataTable label="Addresses" columns={['Address', 'Role', 'Hosts', 'Actions']}>
-          {rows.map((row) => (
-            <Row
-              key={row.role}
-              cells={[
-                row.address,
-                row.role,
-                <Hosts hosts={row.hosts} />,
-                <AdminButton label="Remove" onClick={() => remove(row)} />,
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable
+          label="Addresses"
+          columns={['Address', 'Role', 'Hosts', 'Actions']}
+          rows={rows}
+          by="role"
+        >
+          {(row) => [
+            row.address,
+            row.role,
+            <Hosts hosts={row.hosts} />,
+            <AdminButton label="Remove" onClick={() => remove(row)} />,
+          ]}
+        </ListTable>
       )}
       <div class="buttons">
         <AdminButton label="Set address" onClick={() => (isAdding.value = true)} />
       </div>
       {isAdding.value && <AddressDialog onClose={() => (isAdding.value = false)} />}
-    </section>
+    </Card>
   );
 }
 
@@ -157,5 +153,57 @@ function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) 
         </p>
       ))}
     </>
+  );
+}
+
+function AddressDialog({ onClose }: Closable) {
+  const [role, address] = [useSignal(''), useSignal('')];
+  const params = { role: role.value.trim(), address: address.value.trim() };
+  const action: Action = {
+    title: 'Set a floating address',
+    call: 'address/set',
+    params,
+    word: 'Save',
+    done: `Saved the address of role ${params.role}`,
+  };
+  return (
+    <ActionForm action={action} onClose={onClose}>
+      <Field
+        label="Role"
+        text={role}
+        choices={[...new Set(store.hosts.all().flatMap(({ roles }) => roles))]}
+      />
+      <Field
+        label="Address"
+        text={address}
+        hint="An unused IP address in the network of the hosts"
+      />
+    </ActionForm>
+  );
+}
+
+interface Setting {
+  readonly name: Params<'env/set'>['key'];
+  readonly hint: string;
+  readonly value: string;
+}
+
+function SettingDialog({ name, hint, value, onClose }: Closable & Setting) {
+  const text = useSignal(value);
+  const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
+  return (
+    <ActionForm
+      action={{
+        title: `Change ${name}`,
+        call: 'env/set',
+        isToldInLines: true,
+        params,
+        word: 'Save',
+        done: `Saved ${name}`,
+      }}
+      onClose={onClose}
+    >
+      <Field label="Value" text={text} hint={`${hint}. Leave empty to clear the setting.`} />
+    </ActionForm>
   );
 }

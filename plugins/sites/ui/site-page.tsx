@@ -4,16 +4,14 @@ import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { nowMs } from '../../../daemon/ui/data/clock.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge } from '../../../daemon/ui/parts/badge.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Reason } from '../../../daemon/ui/parts/reason.tsx';
-import { capitalize } from '../../../daemon/ui/parts/sentence.ts';
-import { StatusIcon } from '../../../daemon/ui/parts/status-icon.tsx';
+import { Badge, StatusIcon, Reason, MessageText } from '../../../daemon/ui/parts/status.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
-import { MessageText } from '../../../daemon/ui/parts/message-text.tsx';
 import { at, go } from '../../../daemon/ui/route.ts';
-import { PageHead, usePolled } from '../../../daemon/ui/actions/polled.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { usePolled } from '../../../daemon/ui/data/requests.ts';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { PageHead, Card, ListTable } from '../../../daemon/ui/parts/page.tsx';
+import { NameLink } from '../../../daemon/ui/parts/links.tsx';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;
@@ -41,11 +39,7 @@ interface PartProps {
 }
 
 export function SitePage({ name }: { readonly name: string }) {
-  const { data: site, problem } = usePolled<SiteDetails>(
-    'site/show',
-    { site: name },
-    pollIntervalMs,
-  );
+  const { data: site, problem } = usePolled('site/show', { site: name }, pollIntervalMs);
   const tone = (state: string): Tone => (problem === null ? toneOf(state) : 'unknown');
   return (
     <>
@@ -102,70 +96,56 @@ function About({ site, tone }: PartProps) {
 function Balancers({ site: { name, hosts }, tone }: PartProps) {
   const isTcp = name.startsWith(':');
   return (
-    <section class="card about" aria-labelledby="balancers">
-      <h2 id="balancers">Load balancers</h2>
-      <DataTable label="Load balancers" columns={isTcp ? tcpColumns : httpColumns}>
-        {hosts.map(({ host, state, reason, count }) => (
-          <Row
-            key={host}
-            cells={[
-              <a class="name" href={at(['hosts', host])}>
-                {host}
-              </a>,
-              <Badge tone={tone(state)} label={statusLabel(state)} />,
-              reason !== null && <Reason text={reason} />,
-              count?.requests.toLocaleString(),
-              ...(isTcp ? [] : [count?.errors.toLocaleString()]),
-              count?.open,
-            ]}
-          />
-        ))}
-      </DataTable>
+    <Card id="balancers" title="Load balancers" class="about">
+      <ListTable
+        label="Load balancers"
+        columns={isTcp ? tcpColumns : httpColumns}
+        rows={hosts}
+        by="host"
+      >
+        {({ host, state, reason, count }) => [
+          <NameLink href={at(['hosts', host])}>{host}</NameLink>,
+          <Badge tone={tone(state)} label={statusLabel(state)} />,
+          reason !== null && <Reason text={reason} />,
+          count?.requests.toLocaleString(),
+          ...(isTcp ? [] : [count?.errors.toLocaleString()]),
+          count?.open,
+        ]}
+      </ListTable>
       <p class="muted">The counters are reset when a load balancer restarts.</p>
-    </section>
+    </Card>
   );
 }
 
 function Names({ site: { certificates, names }, tone }: PartProps) {
   if (certificates.length + names.length === 0) return null;
   return (
-    <section class="card about" aria-labelledby="names">
-      <h2 id="names">DNS and certificates</h2>
+    <Card id="names" title="DNS and certificates" class="about">
       {names.length > 0 && (
-        <DataTable label="DNS" columns={dnsColumns}>
-          {names.map((one) => (
-            <Row
-              key={one.name}
-              cells={[
-                <b>{one.name}</b>,
-                <Badge
-                  tone={one.isRight ? tone('valid') : 'warn'}
-                  label={one.isRight ? 'OK' : 'Check DNS'}
-                />,
-                formatDnsStatus(one),
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="DNS" columns={dnsColumns} rows={names} by="name">
+          {(one) => [
+            <b>{one.name}</b>,
+            <Badge
+              tone={one.isRight ? tone('valid') : 'warn'}
+              label={one.isRight ? 'OK' : 'Check DNS'}
+            />,
+            formatDnsStatus(one),
+          ]}
+        </ListTable>
       )}
       {certificates.length > 0 && (
-        <DataTable label="Certificates" columns={certificateColumns}>
-          {certificates.map((row) => (
-            <Row
-              key={row.name}
-              cells={[
-                <b>{row.name}</b>,
-                <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
-                <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
-                row.kind === 'acme' && row.state !== 'valid' && (
-                  <ActionButton of={renew(row)}>Request now</ActionButton>
-                ),
-              ]}
-            />
-          ))}
-        </DataTable>
+        <ListTable label="Certificates" columns={certificateColumns} rows={certificates} by="name">
+          {(row) => [
+            <b>{row.name}</b>,
+            <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
+            <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
+            row.kind === 'acme' && row.state !== 'valid' && (
+              <ActionButton of={renew(row)}>Request now</ActionButton>
+            ),
+          ]}
+        </ListTable>
       )}
-    </section>
+    </Card>
   );
 }
 

@@ -3,7 +3,7 @@
  * storage. It uses disk space until an operator restores or discards it.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
+import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
@@ -14,13 +14,13 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 
 interface Found {
   readonly host: string;
-  readonly aside: NonNullable<StorageFact['asides']>[number];
+  readonly aside: ReportedQuarantine;
 }
 
 /** Maximum number of quarantined directories named per storage, largest first. */
 const namedMax = 3;
 
-/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` or `verify-problems.ts` reports is excluded. */
+/** Lists quarantined data, sorted by storage name. Data that `lost-writes.ts` or `problems.ts` reports is excluded. */
 export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   const view = node.envView();
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));

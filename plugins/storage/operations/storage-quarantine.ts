@@ -9,7 +9,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { findQuarantined, type QuarantinedData } from './find-quarantined.ts';
+import { findQuarantined } from './find-quarantined.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
@@ -18,6 +18,8 @@ import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
+import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = StorageParams<'storage restore'>;
 
@@ -32,7 +34,7 @@ export function quarantineOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-async function restore(tools: HostTools, { storage, name }: QuarantinedData): Promise<void> {
+async function restore(tools: HostTools, { storage, name }: ReportedQuarantine): Promise<void> {
   try {
     await tools.plugin(storageKey).restoreAside(storage, name);
   } catch (error) {
@@ -41,7 +43,7 @@ async function restore(tools: HostTools, { storage, name }: QuarantinedData): Pr
   }
 }
 
-function formatQuarantined({ path, name, atMs, bytes }: QuarantinedData): string {
+function formatQuarantined({ path, name, atMs, bytes }: ReportedQuarantine): string {
   const size = bytes === null ? 'size not measured yet' : formatBytes(bytes);
   const at = isoOf(atMs).slice(0, 16).replace('T', ' ');
   return `${name} of ${path} (quarantined at ${at} UTC, ${size})`;
@@ -66,10 +68,8 @@ async function runAction(
       : `permanently delete ${formatQuarantined(quarantined)} from ${host.name}; ${copies ?? 'this data may exist nowhere else'}`;
     return { ...answer, plan: [line] };
   }
-  if (host.id !== node.self.host) {
-    const call = { group: 'storage', command, params: { ...answer, here: true } };
-    return (await runOn(context, host, call)) as DiscardAnswer;
-  }
+  if (host.id !== node.self.host)
+    return await runOn(context, host, callOf(`storage/${command}`, { ...answer, here: true }));
   context.progress(`${isRestore ? 'restoring' : 'deleting'} ${quarantined.name}`);
   if (isRestore) await restore(tools, quarantined);
   else await tools.plugin(storageKey).removeAside(quarantined.path, quarantined.name);

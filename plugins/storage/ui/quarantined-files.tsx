@@ -1,14 +1,16 @@
 /** A dialog that browses quarantined data and downloads files from it. */
 import { useState } from 'preact/hooks';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import { call } from '../../../daemon/ui/data/api.ts';
-import { save } from '../../../daemon/ui/data/save.ts';
-import { size } from '../../../daemon/ui/data/size.ts';
+import { save, fromBase64 } from '../../../daemon/ui/data/bytes.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
 import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import type { FileChunk, FileEntry, FilesAnswer } from '../operations/storage-answers.ts';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import type { FileEntry } from '../operations/storage-answers.ts';
+import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { ListTable } from '../../../daemon/ui/parts/page.tsx';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */
@@ -23,7 +25,7 @@ export function QuarantinedFiles({ of, onClose }: Props) {
   const [directories, setDirectories] = useState<readonly string[]>([]);
   const [failure, setFailure] = useState<string | null>(null);
   const path = ['.', ...directories].join('/');
-  const { answer, problem } = useAnswer<FilesAnswer>('storage/files', { ...of, path });
+  const { answer, problem } = useAnswer('storage/files', { ...of, path });
   const download = (file: string): void => {
     setFailure(null);
     readFile({ ...of, path: `${path}/${file}` }).then(
@@ -36,28 +38,22 @@ export function QuarantinedFiles({ of, onClose }: Props) {
     <Dialog title={`Files in ${of.aside} on ${of.host}`} isWide onClose={onClose}>
       <div class="over-list">
         <code>{path}</code>
-        <button
-          type="button"
+        <Button
           disabled={directories.length === 0}
           onClick={() => setDirectories(directories.slice(0, -1))}
         >
           Parent directory
-        </button>
+        </Button>
       </div>
       <Problem text={failure ?? problem.value} />
-      <DataTable label="Quarantined files" columns={columns}>
-        {answer.value?.entries.map((entry) => (
-          <Row
-            key={entry.name}
-            cells={[
-              entry.target === undefined ? entry.name : `${entry.name} → ${entry.target}`,
-              entry.type === 'file' && size(entry.bytes),
-              <Clock of={entry.modifiedAt} />,
-              <EntryButton entry={entry} onOpen={open} onDownload={download} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+      <ListTable label="Quarantined files" columns={columns} rows={answer.value?.entries} by="name">
+        {(entry) => [
+          entry.target === undefined ? entry.name : `${entry.name} → ${entry.target}`,
+          entry.type === 'file' && size(entry.bytes),
+          <Clock of={entry.modifiedAt} />,
+          <EntryButton entry={entry} onOpen={open} onDownload={download} />,
+        ]}
+      </ListTable>
       <p class="muted">
         {answer.value?.isCut === true && 'The directory has more entries than are listed. '}
         To copy a directory or a large file, run <code>trellis storage cp</code>.
@@ -75,23 +71,20 @@ interface EntryButtonProps {
 function EntryButton({ entry: { name, type, bytes }, onOpen, onDownload }: EntryButtonProps) {
   if (type === 'directory')
     return (
-      <button type="button" aria-label={`Open ${name}`} onClick={() => onOpen(name)}>
+      <Button aria-label={`Open ${name}`} onClick={() => onOpen(name)}>
         Open
-      </button>
+      </Button>
     );
   if (type !== 'file' || bytes > downloadBytesMax) return null;
   return (
-    <button type="button" aria-label={`Download ${name}`} onClick={() => onDownload(name)}>
+    <Button aria-label={`Download ${name}`} onClick={() => onDownload(name)}>
       Download
-    </button>
+    </Button>
   );
 }
 
-async function readFile(params: object): Promise<Blob> {
+async function readFile(params: Params<'storage/cat'>): Promise<Blob> {
   const parts: Uint8Array<ArrayBuffer>[] = [];
-  const onData = (chunk: unknown): void => {
-    parts.push(Uint8Array.from(atob((chunk as FileChunk).bytes), (one) => one.charCodeAt(0)));
-  };
-  await call<unknown>('storage/cat', params, { onData });
+  await call('storage/cat', params, { onData: ({ bytes }) => void parts.push(fromBase64(bytes)) });
   return new Blob(parts);
 }

@@ -1,17 +1,17 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
-import type { SnapshotRow, SnapshotsAnswer } from '../operations/storage-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/answer.ts';
+import type { SnapshotRow } from '../operations/storage-answers.ts';
+import { useAnswer } from '../../../daemon/ui/data/requests.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/data-table.tsx';
-import { Problem } from '../../../daemon/ui/parts/problem.tsx';
-import { ActionButton } from '../../../daemon/ui/actions/action-button.tsx';
+import { DataTable, Row } from '../../../daemon/ui/parts/page.tsx';
+import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
 /** Shows the snapshots of a storage, and reloads them whenever the `refresh` key changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
-  const { answer, problem } = useAnswer<SnapshotsAnswer>('storage/snapshots', { name }, refresh);
+  const { answer, problem } = useAnswer('storage/snapshots', { name }, refresh);
   const { snapshots = [], unreachable = [] } = answer.value ?? {};
   const take: Action = {
     title: `Take a snapshot of ${name}`,

@@ -3,6 +3,7 @@ import type { HostId, NodeId } from '../../../crdt/ids.ts';
 import { StartupWait } from '../../../daemon/member/startup-wait.ts';
 import type { FactEntry, MemberInfo } from '../../../daemon/node-api.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 function world({ isStarted = true } = {}) {
   const clock = new ManualClock();
@@ -17,10 +18,10 @@ function world({ isStarted = true } = {}) {
   });
   const facts = new Map<string, unknown>();
   const state = { isGuardKnown: true, seen: 0, members: [member('own', { isSelf: true })] };
-  const entry = (owner: string, value: unknown): FactEntry => ({
+  const entry = (owner: string, value: unknown): FactEntry<never> => ({
     owner: owner as NodeId,
     topic: 'docker',
-    value,
+    value: value as never,
     ageMs: 0,
   });
   const sight = new StartupWait({
@@ -31,6 +32,7 @@ function world({ isStarted = true } = {}) {
       fact: (_topic, owner) => (facts.has(owner) ? entry(owner, facts.get(owner)) : null),
     },
     clock,
+    timers: new Timers(clock),
     isGuardKnown: () => state.isGuardKnown,
     onWaitOver: () => state.seen++,
   });

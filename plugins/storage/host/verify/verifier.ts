@@ -2,18 +2,24 @@
  * Verifies this host's replica of one storage, weekly and on request. A replica that differs is quarantined, because the
  * primary may be the damaged side. The host then has no replica until replication has copied all data again.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-import type { Verification } from '../../../../crdt/facts/storage-fact.ts';
+import { type Verification, verificationShape } from '../../../../crdt/facts/storage-fact.ts';
 import { oneAtATime } from '../../../shared/one-at-a-time.ts';
 import { reasonOf } from '../../../shared/reason.ts';
 import { SnapshotReplicator } from '../btrfs/replicator.ts';
 import type { StorageStream } from '../ports.ts';
 import type { Replicator, StorageParts } from '../replicator.ts';
 import type { Active } from '../storage-status.ts';
-import type { VerifyRequest } from '../wire.ts';
+import { type VerifyRequest, bytesPart, jsonPart } from '../wire.ts';
 import { compareReplica, type Comparison } from './compare.ts';
-import { serveManifest } from './primary.ts';
-import { readVerifyRecord, writeVerifyRecord, type VerifyRecord } from './record.ts';
+import { z } from 'zod';
+import { join } from 'node:path';
+import type { Parsed } from '../../../../crdt/shapes.ts';
+import { defineState, readState } from '../../../shared/state.ts';
+import { writeDurably } from '../../../shared/atomic-file.ts';
+import { workDirectory } from '../files.ts';
+import { deleteSubvolumes } from '../btrfs/commands.ts';
+import { CopyError, copyFailed } from '../copy-error.ts';
+import { writeManifest, type ScriptResult } from './manifest.ts';
 
 const hourMs = 3_600_000;
 const firstDelayMs = 24 * hourMs;
@@ -25,6 +31,23 @@ const fileCharsMax = 200;
 const pollMs = 200;
 /** How long a request waits for a repair whose transfers fail. Replication keeps trying afterward. */
 const failingMsMax = 60_000;
+
+const recordShape = verificationShape.extend({
+  /** The wall-clock time of the next verification. */
+  dueMs: z.number(),
+  /** The number of attempts that have failed in a row. */
+  failures: z.int().optional(),
+});
+type Stored = Parsed<typeof recordShape>;
+type VerifyRecord = { readonly [Field in keyof Stored]?: Stored[Field] | undefined };
+
+/** Stored next to the storage's state. It may belong to an earlier storage at the path. */
+const verifyState = defineState({
+  name: 'verify.json',
+  shape: z.object({ id: z.string(), record: recordShape }).nullable(),
+  empty: null,
+  ifDamaged: 'recompute',
+});
 
 export interface VerifyOptions {
   readonly signal: AbortSignal;
@@ -53,7 +76,8 @@ export class Verifier {
   constructor(parts: StorageParts, replicator: () => Replicator) {
     this.#parts = parts;
     this.#replicator = replicator;
-    this.#record = readVerifyRecord(parts.layout.path, parts.status.desired.id);
+    const stored = readState(verifyState, { stateDir: workDirectory(parts.layout.path) });
+    this.#record = stored?.id === parts.status.desired.id ? stored.record : null;
   }
 
   row(): Verification {
@@ -141,7 +165,7 @@ export class Verifier {
       failingMs = status.fault === null ? 0 : failingMs + pollMs;
       if (failingMs > failingMsMax) throw new Error(`${status.fault}`);
       onProgress(`copying the replica again: ${status.fault ?? status.progress ?? 'in progress'}`);
-      await delay(pollMs, null, { signal });
+      await this.#parts.context.timers.sleep(pollMs, signal);
     }
   }
 
@@ -158,7 +182,7 @@ export class Verifier {
       if (!isSame || status.state.role === 'active' || replicator !== this.#replicator())
         moved.abort(new Error('the storage has moved or was converted'));
     };
-    const timer = setInterval(cancelIfMoved, pollMs);
+    const stopWatching = context.timers.every(pollMs, cancelIfMoved);
     try {
       const found = await compareReplica(this.#parts, replicator, { ...options, active, signal });
       await alone(async () => {
@@ -170,7 +194,7 @@ export class Verifier {
       });
       return found;
     } finally {
-      clearInterval(timer);
+      stopWatching();
     }
   }
 
@@ -209,13 +233,45 @@ export class Verifier {
   }
 
   /** Never rejects. If the record cannot be written, the verification is repeated after a restart. */
-  async #save(changes: Partial<VerifyRecord>, waitMs: number): Promise<void> {
+  async #save(changes: VerifyRecord, waitMs: number): Promise<void> {
     const { status, layout, context } = this.#parts;
     this.#record = { ...this.#record, ...changes, dueMs: context.clock.wallMs() + waitMs };
     try {
-      await writeVerifyRecord(layout.path, status.desired.id, this.#record);
+      const text = JSON.stringify({ v: 1, id: status.desired.id, record: this.#record });
+      await writeDurably(join(workDirectory(layout.path), verifyState.name), `${text}\n`);
     } catch (error) {
       context.log.warn('storage.verification-not-saved', { reason: reasonOf(error) });
     }
   }
+}
+
+/**
+ * On the primary: sends the manifest of the version that a standby has. With rsync, the primary has only its live
+ * files. The final message then has the standby's version only if nothing was written since that version.
+ */
+async function serveManifest(
+  { status, layout, alone, stopped }: StorageParts,
+  replicator: Replicator,
+  request: VerifyRequest,
+  stream: StorageStream,
+): Promise<void> {
+  if (status.activeEpoch !== request.epoch || replicator.method !== request.method)
+    throw new CopyError('STORAGE_NOT_ACTIVE', 'the storage has moved or was converted');
+  if (status.fault !== null) throw copyFailed(status.fault);
+  const signal = AbortSignal.any([stream.ended, stopped]);
+  const send = (directory: string): Promise<ScriptResult> =>
+    writeManifest(directory, (chunk) => stream.send(bytesPart(chunk)), signal);
+  if (replicator instanceof SnapshotReplicator) {
+    const view = await alone(() => replicator.openView(request.snapshot));
+    try {
+      return await stream.send(jsonPart({ ...(await send(view)), version: request.version }));
+    } finally {
+      await deleteSubvolumes([view]);
+    }
+  }
+  const result = await send(layout.path);
+  await alone(() => replicator.poll(true));
+  const isUnchanged =
+    status.activeEpoch === request.epoch && status.state.version === request.version;
+  await stream.send(jsonPart({ ...result, version: isUnchanged ? request.version : null }));
 }

@@ -1,0 +1,185 @@
+/** Form controls, and dialogs that contain a form. */
+import type { Signal } from '@preact/signals';
+import { useId } from 'preact/hooks';
+import { confirmAction, type Action } from '../actions/action.ts';
+import { Dialog, type DialogProps } from './dialog.tsx';
+import type { ComponentChildren } from 'preact';
+
+/** Returns the attributes that keep a text field and a signal in sync. */
+export function bound(text: Signal<string>) {
+  const onInput = (event: { readonly currentTarget: HTMLInputElement }): void =>
+    void (text.value = event.currentTarget.value);
+  return { value: text, onInput };
+}
+
+/** Returns the trimmed text of a field, or undefined to omit the parameter if the field is empty. */
+export function optional(text: Signal<string>): string | undefined {
+  return text.value.trim() || undefined;
+}
+
+/** Returns the items of a field, which spaces or commas separate. */
+export function wordsOf(text: Signal<string>): string[] {
+  return text.value.split(/[\s,]+/).filter(Boolean);
+}
+
+/** Returns a submit handler that runs `work` instead of loading another page. */
+export function submitting(work: () => unknown): (event: Event) => void {
+  return (event) => {
+    event.preventDefault();
+    void work();
+  };
+}
+
+interface FieldProps {
+  readonly label: string;
+  readonly text: Signal<string>;
+  readonly fault?: string | undefined;
+  readonly hint?: string;
+  readonly placeholder?: string;
+  /** Suggested values. The user can also enter any other value. */
+  readonly choices?: readonly string[];
+  /** If set, the field is a text area with this many rows. */
+  readonly rows?: number;
+  readonly isCode?: boolean;
+  readonly isPassword?: boolean;
+  /** Identifies the field to the form's paste handler. */
+  readonly name?: string;
+}
+
+export function Field(props: FieldProps) {
+  const { label, text, fault, hint, placeholder = '', choices = [], rows } = props;
+  const id = useId();
+  const shared = {
+    value: text,
+    placeholder,
+    spellcheck: false,
+    autocapitalize: 'none' as const,
+    autocomplete: 'off' as const,
+    class: props.isCode === true ? 'mono' : '',
+    'data-field': props.name,
+    'aria-invalid': fault !== undefined,
+    'aria-describedby': `${id}-more`,
+    onInput: (event: Event) => (text.value = (event.currentTarget as HTMLInputElement).value),
+  };
+  return (
+    <div class="field">
+      <label>
+        {label}
+        {rows === undefined ? (
+          <input
+            {...shared}
+            {...(choices.length > 0
+              ? { type: 'text', list: `${id}-choices` }
+              : props.isPassword === true
+                ? { type: 'password' }
+                : { type: 'text' })}
+          />
+        ) : (
+          <textarea {...shared} rows={rows} />
+        )}
+      </label>
+      <small id={`${id}-more`} class={fault === undefined ? 'muted' : 'fault'}>
+        {fault ?? hint}
+      </small>
+      {choices.length > 0 && (
+        <datalist id={`${id}-choices`}>
+          {choices.map((choice) => (
+            <option key={choice} value={choice} />
+          ))}
+        </datalist>
+      )}
+    </div>
+  );
+}
+
+interface CheckProps {
+  readonly word: ComponentChildren;
+  readonly isOn: boolean;
+  readonly onChange: (isOn: boolean) => void;
+}
+
+export function Check({ word, isOn, onChange }: CheckProps) {
+  return (
+    <label class="check">
+      <input
+        type="checkbox"
+        checked={isOn}
+        onChange={(event) => onChange(event.currentTarget.checked)}
+      />
+      {word}
+    </label>
+  );
+}
+
+/** A checkbox that keeps its state in a signal. */
+export function Switch({ word, isOn }: { word: ComponentChildren; isOn: Signal<boolean> }) {
+  return <Check word={word} isOn={isOn.value} onChange={(next) => (isOn.value = next)} />;
+}
+
+interface SelectProps<Value> {
+  /** The accessible name, if there is no surrounding label. */
+  readonly label?: string;
+  readonly value: Value;
+  /** The options, each a value or a pair of value and label. */
+  readonly choices: readonly (Value | readonly [Value, string])[];
+  readonly onChange: (value: Value) => void;
+}
+
+export function Select<Value extends string>(props: SelectProps<Value>) {
+  const { label, value, choices, onChange } = props;
+  return (
+    <select
+      aria-label={label}
+      value={value}
+      onChange={(event) => onChange(event.currentTarget.value as Value)}
+    >
+      {choices.map((one) =>
+        typeof one === 'string' ? (
+          <option key={one}>{one}</option>
+        ) : (
+          <option key={one[0]} value={one[0]}>
+            {one[1]}
+          </option>
+        ),
+      )}
+    </select>
+  );
+}
+
+interface FormDialogProps extends DialogProps {
+  /** The label of the submit button. */
+  readonly word?: string;
+  readonly disabled?: boolean;
+  readonly onSubmit: () => unknown;
+}
+
+export function FormDialog(props: FormDialogProps) {
+  const { word = 'Show plan', disabled, onSubmit, children, ...dialog } = props;
+  return (
+    <Dialog {...dialog}>
+      <form onSubmit={submitting(onSubmit)}>
+        {children}
+        <div class="buttons">
+          <button type="submit" class="main" disabled={disabled}>
+            {word}
+          </button>
+        </div>
+      </form>
+    </Dialog>
+  );
+}
+
+interface ActionFormProps extends Omit<FormDialogProps, 'title' | 'onSubmit'> {
+  readonly action: Action;
+  readonly title?: string;
+}
+
+/** Collects the parameters of an action, and then shows its plan. By default, no parameter may be an empty text. */
+export function ActionForm({ action, ...form }: ActionFormProps) {
+  const submit = (): void => {
+    form.onClose();
+    confirmAction(action);
+  };
+  const disabled = Object.values(action.params).includes('');
+  return <FormDialog title={action.title} disabled={disabled} onSubmit={submit} {...form} />;
+}
