@@ -78,7 +78,7 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 }
 
 /** Creates the cluster, and waits until every project has its first write on all of its hosts. */
-async function deploy(run: Run): Promise<void> {
+export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
   if (state.setup.extras.length > 0 && !state.canJump)
     throw new Violation('Setup', `only simulated hosts have ${state.setup.extras.join(' and ')}`);

@@ -5,7 +5,7 @@ import { composePath, filesOf } from './projects.ts';
 import { hostsOf, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
-const passphrasePath = '/root/passphrase';
+export const passphrasePath = '/root/passphrase';
 const passphrase = 'vk7qa-m2xdw-9hrtz-c4bne';
 const setupMsMax = 120_000;
 

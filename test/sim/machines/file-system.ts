@@ -14,6 +14,8 @@ export class Inode {
   readonly entries = new Map<string, Inode>();
   /** A file's content or a link's target. */
   data: Buffer = empty;
+  /** Whether reading fails, as on a bad sector, until the file is emptied or replaced. */
+  isUnreadable = false;
   mode: number;
   uid = 0;
   gid = 0;
@@ -96,6 +98,7 @@ export class FileSystem {
     if (inode.kind === 'directory') throw systemError('EISDIR', 'is a directory');
     if (data.length > inode.data.length) this.#assertSpace(inode);
     inode.data = data;
+    if (data.length === 0) inode.isUnreadable = false;
     this.#touch(inode);
   }
 

@@ -23,6 +23,8 @@ export class Machine {
   readonly listeners = new Map<string, SimServer>();
   /** Creates further files at every boot. */
   readonly onBoot = new Set<(machine: Machine) => void>();
+  /** The error with which the last daemon exited. */
+  daemonFailure: string | null = null;
   isOn = false;
   bootId = '';
   #bootedMs = 0;

@@ -26,6 +26,7 @@ const partial: Readonly<Record<string, string>> = {
   'node:crypto': 'crypto.ts',
   '@libp2p/crypto/keys': 'libp2p-keys.ts',
   'bootstrap/bundle-source.ts': 'bundle-source.ts',
+  'crdt/facts/tunnel-fact.ts': 'tunnel-fact.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/crypto.ts': 'signatures.ts',
   'daemon/guard/memory/volatile-store.ts': 'volatile-store.ts',

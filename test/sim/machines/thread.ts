@@ -33,6 +33,24 @@ export interface StepOutput {
   readonly text: string;
 }
 
+export interface DamageJob {
+  readonly layout: Sequence['setup']['layout'];
+  readonly host: string;
+  /** Without it, the host is only rebooted. */
+  readonly damage?: {
+    readonly path: string;
+    readonly kind: 'truncated' | 'corrupt' | 'unreadable';
+  };
+}
+
+export interface DamageResult {
+  /** The host's state files before the damage. */
+  readonly paths: readonly string[];
+  readonly outcome: 'recovered' | 'reported' | 'refused' | 'failed';
+  /** The findings, the refusal or the failed check. */
+  readonly details: string;
+}
+
 export class SimulatorThread {
   readonly #worker = new Worker(new URL('worker.ts', import.meta.url), {
     env: { PATH: '/usr/bin' },
@@ -51,6 +69,12 @@ export class SimulatorThread {
     this.#worker.postMessage(script);
     const [outputs] = (await once(this.#worker, 'message')) as [readonly StepOutput[]];
     return outputs;
+  }
+
+  async runDamage(job: DamageJob): Promise<DamageResult> {
+    this.#worker.postMessage(job);
+    const [result] = (await once(this.#worker, 'message')) as [DamageResult];
+    return result;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { makeStyle, type Terminal } from '../../../daemon/cli/terminal.ts';
 import { Daemon } from '../../../daemon/daemon.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
 import { Clocks } from '../../../daemon/guard/clocks.ts';
 import { Gates } from '../../../daemon/guard/gates/gates.ts';
 import { Guard } from '../../../daemon/guard/guard.ts';
@@ -49,8 +50,10 @@ export async function restartGuard(caller: SimProcess): Promise<void> {
 export function startDaemon(machine: Machine): void {
   if (machine.process('daemon') !== undefined) return;
   const process = processOf(machine, 'daemon');
+  machine.daemonFailure = null;
   let daemon: Daemon | undefined;
   const fail = (error: unknown): void => {
+    machine.daemonFailure = reasonOf(error);
     logOf(process).error('daemon.failed', { error });
     process.exit();
   };

@@ -4,7 +4,7 @@ import { setFlagsFromString } from 'node:v8';
 import { parentPort } from 'node:worker_threads';
 import { replaceGlobals } from './globals.ts';
 import { preloadModules, replaceModules } from './module-hooks.ts';
-import type { Job, Script } from './thread.ts';
+import type { DamageJob, Job, Script } from './thread.ts';
 
 // Most of the product's code runs too rarely to be optimized, so keep it compiled.
 setFlagsFromString('--always-sparkplug');
@@ -13,13 +13,14 @@ enableCompileCache();
 replaceModules();
 replaceGlobals();
 const { runJob } = await import('./run-job.ts');
+const { runDamage } = await import('./run-damage.ts');
 const { runScript } = await import('./run-script.ts');
 // `programs.ts` imports it on demand.
 await import('./provider.ts');
 await preloadModules();
 flushCompileCache();
 
-parentPort?.on('message', (job: Job | Script) => {
-  const running = 'steps' in job ? runScript(job) : runJob(job);
+parentPort?.on('message', (job: Job | Script | DamageJob) => {
+  const running = 'steps' in job ? runScript(job) : 'layout' in job ? runDamage(job) : runJob(job);
   void running.then((result) => parentPort?.postMessage(result));
 });

@@ -53,6 +53,12 @@ function inodeOf(path: Path | number): Inode {
   return typeof path === 'number' ? opened(path).inode : files().get(nameOf(path));
 }
 
+function contentOf({ data, kind, isUnreadable }: Inode): Buffer {
+  if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
+  if (isUnreadable) throw systemError('EIO', 'i/o error, read');
+  return data;
+}
+
 class Entry {
   readonly #kind: Inode['kind'];
 
@@ -135,8 +141,7 @@ export function accessSync(path: Path): void {
 export function readFileSync(path: Path | number, options?: Encoding): string | Buffer {
   const encoding = typeof options === 'string' ? options : options?.encoding;
   if (isInstalled(path)) return real.readFileSync(path, { encoding: encoding ?? null });
-  const { data, kind } = inodeOf(path);
-  if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
+  const data = contentOf(inodeOf(path));
   return encoding == null ? Buffer.from(data) : data.toString(encoding);
 }
 
@@ -198,7 +203,7 @@ export function readSync(
 ): number {
   const file = opened(descriptor);
   const start = position ?? file.position;
-  const bytes = file.inode.data.subarray(start, start + length);
+  const bytes = contentOf(file.inode).subarray(start, start + length);
   buffer.set(bytes, offset);
   if (position === null) file.position += bytes.length;
   return bytes.length;
