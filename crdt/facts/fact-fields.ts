@@ -1,4 +1,4 @@
-/** Lenient parsers for the fields of the status that hosts publish. They fall back to defaults and never throw. */
+/** Lenient parsers for single untrusted values. They fall back to defaults and never throw. */
 
 export function fieldsOf(value: unknown): Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {};
@@ -10,10 +10,6 @@ export function textOr(value: unknown, other = ''): string {
 
 export function numberOr(value: unknown, other = 0): number {
   return typeof value === 'number' && Number.isFinite(value) ? value : other;
-}
-
-export function enumOr<T extends string>(value: unknown, words: readonly T[], other: T): T {
-  return words.includes(value as T) ? (value as T) : other;
 }
 
 /**

@@ -1,7 +1,7 @@
 /** The general status that a host publishes: its addresses, readiness and version. It is small and rarely changes. */
 import { isAddress } from './fact-fields.ts';
 import { levelOf } from '../levels.ts';
-import { defineFact, type FactOf, readFact } from './topic.ts';
+import { defineFact, type FactOf } from './topic.ts';
 import { parsedBy, textOrEmpty, listOf, flagOrFalse, optional, textOrNull } from '../shapes.ts';
 import { z } from 'zod';
 
@@ -38,8 +38,6 @@ export const hostTopic = defineFact(
 );
 
 export type HostFact = FactOf<typeof hostTopic>;
-
-export const readHostFact = (value: unknown): HostFact | null => readFact(hostTopic, value);
 
 /** Whether two daemons share a network stack, so that their traffic never leaves the machine. */
 export function sharesMachine(a: HostFact | undefined, b: HostFact | undefined): boolean {

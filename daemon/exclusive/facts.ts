@@ -12,7 +12,7 @@ import type { ChosenConfig, LeaseName } from '../lease/model.ts';
 import { runsWithoutLease, isHeld } from '../plan/leases/holders.ts';
 import { z } from 'zod';
 import { listOf, optional, parsedBy, flagOrFalse, textOrNull } from '../../crdt/shapes.ts';
-import { type FactOf, defineFact, readFact } from '../../crdt/facts/topic.ts';
+import { type FactOf, defineFact } from '../../crdt/facts/topic.ts';
 
 const count = z.int().nonnegative();
 const leaseName = z.string().max(leaseLimits.nameCharsMax);
@@ -160,8 +160,6 @@ function shortened(why: string): string {
  */
 const unfitMax = 512;
 const grantedMax = 1024;
-
-export const readLeaseFact = (value: unknown): LeaseFact | null => readFact(leaseTopic, value);
 
 /**
  * Returns a function that tells whether a host is able to acquire a lease, according to the status that the host last

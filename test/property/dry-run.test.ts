@@ -135,7 +135,7 @@ class Cluster {
       if (runs && (this.#uses.get(index) ?? 0) < Math.max(1, newest))
         this.#uses.set(index, newest + 1);
       const use = this.#uses.get(index) ?? 0;
-      node.publishFact(storageTopic, factOf({ name: 'docs', id: docs.id }, use));
+      node.publishFact<unknown>(storageTopic, factOf({ name: 'docs', id: docs.id }, use));
     }
     this.world.run({ forMs: 500 });
   }

@@ -271,7 +271,7 @@ describe("the guard's desired state", () => {
   test('treats a lease as failing on a host if any of its services has failed there', () => {
     const saying = (...states: readonly string[]) => ({
       name: 'h2',
-      docker: { instances: states.map((state) => ({ lease: db, state })) },
+      docker: { instances: states.map((state) => ({ lease: db, state })) } as never,
     });
     expect(failsWith(db, saying('created', 'failed'))).toBe(true);
     // A host that is still pulling the image may yet succeed.

@@ -13,7 +13,7 @@ const outlook = {
   candidates: { hosts: [h1, h2, h3], passedOver: [], leaving: null },
 } as unknown as LeaseEvaluation;
 
-const docker = (state: InstanceFact['state'], more: Partial<InstanceFact> = {}): unknown =>
+const docker = (state: InstanceFact['state'], more: Partial<InstanceFact> = {}): InstancesFact =>
   ({
     v: 1,
     instances: [
@@ -33,7 +33,7 @@ const docker = (state: InstanceFact['state'], more: Partial<InstanceFact> = {}):
 /** Returns the reason why h3 defers the lease, given the 'docker' fact of each host that could start it. */
 function turnOf(
   turns: FirstPlacement,
-  reported: ReadonlyMap<HostId, unknown>,
+  reported: ReadonlyMap<HostId, InstancesFact | undefined>,
   nowMs: number,
   more: Partial<FirstPlacementInput> = {},
 ): string | null {
@@ -66,7 +66,7 @@ describe('a lease that has never been held', () => {
 
   test('goes to the best available host, and the others wait while it prepares', () => {
     const turns = new FirstPlacement();
-    const reported = new Map<HostId, unknown>([
+    const reported = new Map<HostId, InstancesFact | undefined>([
       [h1, docker('pulling')],
       [h2, docker('created')],
     ]);
@@ -97,7 +97,7 @@ describe('a lease that has never been held', () => {
 
   test('goes to the host that has the files from before the service became exclusive', () => {
     const placements = [{ service, host: h2 }];
-    const reported = new Map<HostId, unknown>([
+    const reported = new Map<HostId, InstancesFact | undefined>([
       [h1, docker('created')],
       [h2, docker('running', { lease: null })],
     ]);
@@ -114,7 +114,7 @@ describe('a lease that has never been held', () => {
     );
     expect(turnOf(turns, reported, 40_000, { placements })).toBeNull();
     // The wait is shorter for a host that does not report the service at all.
-    const silent = new Map<HostId, unknown>([[h2, undefined]]);
+    const silent = new Map<HostId, InstancesFact | undefined>([[h2, undefined]]);
     expect(turnOf(new FirstPlacement(), silent, 0, { placements })).toBe(
       'h2 is the preferred host and is preparing to start it',
     );
@@ -126,7 +126,7 @@ describe('a lease that has never been held', () => {
   test('goes to the host with the files even if the old instance is slow to stop', () => {
     const placements = [{ service, host: h2 }];
     const turns = new FirstPlacement();
-    const turnAt = (fact: unknown, nowMs: number) =>
+    const turnAt = (fact: InstancesFact | undefined, nowMs: number) =>
       turnOf(turns, new Map([[h2, fact]]), nowMs, { placements });
     const h2First = 'h2 is the preferred host and is preparing to start it';
     expect(turnAt(docker('running', { lease: null }), 0)).toBe(h2First);

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { Standbys } from '../../../daemon/exclusive/standbys.ts';
-import type { StandbyInput } from '../../../daemon/exclusive/standbys.ts';
+import { Standbys, type StandbyInput } from '../../../daemon/exclusive/standbys.ts';
 
 const [h1, h2] = ['1', '2'].map((digit) => digit.repeat(32)) as [HostId, HostId];
 const [db, app] = ['00000000000000aa', '00000000000000bb'] as [ObjectId, ObjectId];
@@ -34,7 +33,7 @@ function seen(
     subjects: [{ lease, services }] as unknown as StandbyInput['subjects'],
     holders: new Map([[lease, { host: h1 }]]),
     deferredToOthers: new Map(),
-    rival: (id) => (id === h1 ? { name: 'h1', docker: { instances }, isOnPlan } : null),
+    rival: (id) => (id === h1 ? { name: 'h1', docker: { instances } as never, isOnPlan } : null),
     ...rest,
   };
 }

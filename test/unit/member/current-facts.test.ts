@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { factAsker, type FactPeer } from '../../../daemon/member/current-facts.ts';
 import { silentLog } from '../../../daemon/logger.ts';
 import { FakeNode } from '../operations/fake-node.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 
 test("an older host's gossip counts only if it responds, and has not restarted since", async () => {
   const node = new FakeNode(['h1', 'h2']);
@@ -24,9 +25,9 @@ test("an older host's gossip counts only if it responds, and has not restarted s
 
   publish('host', 1);
   publish('storage', 1);
-  expect(await ask(host, 'storage')).toEqual({ value: {}, isLeaving: false });
+  expect(await ask(host, storageTopic)).toEqual({ value: {}, isLeaving: false });
   publish('host', 2);
-  expect(await ask(host, 'storage')).toEqual({ value: null, isLeaving: false });
+  expect(await ask(host, storageTopic)).toEqual({ value: null, isLeaving: false });
   isUp = false;
-  expect(await ask(host, 'storage')).toBeNull();
+  expect(await ask(host, storageTopic)).toBeNull();
 });

@@ -1,7 +1,6 @@
 /** Tests that the join progress seen by either of two members is shown by both. */
 import { beforeAll, beforeEach, expect, test } from 'vitest';
-import { hex } from '../../../crdt/ids.ts';
-import type { HostId, NodeId } from '../../../crdt/ids.ts';
+import { hex, type HostId, type NodeId } from '../../../crdt/ids.ts';
 import { consentBytes } from '../../../crdt/records.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
@@ -11,8 +10,8 @@ import type { Clock } from '../../../daemon/ports.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';
 import { JoinProgress, progressTopic } from '../../../daemon/trust/join-progress.ts';
 import type { Admission } from '../../../daemon/trust/join-server.ts';
-import { newCluster, newHost } from './cluster.ts';
-import type { TestCluster, TestHost } from './cluster.ts';
+import { newCluster, newHost, type TestCluster, type TestHost } from './cluster.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 let cluster: TestCluster;
 let nowMs: number;
@@ -68,7 +67,11 @@ function shown(invite: string): readonly InvitedHost[] {
     allHosts: () => [],
     formerHosts: () => [],
     facts: (topic: string) =>
-      topic === progressTopic ? [...facts.values()].map((value) => ({ value })) : [],
+      topic === progressTopic
+        ? [...facts.values()]
+            .flatMap((body) => readFact(progressTopic, body) ?? [])
+            .map((value) => ({ value }))
+        : [],
     fact: (_: string, node: NodeId) =>
       ready.has(node) ? { value: { advertise: '10.0.0.7', isReady: true } } : null,
   } as unknown as NodeApi;
