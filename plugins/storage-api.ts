@@ -58,7 +58,6 @@ export interface StorageDriver {
    * services that use the storage without a lease.
    */
   diskStates(): Readonly<Record<string, BackingDiskState>>;
-  grounds(): Readonly<Record<string, BackingDiskState>>;
   /**
    * Asks which data other hosts have, just before this host leaves the cluster and can no longer reach them. `purge`
    * relies on this. Never rejects.

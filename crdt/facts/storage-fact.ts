@@ -4,7 +4,7 @@ import type { HostId, ObjectId } from '../ids.ts';
 import { storageMax } from '../kinds/storage.ts';
 import { listOf, optional, orNull, recordOf, textAs, type Parsed } from '../shapes.ts';
 import { flagOrFalse, numberOrNull, numberOrZero, textOrEmpty, textOrNull } from '../shapes.ts';
-import { defineFact, readFact, type FactOf } from './topic.ts';
+import { defineFact, type FactOf } from './topic.ts';
 
 /** The maximum number of earlier versions kept in a storage's history. */
 export const storagePastMax = 16;
@@ -179,5 +179,3 @@ export interface ConfirmedCopy {
   readonly host: HostId;
   readonly ageMs: number;
 }
-
-export const readStorageFact = (value: unknown) => readFact(storageTopic, value);

@@ -24,7 +24,7 @@ export interface StorageEpochsOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'facts' | 'publishFact' | 'leaseGrants'>;
   readonly dir: string;
   readonly log: Log;
-  readonly reportDamage?: StatePlace['reportDamage'];
+  readonly reportDamage: Required<StatePlace>['reportDamage'];
 }
 
 const counters = z.record(z.string(), z.int());
@@ -47,11 +47,7 @@ export class StorageEpochs {
 
   constructor(options: StorageEpochsOptions) {
     this.#options = options;
-    const {
-      dir: stateDir,
-      log,
-      reportDamage = (file) => log.error('state.damaged', { file }),
-    } = options;
+    const { dir: stateDir, reportDamage } = options;
     this.#file = new LatestFile(join(stateDir, epochsState.name));
     this.#merge(readState(epochsState, { stateDir, reportDamage }));
     // Publish at once, or a command could take storage for unused while the daemon is starting.

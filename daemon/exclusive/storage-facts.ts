@@ -90,10 +90,11 @@ export function highestEpochs(
   node: Pick<NodeApi, 'env' | 'leaseGrants'>,
 ): (storage: string) => number {
   const grants = node.leaseGrants();
-  return (storage) => {
-    const lease = leaseNameOf(node.env, { kind: 'storage', id: storage as ObjectId });
-    return grants?.get(lease)?.epoch ?? Infinity;
-  };
+  return (storage) => grants?.get(storageLease(node.env, storage))?.epoch ?? Infinity;
+}
+
+export function storageLease(env: string, id: string): string {
+  return leaseNameOf(env, { kind: 'storage', id: id as ObjectId });
 }
 
 export function storageFilesOf(

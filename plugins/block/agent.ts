@@ -7,7 +7,6 @@ import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import { resolveProfile } from '../../daemon/lease/profiles.ts';
 import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
-import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginContext } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -33,6 +32,7 @@ import { linkTargets } from '../../crdt/levels.ts';
 import { readState } from '../shared/state.ts';
 import type { Symptom } from '../../daemon/health/problem.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
+import { storageLease } from '../../daemon/exclusive/storage-facts.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */
@@ -83,7 +83,7 @@ export class BlockAgent implements LeasedStorage {
   async activate(id: ObjectId, epoch: number): Promise<void> {
     const { leases, member, timers } = this.#context;
     const storage = this.#storage(id)!;
-    const lease = leaseNameOf(member.node.env, { kind: 'storage', id });
+    const lease = storageLease(member.node.env, id);
     const confirmMs = resolveProfile(storage.lease?.profile ?? 'fast').exclusionMs + takeoverMs;
     if (this.#users.get(id)?.use.epoch !== epoch) this.#end(id);
     if (!this.#users.has(id))
@@ -106,9 +106,7 @@ export class BlockAgent implements LeasedStorage {
     const { leases, member } = this.#context;
     if (leases.link.status() === null) return;
     const isHeld = (id: string): boolean =>
-      leases.link
-        .gates()
-        .has(leaseNameOf(member.node.env, { kind: 'storage', id: id as ObjectId }));
+      leases.link.gates().has(storageLease(member.node.env, id));
     for (const id of this.#users.keys()) if (!isHeld(id)) this.#end(id);
     // A lease may also have ended while the daemon was stopped.
     for (const id of existsSync(this.#runDir) ? readdirSync(this.#runDir) : []) {
@@ -190,7 +188,9 @@ export class BlockAgent implements LeasedStorage {
       this.faults = [];
     } catch (error) {
       const text = `the root volume is not repaired or grown, because ${reasonOf(error)}`;
-      this.faults = [{ subject: rootVolumeFile, text, todo: 'then check `trellis pool ls`' }];
+      this.faults = [
+        { subject: rootVolumeFile, text, todo: 'check `trellis pool ls` after the reboot' },
+      ];
     }
     this.ended();
     const status = await this.pools.step();

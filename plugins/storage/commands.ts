@@ -1,6 +1,6 @@
 /** Commands for managing storage. */
 import { command, section, typed } from '../../daemon/cli/command.ts';
-import { dryRunFlag, editFlags, reads, verboseFlag } from '../../daemon/cli/flags.ts';
+import { dryRunFlag, editFlags, reads, verboseFlag, mutation } from '../../daemon/cli/flags.ts';
 import type { Run } from '../../daemon/cli/spec.ts';
 import { edited } from '../../daemon/cli/views/edits.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
@@ -34,12 +34,7 @@ import type {
 import { quarantineCommands } from './quarantine/commands.ts';
 
 /** The timeout is long because services may have a long stop grace period, and storage may have millions of files. */
-const changesData = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
-  timeLimitMs: 3_600_000,
-} as const;
+const changesData = { ...mutation('operator'), timeLimitMs: 3_600_000 } as const;
 
 const quarantineFlags = [quarantineHostFlag, dryRunFlag, hereParam] as const;
 

@@ -1,19 +1,15 @@
 /** Runs storage replication on each host, and snapshots storage before its containers are updated. */
-import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import { servicesAffecting, updateLabel } from '../../daemon/plan/rollout/migrations.ts';
 import { imageOf, rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PlannedImages } from './host/btrfs/images.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
-import type { ObjectId } from '../../crdt/ids.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';
-import { copySetPorts, heldAgoBy, pauseBy, storagePorts } from './operations/connect.ts';
+import { storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
-import { storageTopic } from '../../crdt/facts/storage-fact.ts';
-import { askOtherHosts } from '../../daemon/operations/data/copy-survey.ts';
 
 function plannedImages(storage: string, inputs: PlanInputs | undefined): PlannedImages {
   if (inputs === undefined) return { images: new Map(), label: '' };
@@ -30,24 +26,9 @@ function plannedImages(storage: string, inputs: PlanInputs | undefined): Planned
 export default definePlugin({
   operations: storageOperations,
   host: (host) => {
-    const { member, leases } = host;
-    const { node } = member;
-    const leaseOf = (id: ObjectId) => leaseNameOf(node.env, { kind: 'storage', id });
-    const ports = storagePorts(member, {
-      reserved: [host.store.stateDir, host.runDir],
-      askOthers: async () => {
-        const sources = { node, askFact: host.askFact };
-        const statuses = await askOtherHosts(sources, { id: node.self.host }, storageTopic);
-        return statuses.flatMap(({ value }) => value ?? []);
-      },
-      pause: pauseBy(leases.link, node.env, host),
-      heldAgoMs: heldAgoBy(leases.link, node.env, node.self.host),
-      ...copySetPorts(leases.link, node, host.log),
-      restart: (id) => leases.workload.restart(leaseOf(id)),
-      whileStopped: (id, work) => leases.workload.whileStopped(leaseOf(id), work),
-    });
+    const { node } = host.member;
     return {
-      plugin: storagePlugin(ports),
+      plugin: storagePlugin(storagePorts(host)),
       startsBeforeDocker: true,
       ignoredFields: ['routes', 'siteNames'],
       wrap: (running, { plugin }) =>

@@ -4,14 +4,22 @@ import type { Storage } from '../../crdt/objects.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { reportsOn } from '../../daemon/operations/data/replicas.ts';
 import { storageFilesOf, storageFactOf } from '../../daemon/exclusive/storage-facts.ts';
-import { leaseNameOf } from '../../daemon/plan/leases/leases.ts';
 import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
 import { instanceRows } from '../../daemon/operations/hosts/host-rows.ts';
+import { projectsDir } from '../../crdt/compose/project-name.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import type { ObjectId } from '../../crdt/ids.ts';
+import type { SpecOf } from '../../crdt/kinds/kinds.ts';
+import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
+import type { StorageSpec } from '../../crdt/kinds/storage.ts';
+import { awaitingRestore } from '../../crdt/restored-storage.ts';
+import { rememberedNumbers, storageLease } from '../../daemon/exclusive/storage-facts.ts';
 
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';
@@ -25,7 +33,7 @@ export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replac
  */
 export function primariesOf(node: NodeApi, storage: Storage): readonly HostView[] {
   const reports = reportsOn(node, storage).filter(({ host }) => host.liveness === 'alive');
-  const lease = leaseNameOf(node.env, { kind: 'storage', id: storage.id });
+  const lease = storageLease(node.env, storage.id);
   const holder = node.leaseHolders().get(lease)?.host;
   const newest = Math.max(1, storage.begin?.use ?? 0, storageFilesOf(node, [storage])[0]?.use ?? 0);
   const found = reports.filter(({ host, row }) => {
@@ -56,9 +64,6 @@ export function failoverLagMsMax(storage: Pick<Storage, 'intervalMs'>): number {
 }
 
 export function assertMayInitialize(node: NodeApi, storage: Storage, host: HostView): void {
-  const refuse = (reason: string, todo: string): never => {
-    throw new ClusterError('CONFLICT', { reason, todo });
-  };
   const { name, role } = storage;
   if (storage.isShared === true)
     refuse(
@@ -109,4 +114,23 @@ export function usersOf(node: NodeApi, { name }: Storage): readonly string[] {
     .filter((one) => one.follows === name && (one.isEnabled || running.has(one.name)))
     .map((one) => one.name)
     .toSorted();
+}
+
+/** Defines a storage that waits for its data, so that no service starts on it if filling it fails. */
+export function awaitingStorage(node: NodeApi, name: string, role: string): StorageSpec {
+  // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
+  const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
+  const [path, begin] = [`${projectsDir}/${name}`, { ...awaitingRestore, use }];
+  return { name, source: commandSource, role, path, driver: 'local', isExclusive: true, begin };
+}
+
+export function creationPuts<Kind extends 'storage' | 'service' | 'repository'>(
+  kind: Kind,
+  object: ObjectId,
+  spec: SpecOf<Kind>,
+): readonly LeafPut[] {
+  return [
+    ...[...objectToLeaves(kind, spec)].map(([pointer, value]) => ({ object, pointer, value })),
+    { object: 'names', pointer: pointerOf(kind, spec.name), value: object },
+  ];
 }

@@ -9,17 +9,17 @@ import { firstLevel, levelOfPuts } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
-import { ClusterError } from '../../errors.ts';
+import { refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { findHost } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../host-names.ts';
-import { leaseNameOf } from '../../plan/leases/leases.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
 import { inspectPathOn, withFiles } from './inspect-path.ts';
 import { findResumedStorage, type ResumedStorage } from './resumed-storage.ts';
+import { storageLease } from '../../exclusive/storage-facts.ts';
 
 /** The host on which each storage is initialized, by storage name. */
 export type InitialHosts = ReadonlyMap<string, HostId>;
@@ -55,10 +55,10 @@ async function chooseInitialHosts(
     const full = await hostsWithFiles(context, node, storage);
     if (full.length > count) {
       const names = full.map(({ name }) => name).join(' and ');
-      throw new ClusterError('CONFLICT', {
-        reason: `${names} have files in ${storage.path}, where storage ${storage.name} would be initialized`,
-        todo: 'choose whose files to use with `--init-on HOST`',
-      });
+      refuse(
+        `${names} have files in ${storage.path}, where storage ${storage.name} would be initialized`,
+        'choose whose files to use with `--init-on HOST`',
+      );
     }
     const [only] = full;
     if (only !== undefined && count === 1) found.set(storage.name, only.id);
@@ -81,10 +81,10 @@ async function refuseEmpty(
   const full = await hostsWithFiles(context, node, storage);
   const [other] = full;
   if (other === undefined) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${named.name} has no files in ${storage.path}, where storage ${storage.name} would be initialized, but there are files on ${full.map(({ name }) => name).join(' and ')}`,
-    todo: `use those files with \`--init-on ${other.name}\`, or move them away first to start empty`,
-  });
+  refuse(
+    `${named.name} has no files in ${storage.path}, where storage ${storage.name} would be initialized, but there are files on ${full.map(({ name }) => name).join(' and ')}`,
+    `use those files with \`--init-on ${other.name}\`, or move them away first to start empty`,
+  );
 }
 
 /**
@@ -144,14 +144,11 @@ export async function planInitialization(
   context: OperationContext,
   node: NodeApi,
   views: { readonly before: EnvView; readonly after: EnvView },
-  {
-    beginOn,
-    empty,
-  }: { readonly beginOn?: string | undefined; readonly empty?: boolean | undefined },
+  given: { readonly beginOn?: string | undefined; readonly empty?: boolean | undefined },
 ): Promise<StorageInitialization> {
-  const chosen = await chooseInitialHosts(context, node, views, beginOn);
+  const chosen = await chooseInitialHosts(context, node, views, given.beginOn);
   const former: ResumedStorage =
-    empty === true ? new Map() : await findResumedStorage(context, node, views);
+    given.empty === true ? new Map() : await findResumedStorage(context, node, views);
   return { hosts: new Map([...chosen].filter(([name]) => !former.has(name))), former };
 }
 
@@ -179,8 +176,7 @@ export function existingStorageNotes(
 /** Returns the host that holds the storage's lease, or otherwise the hosts of the services that use it, sorted by name. */
 function hostsOf(node: NodeApi, { id, name }: { id: string; name: string }): readonly string[] {
   const { services } = node.envView();
-  const owner = { kind: 'storage', id } as Parameters<typeof leaseNameOf>[1];
-  const holder = node.leaseHolders().get(leaseNameOf(node.env, owner))?.host;
+  const holder = node.leaseHolders().get(storageLease(node.env, id))?.host;
   const places = node
     .effectivePlacements()
     .filter(({ serviceName }) => services.get(serviceName)?.follows === name);

@@ -3,10 +3,10 @@ import type { ReplicationMethod, StorageFact } from '../../../crdt/facts/storage
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../errors.ts';
-import { storageFactOf } from '../../exclusive/storage-facts.ts';
+import { ClusterError, refuse } from '../../errors.ts';
+import { storageFactOf, storageLease } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { leaseNameOf, leaseSubjects } from '../../plan/leases/leases.ts';
+import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { holderOfStorage, type LeaseWorld } from '../leases/lease-view.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
@@ -20,7 +20,11 @@ export interface HostReport {
 export function findStorage(node: NodeApi, name: string): Storage {
   const storage = node.envView().storage.get(name);
   if (storage !== undefined) return storage;
-  throw new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
+  throw storageNotFound(name);
+}
+
+export function storageNotFound(name: string): ClusterError {
+  return new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
 }
 
 /** Returns the reports of the members that have the storage's role or that report on the storage. */
@@ -50,7 +54,7 @@ export function placementOf(
   { id, placement }: Storage,
 ): Omit<Storage['placement'], 'where'> {
   const planned = node.committedPlan()?.inputs;
-  const lease = leaseNameOf(node.env, { kind: 'storage', id });
+  const lease = storageLease(node.env, id);
   return (planned && leaseSubjects(planned).get(lease)?.placement) ?? placement;
 }
 
@@ -82,18 +86,18 @@ export function requirePrimary(world: LeaseWorld, storage: Storage): HostView {
   const holder = holderOfStorage(world, storage.name);
   const primary = holder === null ? undefined : world.hosts.get(holder.host);
   if (primary !== undefined) return primary;
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${storage.name} is not active on any host`,
-    todo: `see \`trellis lease show storage ${storage.name}\``,
-  });
+  refuse(
+    `storage ${storage.name} is not active on any host`,
+    `see \`trellis lease show storage ${storage.name}\``,
+  );
 }
 
 export function assertReplicated({ name, driver }: Storage): void {
   if (driver === 'sync') return;
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} is ${driver === 'iscsi' ? 'an iSCSI volume' : 'not replicated'}`,
-    todo: 'snapshots and conversion require `driver: sync`',
-  });
+  refuse(
+    `storage ${name} is ${driver === 'iscsi' ? 'an iSCSI volume' : 'not replicated'}`,
+    'snapshots and conversion require `driver: sync`',
+  );
 }
 
 /** Returns the names of the services that use the storage. */

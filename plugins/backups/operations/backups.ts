@@ -60,6 +60,10 @@ function checkTask(context: OperationContext, env: string | undefined, name: str
   return findTask(context, (one) => one.kind === 'check' && one.repository.name === name, error);
 }
 
+function refusal(storage: string, reason: string, todo: string): ClusterError {
+  return failure('other', `storage ${storage} ${reason}`, todo);
+}
+
 async function run(
   context: OperationContext,
   tools: HostTools,
@@ -67,26 +71,30 @@ async function run(
 ): Promise<BackupResult> {
   const node = nodeOf(context, given);
   const name = given.storage;
-  const refusal = (reason: string, todo: string) =>
-    failure('other', `storage ${name} ${reason}`, todo);
   if (!given.here) {
     const storage = findStorage(node, name);
     if (storage.backup === undefined)
       throw refusal(
+        name,
         'has no backup settings',
         'add `backup: { repository: NAME }` to it, or to `x-trellis` in its Compose file',
       );
     if (isAwaitingRestore(storage))
-      throw refusal('is waiting for its data', `run \`trellis backup restore ${name}\``);
+      throw refusal(name, 'is waiting for its data', `run \`trellis backup restore ${name}\``);
   }
-  const undeployed = refusal('has backup settings that are not deployed', 'run `trellis plan`');
+  const undeployed = refusal(
+    name,
+    'has backup settings that are not deployed',
+    'run `trellis plan`',
+  );
   const task = await findTask(
     context,
     (t) => t.kind === 'backup' && t.storage.name === name,
     undeployed,
   );
   const host = given.here ? selfHost(node) : backupHostOf(node, task.storage!);
-  if (host === null) throw refusal('is not active on any online host', 'see `trellis storage ls`');
+  if (host === null)
+    throw refusal(name, 'is not active on any online host', 'see `trellis storage ls`');
   if (task.kind === 'check' || host.id !== node.self.host)
     return await runOn(context, host, callOf('backup/run', { storage: name, here: true }));
   reportStep(context, `backing up ${name} on ${host.name}`);
@@ -115,11 +123,7 @@ async function resume(
   const { name } = storage;
   const host = given.here ? selfHost(node) : backupHostOf(node, storage);
   if (host === null)
-    throw failure(
-      'other',
-      `storage ${name} is not active on any online host`,
-      'see `trellis storage ls`',
-    );
+    throw refusal(name, 'is not active on any online host', 'see `trellis storage ls`');
   if (host.id !== node.self.host) {
     const params = { storage: name, dryRun: given.dryRun, here: true };
     return await runOn(context, host, callOf('backup/resume', params));

@@ -4,7 +4,7 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { defaultSchedule } from '../../../crdt/kinds/backup.ts';
 import { fitsParts } from '../../../crdt/kinds/group.ts';
 import { tableOf } from '../../../crdt/kinds/kinds.ts';
-import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -33,6 +33,7 @@ import {
 import { hostKeyError, locationError } from '../schema/location.ts';
 import { taskStates } from '../tasks/status.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
+import { creationPuts } from '../../storage/service.ts';
 
 const specSchema = z
   .record(z.string(), z.unknown())
@@ -141,11 +142,7 @@ async function add(context: OperationContext, given: AddParams) {
   if (known === undefined && repositories.size >= repositoriesMax)
     throw failure('other', `the limit is ${repositoriesMax} repositories`, 'remove one first');
   const object = known?.id ?? objectIds(context, node)('repository', name);
-  const leaves = objectToLeaves('repository', { ...spec, source: commandSource });
-  const puts = [
-    ...[...leaves].map(([pointer, value]) => ({ object, pointer, value })),
-    { object: 'names' as const, pointer: pointerOf('repository', name), value: object },
-  ];
+  const puts = creationPuts('repository', object, { ...spec, source: commandSource });
   const edit = { message: `${known === undefined ? 'add' : 'change'} repository ${name}`, puts };
   if (given.dryRun) return await editAndPlan(context, given, edit);
   // Check the feature level and the permissions before anything is created.

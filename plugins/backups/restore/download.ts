@@ -2,7 +2,7 @@
 import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
 import { findStorage } from '../../../daemon/operations/data/replicas.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -31,10 +31,10 @@ export async function download(
   const { signal } = context;
   const progress = (text: string): void => context.progress(text);
   if (needsAdmin(storage.path) && context.isAdmin !== true)
-    throw new ClusterError('CONFLICT', {
-      reason: `only an admin may restore to the system directory ${storage.path}`,
-      todo: 'ask an admin, or restore to a new storage with --as',
-    });
+    refuse(
+      `only an admin may restore to the system directory ${storage.path}`,
+      'ask an admin, or restore to a new storage with --as',
+    );
   assertReplaceable(node, storage);
   const restic = await tools.plugin(backupsKey).open(given.repository);
   const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });

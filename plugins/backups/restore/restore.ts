@@ -1,10 +1,7 @@
 /** `trellis backup restore`: finds the backup and the host, and creates and initializes the storage if necessary. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import { runOn } from '../../../daemon/operations/find-host.ts';
@@ -13,7 +10,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import { stopStartCommands, usersOf, type KeptData } from '../../storage/service.ts';
+import { stopStartCommands, usersOf, type KeptData, creationPuts } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
 import { chooseBackup, formatTime, findTarget, newStorage, type Target } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
@@ -28,10 +25,10 @@ export async function restore(
   const known = node.envView().storage.get(name);
   const isNew = known === undefined;
   if (isNew && given.as === undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `storage ${name} does not exist`,
-      todo: `check the name with \`trellis backup ls\`, and add \`--as ${name}\` to create it`,
-    });
+    refuse(
+      `storage ${name} does not exist`,
+      `check the name with \`trellis backup ls\`, and add \`--as ${name}\` to create it`,
+    );
   const spec = isNew ? newStorage(node, name, given) : null;
   const storage = known ?? ({ ...spec, id: objectIds(context, node)('storage', name) } as Storage);
   const target = findTarget(node, storage, given.on);
@@ -45,15 +42,7 @@ export async function restore(
     return { ...answer, undo: [], discard: null, plan };
   }
   if (spec !== null) {
-    const object = storage.id;
-    const puts: LeafPut[] = [
-      ...[...objectToLeaves('storage', spec)].map(([pointer, value]) => ({
-        object,
-        pointer,
-        value,
-      })),
-      { object: 'names', pointer: pointerOf('storage', name), value: object },
-    ];
+    const puts = creationPuts('storage', storage.id, spec);
     const message = `create storage ${name} for backup ${backup.id}`;
     await editAndPlan(context, { wait: true, timeoutMs: 120_000 }, { message, puts });
   }

@@ -1,13 +1,10 @@
 /** Decides which backup to restore, and which storage and host receive it. */
-import { projectsDir } from '../../../crdt/compose/project-name.ts';
-import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { refuse, ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { rememberedNumbers } from '../../../daemon/exclusive/storage-facts.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { findHost } from '../../../daemon/operations/find-host.ts';
 import {
@@ -17,6 +14,7 @@ import {
   usersOf,
 } from '../../storage/service.ts';
 import type { BackupList, BackupRow } from '../answers.ts';
+import { awaitingStorage } from '../../storage/service.ts';
 
 export interface Target {
   readonly host: HostView;
@@ -24,7 +22,7 @@ export interface Target {
   readonly isInitial: boolean;
 }
 
-/** Defines a storage that waits for its data, so that no service starts on it after a failed restore. */
+/** Defines the storage for `--as`, with the settings of the one that was backed up. */
 export function newStorage(
   node: NodeApi,
   name: string,
@@ -36,22 +34,11 @@ export function newStorage(
   const role = given.role ?? source?.role ?? (roles.size === 1 ? [...roles][0] : undefined);
   if (role === undefined) refuse(`the new storage ${name} needs a role`, 'name one with --role');
   const { driver = 'sync', isExclusive = true, replication } = source ?? {};
-  const path = `${projectsDir}/${name}`;
+  const spec = awaitingStorage(node, name, role);
+  const { path } = spec;
   const other = [...storage.values()].find((one) => one.path === path);
   if (other !== undefined) refuse(`storage ${other.name} uses ${path}`, 'choose another name');
-  // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
-  const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
-  const begin = { ...awaitingRestore, use };
-  return {
-    name,
-    source: commandSource,
-    role,
-    path,
-    driver,
-    isExclusive,
-    begin,
-    ...(replication && { replication }),
-  };
+  return { ...spec, driver, isExclusive, ...(replication && { replication }) };
 }
 
 export function findTarget(node: NodeApi, storage: Storage, on: string | undefined): Target {
@@ -110,10 +97,10 @@ export function chooseBackup(list: BackupList, name: string, from: string): Back
   const [unreadable] = list.unreadable;
   // That repository may have the named backup, or a newer one.
   if (unreadable !== undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `cannot list the backups in ${unreadable.repository}: ${unreadable.reason}`,
-      todo: 'fix that, or name another repository with --repository',
-    });
+    refuse(
+      `cannot list the backups in ${unreadable.repository}: ${unreadable.reason}`,
+      'fix that, or name another repository with --repository',
+    );
   const [newest] = backups;
   if (from !== 'latest' || newest === undefined)
     throw new ClusterError('NOT_FOUND', {

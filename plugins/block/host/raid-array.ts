@@ -57,6 +57,8 @@ function entries(...path: string[]): readonly string[] {
   }
 }
 
+const runScript = (...words: readonly string[]): Promise<string> => runSlow('sh', '-c', ...words);
+
 /** Returns mdadm's options for a new array on copies that hold only zeros. */
 export function createOptions(copies: number, sizeBytes: number): readonly string[] {
   const fixed = '--run --force --level=1 --metadata=1.2 --homehost=any --assume-clean';
@@ -99,9 +101,7 @@ export class RaidArray {
     const node = ['-m', 'node', '-T', target, '-p', `${address}:${iscsiPort},1`, '-I', iface];
     const name = ['-n', 'iface.initiatorname', '-v', initiator];
     if (!(await runSlow('iscsiadm', '-m', 'iface')).includes(initiator))
-      await runSlow(
-        'sh',
-        '-c',
+      await runScript(
         'iscsiadm -m iface -I "$0" -o new; iscsiadm -m iface -I "$0" -o update "$@"',
         iface,
         ...name,
@@ -120,9 +120,7 @@ export class RaidArray {
     if (session === undefined) return;
     const target = attribute(sessionsDir, `session${session.number}`, 'targetname');
     // A logout from a dead target reports an error, but still ends the session. A diskless host has no records.
-    await runSlow(
-      'sh',
-      '-c',
+    await runScript(
       'iscsiadm -m session -r "$0" --logout; iscsiadm -m node -T "$1" -o delete; [ ! -e "$2" ]',
       session.number,
       target,
@@ -237,9 +235,7 @@ export class RaidArray {
 
 /** Waits for udev to create a device's link. */
 async function untilExists(path: string): Promise<void> {
-  await runSlow(
-    'sh',
-    '-c',
+  await runScript(
     'for _ in $(seq 300); do [ -e "$0" ] && exit; sleep 0.1; done; echo "$0 did not appear" >&2; exit 1',
     path,
   );

@@ -1,8 +1,5 @@
 /** Implements `trellis storage cat` and `storage cp`, which stream files from quarantined data. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdir, rm } from 'node:fs/promises';
-import { text } from 'node:stream/consumers';
 import { pipeline } from 'node:stream/promises';
 import type { Params } from '../../../daemon/cli/client.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
@@ -10,6 +7,7 @@ import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
 import type { CallParams } from '../../../daemon/operations/call.ts';
+import { startProgram } from '../../shared/start-program.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -50,15 +48,11 @@ async function extract(archive: AsyncIterable<Buffer>, directory: string): Promi
   const asCaller = ['--no-same-owner', '--no-same-permissions'];
   // Without `--ignore-zeros`, tar exits before the host has confirmed that the archive is complete.
   const args = ['-x', ...asCaller, '--ignore-zeros', '-f', '-'];
-  const tar = spawn('tar', args, { cwd: directory, stdio: ['pipe', 'ignore', 'pipe'] });
-  const errors = text(tar.stderr);
-  const [sent, exited] = await Promise.allSettled([
-    pipeline(archive, tar.stdin),
-    once(tar, 'close'),
-  ]);
-  if (exited.status === 'rejected') throw exited.reason;
+  const tar = startProgram('tar', args, { cwd: directory, stdio: ['pipe', 'ignore', 'pipe'] });
+  const [sent] = await Promise.allSettled([pipeline(archive, tar.child.stdin)]);
+  const { code, stderr } = await tar.ended;
   if (sent.status === 'rejected' && sent.reason instanceof ClusterError) throw sent.reason;
-  if (tar.exitCode !== 0) throw new Error((await errors).split('\n')[0]);
+  if (code !== 0) throw new Error(stderr.split('\n')[0]);
   if (sent.status === 'rejected') throw sent.reason;
 }
 

@@ -7,7 +7,7 @@ import { SnapshotReplicator } from './btrfs/replicator.ts';
 import type { Replicator, StorageParts } from './replicator.ts';
 import { RsyncReplicator } from './rsync/replicator.ts';
 import { freshMs } from './rsync/staging.ts';
-import type { StorageState } from './state.ts';
+import { versionOf } from './state.ts';
 import { epochElsewhere } from './storage-status.ts';
 
 export interface StorageView {
@@ -88,10 +88,6 @@ export async function withView<T>(
   } finally {
     await remove();
   }
-}
-
-function versionOf({ epoch, version, since }: StorageState): StorageVersion {
-  return { epoch, version, ...(since !== undefined && { since }) };
 }
 
 async function retryCopy(copy: () => Promise<unknown>): Promise<unknown> {

@@ -23,10 +23,10 @@ interface Parts {
 }
 
 export class DirectoryIdentity {
-  readonly #options: Parts;
+  readonly #parts: Parts;
   readonly #path: string;
   /** The paths within the storage that this host's containers mount. */
-  #parts: readonly string[] = [];
+  #mounted: readonly string[] = [];
   /**
    * True if the path's disk has been checked since the directory's identity was last verified. Only then can a
    * different directory be taken as recreated, rather than as a missing disk.
@@ -36,18 +36,18 @@ export class DirectoryIdentity {
   #recreatedMs: readonly number[] = [];
 
   /** `path` is the directory with the primary's data. */
-  constructor(options: Parts, path: string) {
+  constructor(parts: Parts, path: string) {
     this.#path = path;
-    this.#options = options;
+    this.#parts = parts;
   }
 
-  surveyed(parts: readonly string[]): void {
-    this.#parts = parts;
+  surveyed(mounted: readonly string[]): void {
+    this.#mounted = mounted;
     this.#isSurveyed = true;
   }
 
   async isAnother(): Promise<boolean> {
-    const { roots = {} } = this.#options.status.state;
+    const { roots = {} } = this.#parts.status.state;
     return hasReplacedRoot(roots, await rootsOf(this.#path, Object.keys(roots)));
   }
 
@@ -57,15 +57,15 @@ export class DirectoryIdentity {
    */
   async look(): Promise<void> {
     const path = this.#path;
-    const { roots: before = {} } = this.#options.status.state;
+    const { roots: before = {} } = this.#parts.status.state;
     // Ignore directories that no container mounts anymore, because they may be deleted.
     const known = Object.fromEntries(
-      Object.entries(before).filter(([place]) => place === '' || this.#parts.includes(place)),
+      Object.entries(before).filter(([place]) => place === '' || this.#mounted.includes(place)),
     );
-    const roots = await rootsOf(path, this.#parts);
+    const roots = await rootsOf(path, this.#mounted);
     if (roots[''] === undefined) {
       await this.miss();
-      this.#options.context.requestReconcile("a storage's directory is missing");
+      this.#parts.context.requestReconcile("a storage's directory is missing");
       throw new CopyError(lostCode, `${path} no longer exists`);
     }
     if (hasReplacedRoot(known, roots)) return await this.#handleRecreation(roots);
@@ -75,19 +75,19 @@ export class DirectoryIdentity {
 
   /** Records that the path is missing. */
   async miss(): Promise<void> {
-    const before = this.#options.status.state.roots;
+    const before = this.#parts.status.state.roots;
     const roots = withoutRoot(before);
     if (roots !== before) await this.#keep(roots);
   }
 
   async #keep(roots: Roots): Promise<void> {
-    const { status, layout } = this.#options;
+    const { status, layout } = this.#parts;
     status.state = { ...status.state, roots };
     await layout.write(status.state);
   }
 
   async #handleRecreation(roots: Roots): Promise<void> {
-    const { context, ports, status, layout } = this.#options;
+    const { context, ports, status, layout } = this.#parts;
     const { path } = layout;
     if (!this.#isSurveyed) {
       context.requestReconcile('a directory in a storage was replaced');

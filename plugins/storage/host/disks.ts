@@ -174,13 +174,8 @@ async function withoutLinks(path: string): Promise<string> {
 }
 
 /** Returns the target of a symbolic link, or null if the path is not one. */
-async function linkOf(path: string): Promise<string | null> {
-  try {
-    return await readlink(path);
-  } catch {
-    // The path is missing or not a link, so the caller continues with its parent directory.
-    return null;
-  }
+function linkOf(path: string): Promise<string | null> {
+  return readlink(path).catch(() => null);
 }
 
 function slashed(path: string): string {

@@ -35,6 +35,7 @@ import {
   type StorageState,
 } from './state.ts';
 import { existsSync } from 'node:fs';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 /**
  * The information needed to decide whether it is an error that a primary's directory is missing, and to word that
@@ -100,14 +101,10 @@ export class Layout {
    * accepts the file format of a newer release.
    */
   static async isActive(path: string, id: string, epoch: number): Promise<boolean> {
-    try {
-      const text = await readFile(new Layout(path, id).#stateFile, 'utf8');
-      const stored = JSON.parse(text) as Partial<StorageState> | null;
-      return stored?.id === id && stored.role === 'active' && Number(stored.epoch) >= epoch;
-    } catch {
-      // A missing or unreadable state does not show that this host is the primary.
-      return false;
-    }
+    // A missing or unreadable state does not show that this host is the primary.
+    const text = await readFile(new Layout(path, id).#stateFile, 'utf8').catch(() => null);
+    const stored = jsonOrNull(text) as Partial<StorageState> | null;
+    return stored?.id === id && stored.role === 'active' && Number(stored.epoch) >= epoch;
   }
 
   /**
@@ -492,14 +489,9 @@ export class Layout {
       await rm(path, { recursive: true, force: true });
   }
 
-  /** Reads the state, or returns null if it is unreadable. `open` handles that case more carefully. */
-  async #peek(): Promise<StorageState | null> {
-    try {
-      return parseState(await readFile(this.#stateFile, 'utf8'));
-    } catch {
-      // The state file is missing or unreadable.
-      return null;
-    }
+  /** Reads the state, or returns null if it is missing or unreadable. `open` handles that case more carefully. */
+  #peek(): Promise<StorageState | null> {
+    return readFile(this.#stateFile, 'utf8').then(parseState, () => null);
   }
 
   /** Reads the state, or returns null if the file exists but cannot be parsed. */

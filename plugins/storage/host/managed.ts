@@ -161,7 +161,7 @@ export class ManagedStorage {
     }
     this.#status.desired = desired;
     this.#mounted = parts;
-    this.#replicator.recognition.surveyed(parts);
+    this.#replicator.identity.surveyed(parts);
     // Local storage is not replicated, so there is never anything to move.
     if (desired.driver === 'local') {
       if (desired.epoch !== null) await this.#layout.claim(desired.epoch);
@@ -201,7 +201,7 @@ export class ManagedStorage {
       const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
       await this.#replicator.promote(epoch);
       if (hasLastWrite !== false) void this.#recordFailover(failover, hasLastWrite);
-      this.#replicator.recognition.surveyed(this.#mounted);
+      this.#replicator.identity.surveyed(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
       this.confirmCopies();
@@ -319,7 +319,7 @@ export class ManagedStorage {
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
     await this.#methods.convert(to, () => this.#assertPrimary());
-    this.#replicator.recognition.surveyed(this.#mounted);
+    this.#replicator.identity.surveyed(this.#mounted);
   }
 
   /**
@@ -354,7 +354,7 @@ export class ManagedStorage {
     await this.#alone(async () => {
       this.#status.isLost = this.#state.role === 'active' && (await this.#layout.hasLostPath());
       if (!this.#status.isLost) return;
-      await this.#replicator.recognition.miss();
+      await this.#replicator.identity.miss();
       this.#status.lookedMs = this.#nowMs();
       this.#status.fault = null;
     });

@@ -14,11 +14,12 @@ import { join } from 'node:path';
 import type { Parsed } from '../../../crdt/shapes.ts';
 import { defineState, readState } from '../../shared/state.ts';
 import type { StatePlace } from '../../api.ts';
-import type { Leftover, StorageFact, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
+import type { Leftover, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { primaryIncludes } from '../includes-version.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { hasEntries } from './files.ts';
-import type { StorageState } from './state.ts';
+import { versionOf } from './state.ts';
+import type { StoragePorts } from './ports.ts';
 
 /** A path and the storage that owns it on this host. */
 interface Owned {
@@ -64,9 +65,6 @@ const spareMs = dayMs;
 /** How long a leftover replica is kept before it is quarantined, if no other host confirms that it has the data. */
 const lastReplicaMs = 7 * dayMs;
 const askAgainMs = 3_600_000;
-
-/** Asks the other hosts whether a primary has all the data of the replica at a path. */
-export type IsElsewhere = (place: Owned) => Promise<boolean>;
 
 export class PathRegistry {
   readonly #file: string;
@@ -145,7 +143,7 @@ export class PathRegistry {
    * Cleans up leftover replicas that are due: deletes those whose data other hosts have, and quarantines any that may
    * be the last.
    */
-  async clear(nowMs: number, isElsewhere: IsElsewhere): Promise<void> {
+  async clear(nowMs: number, askOthers: StoragePorts['askOthers']): Promise<void> {
     for (const place of this.#all) {
       if (place.dueMs === null || place.dueMs > nowMs) continue;
       const layout = new Layout(place.path, place.id);
@@ -153,7 +151,7 @@ export class PathRegistry {
       if (Math.abs(nowMs - (this.#askedMs.get(place.path) ?? -Infinity)) < askAgainMs) continue;
       this.#askedMs.set(place.path, nowMs);
       const hasReplica = (await Layout.find(place.path, place.id))?.role === 'copy';
-      const isSpare = await isElsewhere(place);
+      const isSpare = await isReplicaElsewhere(place, askOthers);
       if (hasReplica && !isSpare && nowMs < place.dueMs - spareMs + lastReplicaMs) continue;
       await layout.purge({ isSpare });
       // Keep the record for as long as there is quarantined data.
@@ -207,7 +205,7 @@ export class PathRegistry {
 
 export type Leftovers = Pick<StorageFact, 'left' | 'replicas'>;
 
-/** Examines the paths, because users may delete or reuse them. */
+/** Describes the data of storage that this host no longer has. It examines the paths, because users may delete or reuse them. */
 export async function findLeftovers(places: PathRegistry['former']): Promise<Leftovers> {
   const left: Leftover[] = [];
   const replicas: Leftover[] = [];
@@ -216,7 +214,8 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
     const state = await Layout.find(path, id);
     const isUnknown = state === null && (await layout.hasUnknownState());
     const found = { storage: id, path, atMs: Math.round(sinceMs) };
-    const versioned = state === null ? found : { ...found, versions: versionsOf(state) };
+    const versioned =
+      state === null ? found : { ...found, versions: [versionOf(state), ...(state.past ?? [])] };
     // An unreadable directory counts as not empty.
     if (await hasEntries(path).catch(() => true))
       left.push(state?.role === 'active' ? versioned : found);
@@ -231,14 +230,10 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
   return { ...(left.length > 0 && { left }), ...(replicas.length > 0 && { replicas }) };
 }
 
-function versionsOf({ epoch, version, since, past = [] }: StorageState): readonly StorageVersion[] {
-  return [{ epoch, version, ...(since !== undefined && { since }) }, ...past];
-}
-
 /** Whether a path has a replica, and another host confirms now that its primary data includes that replica. */
 export async function isReplicaElsewhere(
-  { path, id }: { readonly path: string; readonly id: string },
-  askOthers: () => Promise<readonly StorageFact[]>,
+  { path, id }: Owned,
+  askOthers: StoragePorts['askOthers'],
 ): Promise<boolean> {
   const state = await Layout.find(path, id);
   if (state?.role !== 'copy') return false;

@@ -296,15 +296,11 @@ class Storage implements RunningStorage {
     } catch (error) {
       // Ignore the error if this host was already the primary, so that a daemon restart never stops services that are
       // running on the storage.
-      if (!(await this.#isActive(id, epoch))) throw error;
+      const path = this.#paths.pathOf(id);
+      if (path === undefined || !(await Layout.isActive(path, id, epoch))) throw error;
       this.#context.log.warn('storage.active-unready', { storage: id, reason: reasonOf(error) });
     }
     this.#publish();
-  }
-
-  async #isActive(id: string, epoch: number): Promise<boolean> {
-    const path = this.#paths.pathOf(id);
-    return path !== undefined && (await Layout.isActive(path, id, epoch));
   }
 
   async settle(id: ObjectId, holder: HostId): Promise<Eligibility> {
@@ -382,10 +378,6 @@ class Storage implements RunningStorage {
   }
 
   diskStates(): Readonly<Record<string, BackingDiskState>> {
-    return this.#paths.all();
-  }
-
-  grounds(): Readonly<Record<string, BackingDiskState>> {
     return this.#paths.all();
   }
 

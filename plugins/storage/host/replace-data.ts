@@ -7,10 +7,11 @@ import { basename, dirname } from 'node:path';
 import { deleteSubvolumes, run, syncFileSystem } from './btrfs/commands.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { assertFreeSpace, whileSpaceLasts } from './disk-space.ts';
-import { mountAt, processUsing } from './disks.ts';
+import { mountAt } from './disks.ts';
 import { hasEntries, removeIfEmpty } from './files.ts';
 import type { KeptData, Replicator, StorageParts } from './replicator.ts';
 import { rootsOf } from './roots.ts';
+import { assertUnused } from './conversion.ts';
 
 export interface Replacement {
   /** The size of the new data, which is checked against the free space first. */
@@ -60,8 +61,7 @@ export async function replaceData(
       const isReplicated = status.desired.driver === 'sync' && status.newest.epoch > 0;
       if (replicator() !== method || (isReplicated && !(isLeased && status.activeEpoch > 0)))
         throw new Error('the storage has moved or was converted in the meantime');
-      const user = isLeased ? null : await processUsing(layout.path);
-      if (user !== null) throw new Error(`${layout.path} is in use by ${user}`);
+      if (!isLeased) await assertUnused(layout.path);
       if (method instanceof SnapshotReplicator) return await method.replaceWith(directory);
       await method.stop();
       return await swapDirectory(parts, directory);

@@ -51,7 +51,7 @@ export interface KeptData {
  */
 export interface Replicator {
   readonly method: ReplicationMethod;
-  readonly recognition: DirectoryIdentity;
+  readonly identity: DirectoryIdentity;
   /** Makes this host the primary under the given lease epoch, and puts its newest data at the storage's path. */
   promote(epoch: number): Promise<void>;
   /** On the primary: assigns a new version if there have been writes. With `isFinal`, even if none is due yet. */

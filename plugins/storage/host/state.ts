@@ -72,6 +72,10 @@ export function freshState(id: string): StorageState {
   };
 }
 
+export function versionOf({ epoch, version, since }: StorageState): StorageVersion {
+  return { epoch, version, ...(since !== undefined && { since }) };
+}
+
 /** Whether the data of version `one` includes the first version, meaning that the first is the same or an ancestor. */
 export function isIn({ epoch, version }: StorageVersion, one: StorageVersion): boolean {
   return one.epoch === epoch && one.version >= version && version >= (one.since ?? 0);
@@ -110,19 +114,9 @@ export function recreated(state: StorageState, heardVersion: number, roots: Root
  * epoch.
  */
 export function promoted(state: StorageState, epoch: number): Omit<StorageState, 'role' | 'boot'> {
+  const { v, id, role, inherited } = state;
   // A host that has no data starts without any ancestor versions, even if it had a replica earlier.
-  if (state.role === 'none') return promotedFrom({ ...state, past: [] }, nothing, epoch);
-  const { version, since } = state;
-  const from = { epoch: state.epoch, version, ...(since !== undefined && { since }) };
-  return promotedFrom(state, from, epoch);
-}
-
-function promotedFrom(
-  state: StorageState,
-  from: StorageVersion,
-  epoch: number,
-): Omit<StorageState, 'role' | 'boot'> {
-  const { v, id, role, inherited, from: before, past = before === null ? [] : [before] } = state;
+  const [from, past] = role === 'none' ? [nothing, []] : [versionOf(state), ancestorsOf(state)];
   return {
     v,
     id,
@@ -146,14 +140,14 @@ function promotedFrom(
  * unchanged. `before` is the removed storage's last state as primary.
  */
 export function inheritedFrom(before: StorageState): readonly InheritedVersion[] {
-  const { id, epoch, version, since, from, past = from === null ? [] : [from] } = before;
-  const own = [{ epoch, version, ...(since !== undefined && { since }) }, ...past].filter(
-    (one) => one.epoch > 0,
-  );
-  return [...own.map((one) => ({ storage: id, ...one })), ...(before.inherited ?? [])].slice(
-    0,
-    storagePastMax,
-  );
+  const own = [versionOf(before), ...ancestorsOf(before)]
+    .filter((one) => one.epoch > 0)
+    .map((one) => ({ storage: before.id, ...one }));
+  return [...own, ...(before.inherited ?? [])].slice(0, storagePastMax);
+}
+
+function ancestorsOf({ from, past }: StorageState): readonly StorageVersion[] {
+  return past ?? (from === null ? [] : [from]);
 }
 
 /** Returns the state after a complete replica has arrived. `past` lists the versions that the primary descends from. */

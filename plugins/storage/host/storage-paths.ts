@@ -298,9 +298,7 @@ export class StoragePaths {
 
   async clear(): Promise<void> {
     try {
-      await this.registry.clear(this.#context.clock.wallMs(), (place) =>
-        isReplicaElsewhere(place, () => this.#ports.askOthers()),
-      );
+      await this.registry.clear(this.#context.clock.wallMs(), () => this.#ports.askOthers());
       await this.scanQuarantine();
     } catch (error) {
       this.#context.log.warn('storage.not-cleared', { reason: String(error) });

@@ -4,38 +4,37 @@
  */
 import type { HostId, NodeId, ObjectId } from '../../../crdt/ids.ts';
 import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../shared/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { LeaseApi } from '../../../daemon/exclusive/api.ts';
 import { pauseEveryMs } from '../../../daemon/lease/holder/gate.ts';
-import type { LocalMember } from '../../../daemon/member/local-member.ts';
 import { resolveProfile } from '../../../daemon/lease/profiles.ts';
-import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
-import type { Clock, Log } from '../../../daemon/ports.ts';
 import {
   isOfEarlierRun,
   storageFactFilter,
   rememberedNumbers,
 } from '../../../daemon/exclusive/storage-facts.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
+import { askOtherHosts } from '../../../daemon/operations/data/copy-survey.ts';
+import { storageLease } from '../../../daemon/exclusive/storage-facts.ts';
 
-type CopySetPorts = Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'>;
-
-export function storagePorts(
-  member: LocalMember,
-  parts: Pick<
-    StoragePorts,
-    'askOthers' | 'reserved' | 'pause' | 'heldAgoMs' | 'restart' | 'whileStopped'
-  > &
-    CopySetPorts,
-): StoragePorts {
-  const { node, network } = member;
+export function storagePorts(context: HostContext): StoragePorts {
+  const { node, network } = context.member;
+  const { leases, askFact } = context;
   const hostOf = (owner: NodeId): HostId | undefined =>
     node.hosts().find((host) => host.node === owner)?.id;
   return {
-    ...parts,
+    reserved: [context.store.stateDir, context.runDir],
+    askOthers: async () => {
+      const statuses = await askOtherHosts({ node, askFact }, { id: node.self.host }, storageTopic);
+      return statuses.flatMap(({ value }) => value ?? []);
+    },
+    pause: pauseBy(leases.link, node.env, context),
+    heldAgoMs: (id) => heldAgoMs(context, id),
+    ...copySetPorts(context),
+    restart: (id) => leases.workload.restart(storageLease(node.env, id)),
+    whileStopped: (id, work) => leases.workload.whileStopped(storageLease(node.env, id), work),
     mountProblem: mountProblem(),
     open: async (host, signal) => {
       const found = node.hosts().find(({ id }) => id === host);
@@ -82,38 +81,29 @@ export function storagePorts(
 }
 
 /**
- * Returns a function that tells how long ago another host last renewed a storage's lease, according to the local guard
+ * Returns how long ago another host last renewed a storage's lease, according to the local guard
  * process. A voter sees renewals directly; other hosts learn of them from the holder's notifications.
  */
-export function heldAgoBy(
-  guard: Pick<LeaseApi, 'status'>,
-  env: string,
-  self: HostId,
-): StoragePorts['heldAgoMs'] {
-  return (storage) => {
-    const name = leaseNameOf(env, { kind: 'storage', id: storage });
-    const lease = guard.status()?.leases.find((one) => one.name === name);
-    if (lease === undefined || lease.holder === null || lease.holder.owner.host === self)
-      return null;
-    const { state, remainMs } = lease.holder;
-    // A parked lease is held without renewal, and its workload keeps running even if its host is unreachable, so treat
-    // it as just renewed.
-    if (state === 'parked') return 0;
-    return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
-  };
+function heldAgoMs({ leases, member }: HostContext, storage: ObjectId): number | null {
+  const { env, self } = member.node;
+  const lease = leases.link.status()?.leases.find((one) => one.name === storageLease(env, storage));
+  if (lease === undefined || lease.holder === null || lease.holder.owner.host === self.host)
+    return null;
+  const { state, remainMs } = lease.holder;
+  // A parked lease is held without renewal, and its workload keeps running even if its host is unreachable, so treat
+  // it as just renewed.
+  if (state === 'parked') return 0;
+  return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
 }
 
 /** Connects a storage to the set of current copies that the guard keeps with its lease. */
-export function copySetPorts(
-  guard: Pick<LeaseApi, 'status' | 'look' | 'command'>,
-  node: Pick<NodeApi, 'env' | 'self' | 'envView'>,
-  log: Log,
-): CopySetPorts {
+function copySetPorts(context: HostContext): Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'> {
+  const [{ node }, guard] = [context.member, context.leases.link];
   const { signal } = new AbortController();
-  const leaseOf = (id: ObjectId): string => leaseNameOf(node.env, { kind: 'storage', id });
+  const leaseOf = (id: ObjectId): string => storageLease(node.env, id);
   const hasSets = (): boolean => (node.envView().needs ?? firstLevel) >= copySetsLevel;
   const logFailure = (error: unknown): null => {
-    log.debug('guard.not-told', { command: 'confirm-copies', error: String(error) });
+    context.log.debug('guard.not-told', { command: 'confirm-copies', error: String(error) });
     return null;
   };
   return {
@@ -131,12 +121,12 @@ export function copySetPorts(
 
 /** Returns a function that has the guard freeze all workloads under a storage's lease, to take a point-in-time copy. */
 export function pauseBy(
-  guard: Pick<LeaseApi, 'command'>,
+  guard: Pick<HostContext['leases']['link'], 'command'>,
   env: string,
-  { clock, log }: { readonly clock: Clock; readonly log: Log },
+  { clock, log }: Pick<HostContext, 'clock' | 'log'>,
 ): StoragePorts['pause'] {
   return async (storage, maxMs) => {
-    const name = leaseNameOf(env, { kind: 'storage', id: storage });
+    const name = storageLease(env, storage);
     const { signal } = new AbortController();
     const startedMs = clock.monotonicMs();
     const isDone = async (kind: 'pause' | 'resume'): Promise<boolean> => {

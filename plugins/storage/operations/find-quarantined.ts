@@ -10,6 +10,7 @@ import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
+import { forbidden } from '../../../daemon/operations/environments/access.ts';
 
 export interface QuarantineParams {
   readonly env?: string | undefined;
@@ -74,9 +75,6 @@ export function findReadable(
   const found = findQuarantined(nodeOf(context, given), given);
   const { path } = found.quarantined;
   if (needsAdmin(path) && context.isAdmin !== true)
-    throw new ClusterError('FORBIDDEN', {
-      operator: context.caller.session?.operator ?? '(none)',
-      action: `read data of the system directory ${path}`,
-    });
+    throw forbidden(context, `read data of the system directory ${path}`);
   return { ...found, directory: directoryOf(found.quarantined) };
 }

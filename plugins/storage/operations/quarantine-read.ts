@@ -12,6 +12,7 @@ import { findReadable, type QuarantineParams } from './find-quarantined.ts';
 import type { FileChunk } from './storage-answers.ts';
 import { storageRows } from './storage-rows.ts';
 import { callOf, type TypedCall } from '../../../daemon/operations/call.ts';
+import { storageNotFound } from '../../../daemon/operations/data/replicas.ts';
 
 type Given = QuarantineParams & { readonly path: string };
 
@@ -22,12 +23,7 @@ export const quarantineReadOperations: readonly Operation[] = [
   handle(commands['storage quarantined'], (context, given) => {
     const rows = storageRows(leaseWorld(context, given));
     const chosen = rows.filter(({ name }) => given.name === undefined || name === given.name);
-    if (given.name !== undefined && chosen.length === 0)
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'storage',
-        name: given.name,
-        list: 'trellis storage ls',
-      });
+    if (given.name !== undefined && chosen.length === 0) throw storageNotFound(given.name);
     return chosen.flatMap(({ name: storage, hosts }) =>
       hosts.flatMap(({ host, asides }) => asides.map((aside) => ({ storage, host, ...aside }))),
     );

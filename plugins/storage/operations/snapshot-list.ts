@@ -3,7 +3,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -82,8 +82,8 @@ export function findSnapshot(
     throw new ClusterError('NOT_FOUND', { kind: 'snapshot', name: wanted, list });
   const before = snapshots.findLast(({ at }) => Date.parse(at) <= Date.parse(moment));
   if (before !== undefined) return before;
-  throw new ClusterError('CONFLICT', {
-    reason: `${name} has no snapshot from ${isoOf(Date.parse(moment))} or earlier`,
-    todo: `list its snapshots with \`${list}\``,
-  });
+  refuse(
+    `${name} has no snapshot from ${isoOf(Date.parse(moment))} or earlier`,
+    `list its snapshots with \`${list}\``,
+  );
 }

@@ -14,7 +14,6 @@ import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { formatSpan, mayHaveHadRole } from '../../../daemon/operations/data/storage-copies.ts';
-import { leaseNameOf } from '../../../daemon/plan/leases/leases.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
@@ -22,6 +21,7 @@ import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { storageLease } from '../../../daemon/exclusive/storage-facts.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;
@@ -212,7 +212,7 @@ function isReplicated({ id }: Storage, row: StorageFactRow, evidence: Evidence):
   if (row.state !== 'active') return complete.length > 0;
   // A host that is online but no longer reports its storage may have written since its last report.
   if (ageMs !== null && evidence.host.liveness === 'alive') return false;
-  const isWritten = running.has(leaseNameOf(survey.node.env, { kind: 'storage', id }));
+  const isWritten = running.has(storageLease(survey.node.env, id));
   // A running service has writes that no version includes yet. Only a handover transfers those.
   // Its host may be unreachable only because the daemon is down.
   if (isWritten)

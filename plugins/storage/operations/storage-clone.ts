@@ -5,17 +5,10 @@
 import { lstat, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
-import type { ObjectId } from '../../../crdt/ids.ts';
-import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
-import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
-import type { StorageSpec } from '../../../crdt/kinds/storage.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
-import { awaitingRestore, isAwaitingRestore } from '../../../crdt/restored-storage.ts';
+import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import { rememberedNumbers } from '../../../daemon/exclusive/storage-facts.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { findStorage } from '../../../daemon/operations/data/replicas.ts';
 import { runOn } from '../../../daemon/operations/find-host.ts';
@@ -31,7 +24,7 @@ import { noTimeoutMs, run } from '../host/btrfs/commands.ts';
 import { orNull } from '../host/files.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { quarantineCommands as commands } from '../quarantine/commands.ts';
-import { assertMayInitialize } from '../service.ts';
+import { assertMayInitialize, awaitingStorage, creationPuts } from '../service.ts';
 import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
@@ -58,7 +51,7 @@ export function cloneOperation(tools: HostTools): Operation {
       return answer;
     }
     assertUnused(node, answer);
-    const spec = newStorage(node, source, answer);
+    const spec = awaitingStorage(node, project, source.role);
     const idOf = objectIds(context, node);
     const id = idOf('storage', project);
     assertMayInitialize(node, { ...source, ...spec, id } as Storage, host);
@@ -99,33 +92,6 @@ function assertUnused(node: NodeApi, { project, path, services }: CloneAnswer): 
       (one) => one.source === project || services.includes(one.name),
     );
   if (isTaken) refuse(`the name ${project} is already in use`, 'choose another one with --as');
-}
-
-/** Defines a storage that waits for its data. It has no replicas and no backups. */
-function newStorage(node: NodeApi, { role }: Storage, { project, path }: CloneAnswer): StorageSpec {
-  // Hosts keep the usage counter of a removed storage at this path. A lower number would activate its old files.
-  const use = Math.max(0, ...rememberedNumbers(node, 'uses').values()) + 1;
-  const begin = { ...awaitingRestore, use };
-  return {
-    name: project,
-    source: commandSource,
-    role,
-    path,
-    driver: 'local',
-    isExclusive: true,
-    begin,
-  };
-}
-
-function creationPuts<Kind extends 'storage' | 'service'>(
-  kind: Kind,
-  object: ObjectId,
-  spec: SpecOf<Kind>,
-): readonly LeafPut[] {
-  return [
-    ...[...objectToLeaves(kind, spec)].map(([pointer, value]) => ({ object, pointer, value })),
-    { object: 'names', pointer: pointerOf(kind, spec.name), value: object },
-  ];
 }
 
 function planOf(

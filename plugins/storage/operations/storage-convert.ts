@@ -4,7 +4,7 @@ import { firstLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
@@ -92,10 +92,10 @@ function assertSupported(node: NodeApi, storage: Storage, primary: HostView): vo
     ),
   );
   if (problems.length === 0) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `not all hosts of role ${storage.role} can use snapshots (${problems.join('; ')})`,
-    todo: `run \`trellis doctor --host HOST\`, fix the problem, and run \`trellis storage convert ${storage.name}\` again`,
-  });
+  refuse(
+    `not all hosts of role ${storage.role} can use snapshots (${problems.join('; ')})`,
+    `run \`trellis doctor --host HOST\`, fix the problem, and run \`trellis storage convert ${storage.name}\` again`,
+  );
 }
 
 function planOf(

@@ -1,7 +1,7 @@
 /** `trellis storage move`: moves a storage's files to another directory on their host. */
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import { findStorage, reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
@@ -54,23 +54,23 @@ export function moveOperation(tools: HostTools): Operation {
 function assertMovable(node: NodeApi, storage: Storage): void {
   const { name, isShared, isExclusive } = storage;
   if (storage.driver === 'iscsi')
-    throw new ClusterError('CONFLICT', {
-      reason: `storage ${name} is an iSCSI volume, whose data is in pools`,
-      todo: 'move its copies with `trellis pool rm`',
-    });
+    refuse(
+      `storage ${name} is an iSCSI volume, whose data is in pools`,
+      'move its copies with `trellis pool rm`',
+    );
   if (isShared === true)
-    throw new ClusterError('CONFLICT', {
-      reason: `storage ${name} is shared by all hosts`,
-      todo: 'stop its services, copy its files, and change its `path`',
-    });
+    refuse(
+      `storage ${name} is shared by all hosts`,
+      'stop its services, copy its files, and change its `path`',
+    );
   // Only services under the storage's lease can be stopped for the move.
   const users = isExclusive ? [] : usersOf(node, storage);
   if (users.length === 0) return;
   const [stops] = stopStartCommands(node, name, users);
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} is not exclusive, so its services must be stopped for the move`,
-    todo: `run ${stops.map((stop) => `\`${stop}\``).join(', ')} first`,
-  });
+  refuse(
+    `storage ${name} is not exclusive, so its services must be stopped for the move`,
+    `run ${stops.map((stop) => `\`${stop}\``).join(', ')} first`,
+  );
 }
 
 /** Returns the named host, or else the host that used the storage last. */
@@ -82,8 +82,5 @@ function hostOf(node: NodeApi, storage: Storage, named: string | undefined): Hos
   const [found, other] =
     active.length > 0 ? active : reports.filter(({ row }) => row?.use === newest);
   if (found !== undefined && other === undefined) return found.host;
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${storage.name} is not in use on exactly one host`,
-    todo: 'choose a host with --host',
-  });
+  refuse(`storage ${storage.name} is not in use on exactly one host`, 'choose a host with --host');
 }

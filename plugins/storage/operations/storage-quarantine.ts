@@ -1,7 +1,7 @@
 /** `trellis storage restore` and `trellis storage discard`: restore or delete quarantined data. */
 import type { HostView } from '../../../crdt/model.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { runOn } from '../../../daemon/operations/find-host.ts';
 import { isoOf } from '../../../daemon/operations/format-time.ts';
@@ -86,9 +86,6 @@ function assertMayRestore(
   node: NodeApi,
   host: HostView,
 ): void {
-  const refuse = (reason: string, todo: string): never => {
-    throw new ClusterError('CONFLICT', { reason, todo });
-  };
   const storage = node.envView().storage.get(given.name);
   if (storage === undefined)
     return refuse(

@@ -3,7 +3,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
 import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
 import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -26,6 +26,7 @@ import { storageKey } from '../host/running-storage.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
+import { snapshotId } from '../host/btrfs/snapshots.ts';
 
 const nextSnapshotWaitMs = 10_000;
 
@@ -52,10 +53,10 @@ function storageOf(
   const storage = findStorage(node, given.name);
   assertReplicated(storage);
   if (methodIn(reportsOn(node, storage)) !== 'rsync') return storage;
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${storage.name} is replicated with rsync, which keeps no snapshots`,
-    todo: `run \`trellis storage convert ${storage.name}\` first`,
-  });
+  refuse(
+    `storage ${storage.name} is replicated with rsync, which keeps no snapshots`,
+    `run \`trellis storage convert ${storage.name}\` first`,
+  );
 }
 
 function primaryFor(context: OperationContext, storage: Storage, isHere: boolean): HostView {
@@ -158,10 +159,10 @@ async function rollBack(
   );
   const snapshot = findSnapshot({ ...list, snapshots }, given.to, context.clock.wallMs());
   if (!snapshot.hosts.includes(primary.name))
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} is active on ${primary.name}, but ${describe(snapshot)} exists only on ${listed(snapshot.hosts)}`,
-      todo: `run \`trellis lease switch ${name} --to ${snapshot.hosts[0] ?? ''}\` first`,
-    });
+    refuse(
+      `${name} is active on ${primary.name}, but ${describe(snapshot)} exists only on ${listed(snapshot.hosts)}`,
+      `run \`trellis lease switch ${name} --to ${snapshot.hosts[0] ?? ''}\` first`,
+    );
   const answer = { name, host: primary.name, snapshot };
   const services = servicesOn(node, storage);
   if (given.dryRun) {
@@ -185,15 +186,12 @@ async function rollBack(
       tools.plugin(storageKey).rollBack(storage.id, target.name),
     ),
   );
-  return {
-    ...answer,
-    undo: snapshotRow({ ...before, reason: 'before-rollback' }, primary.name).id,
-  };
+  return { ...answer, undo: snapshotId(before) };
 }
 
 function localSnapshot(tools: HostTools, storage: Storage, id: string): ListedSnapshot {
   const all = tools.plugin(storageKey).snapshots(storage.id);
-  const found = all.find((one) => snapshotRow(one, '').id === id);
+  const found = all.find((one) => snapshotId(one) === id);
   if (found !== undefined) return found;
   const list = `trellis storage snapshots ${storage.name}`;
   throw new ClusterError('NOT_FOUND', { kind: 'snapshot', name: id, list });
@@ -203,10 +201,7 @@ function assertAnswered(primary: HostView, unreachable: SnapshotAnswer['unreacha
   const silent = unreachable?.find(({ host }) => host === primary.name);
   if (silent === undefined) return;
   const reason = `the primary ${silent.host} ${silent.reason}`;
-  throw new ClusterError('CONFLICT', {
-    reason,
-    todo: 'try again, or run the command on that host',
-  });
+  refuse(reason, 'try again, or run the command on that host');
 }
 
 function describe({ id, label, at }: SnapshotRow): string {

@@ -2,7 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../../daemon/errors.ts';
 import { findStorage, reportsOn } from '../../../daemon/operations/data/replicas.ts';
 import type { HostReport } from '../../../daemon/operations/data/replicas.ts';
 import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
@@ -15,6 +15,7 @@ import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { VerifiedReplica, VerifyAnswer } from './storage-answers.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
+import { nodeOf } from '../../../daemon/operations/member-access.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -36,12 +37,7 @@ export function verifyOperation(tools: HostTools): Operation {
       }
       const { storage, host } = target;
       try {
-        const isHere = host.id === world.node.self.host;
-        replicas.push(
-          await (isHere
-            ? verifyHere(context, tools, storage, host)
-            : verifyOn(context, storage, host)),
-        );
+        replicas.push(await verify(context, tools, storage, host));
       } catch (error) {
         context.signal.throwIfAborted();
         replicas.push(unverified(storage, host.name, reasonOf(error)));
@@ -58,10 +54,10 @@ function selectStorage({ node, view }: LeaseWorld, name: string | undefined): re
       .toSorted((a, b) => compareText(a.name, b.name));
   const storage = findStorage(node, name);
   if (storage.driver === 'sync') return [storage];
-  throw new ClusterError('CONFLICT', {
-    reason: `storage ${name} has the driver ${storage.driver}`,
-    todo: 'only storage with `driver: sync` can be verified',
-  });
+  refuse(
+    `storage ${name} has the driver ${storage.driver}`,
+    'only storage with `driver: sync` can be verified',
+  );
 }
 
 function targetsOf(world: LeaseWorld, storage: Storage): readonly Target[] {
@@ -97,23 +93,17 @@ function unverified({ name }: Storage, host: string | null, reason: string): Ver
   return { storage: name, host, result: 'unverified', skipped: 0, reason };
 }
 
-async function verifyOn(
-  context: OperationContext,
-  { name }: Storage,
-  host: HostView,
-): Promise<VerifiedReplica> {
-  const call = callOf('storage/verify', { name, here: true });
-  const [replica] = (await runOn(context, host, call)).replicas;
-  if (replica === undefined) throw new Error(`${host.name} returned no result`);
-  return replica;
-}
-
-async function verifyHere(
+async function verify(
   context: OperationContext,
   tools: HostTools,
   { id, name }: Storage,
   host: HostView,
 ): Promise<VerifiedReplica> {
+  if (host.id !== nodeOf(context).self.host) {
+    const { replicas } = await runOn(context, host, callOf('storage/verify', { name, here: true }));
+    if (replicas[0] === undefined) throw new Error(`${host.name} returned no result`);
+    return replicas[0];
+  }
   let shown = { text: '', atMs: Number.NEGATIVE_INFINITY };
   const onProgress = (text: string): void => {
     const atMs = context.clock.monotonicMs();

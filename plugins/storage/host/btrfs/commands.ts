@@ -2,6 +2,7 @@
 import { lstat } from 'node:fs/promises';
 import { orNull } from '../files.ts';
 import { runTool } from '../../../shared/tools.ts';
+import type { Launch } from '../../../shared/launcher.ts';
 
 /** The default command timeout. Commands that process all of a storage's data have none. */
 const commandTimeoutMs = 600_000;
@@ -17,10 +18,7 @@ const subvolumeInode = 256;
  */
 export async function run(
   [program = '', ...args]: readonly string[],
-  {
-    lock,
-    ...options
-  }: { readonly lock?: string; readonly signal?: AbortSignal; readonly timeoutMs?: number } = {},
+  { lock, ...options }: Partial<Launch> & { readonly lock?: string } = {},
 ): Promise<string> {
   const limits = { timeoutMs: commandTimeoutMs, charsMax: outputCharsMax, ...options };
   const { code, stdout, stderr } = await (lock === undefined

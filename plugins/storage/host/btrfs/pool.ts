@@ -7,12 +7,12 @@
  *
  * The image is fully allocated, because a write to a sparse image on a full disk causes an I/O error. It grows online.
  */
-import { mkdir, readFile, readdir, rename, rm, rmdir, stat, statfs } from 'node:fs/promises';
+import { mkdir, readFile, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { formatBytes } from '../../../shared/sizes.ts';
 import { defaultPoolDirectory } from '../../../storage-api.ts';
 import { Disks, mountAt } from '../disks.ts';
-import { exists, orNull } from '../files.ts';
+import { exists, removeIfEmpty } from '../files.ts';
 import { oneAtATime } from '../../../shared/one-at-a-time.ts';
 import { NoRoomError } from '../disk-space.ts';
 import { diskSpaceAt } from '../../../shared/disk-usage.ts';
@@ -123,8 +123,7 @@ export class Pool {
       if ((await mountAt(this.mountPoint)) !== null) await run(['umount', '-l', this.mountPoint]);
       await rm(this.#image, { force: true });
       // The directory may also hold iSCSI volumes.
-      for (const directory of [this.mountPoint, this.#directory])
-        await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY']);
+      for (const directory of [this.mountPoint, this.#directory]) await removeIfEmpty(directory);
     });
   }
 
@@ -133,8 +132,7 @@ export class Pool {
    * leaves the size unchanged.
    */
   async reserve(bytes: number): Promise<void> {
-    const { freeBytes, floorBytes } = await diskSpaceAt(this.mountPoint);
-    const available = Math.max(0, freeBytes - floorBytes) + (await availableOn(this.#directory));
+    const available = (await availableOn(this.mountPoint)) + (await availableOn(this.#directory));
     if (available < bytes)
       throw new NoRoomError(
         `the data needs ${formatBytes(bytes)} in the btrfs pool ${this.#directory}, but only ${formatBytes(available)} is available on that disk`,
@@ -166,7 +164,8 @@ export class Pool {
       if (step < growthBytesMin) return;
       const bytes = Math.floor((size + step) / mebibyte) * mebibyte;
       await run(['fallocate', '-l', `${bytes}`, this.#image]);
-      await this.#fillImage(device);
+      const fillImage = 'losetup -c "$1" && btrfs filesystem resize max "$2"';
+      await runScript(fillImage, [device, this.mountPoint]);
     });
   }
 
@@ -217,14 +216,6 @@ export class Pool {
     await setFstabEntry(this.mountPoint, { source: this.#image, type: 'btrfs', options });
     this.#sysfs = await sysfsOf(device);
     this.#device = device;
-  }
-
-  /** Extends the file system to the end of the image. */
-  async #fillImage(device: string): Promise<void> {
-    await runScript('losetup -c "$1" && btrfs filesystem resize max "$2"', [
-      device,
-      this.mountPoint,
-    ]);
   }
 }
 

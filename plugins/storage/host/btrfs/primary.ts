@@ -35,7 +35,7 @@ const measureIntervalMsMin = 5_000;
 type Request = IncomingRequest['request'];
 
 export class SnapshotPrimary {
-  readonly recognition: DirectoryIdentity;
+  readonly identity: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #subvolumes: Subvolumes;
   readonly #history: History;
@@ -59,7 +59,7 @@ export class SnapshotPrimary {
     this.#parts = parts;
     this.#subvolumes = subvolumes;
     this.#history = history;
-    this.recognition = new DirectoryIdentity(parts, subvolumes.live);
+    this.identity = new DirectoryIdentity(parts, subvolumes.live);
   }
 
   /**
@@ -69,7 +69,7 @@ export class SnapshotPrimary {
   async poll(isFinal = false): Promise<void> {
     const { status, changes } = this.#parts;
     const { directory, pool } = this.#subvolumes;
-    await this.recognition.look();
+    await this.identity.look();
     status.isLost = false;
     this.#measure();
     const current = this.#current();
@@ -221,7 +221,7 @@ export class SnapshotPrimary {
 
   async #takeSpare(request: Request): Promise<void> {
     if (!this.#needsSpare(request)) return;
-    await this.recognition.look();
+    await this.identity.look();
     await this.take('auto');
   }
 

@@ -27,6 +27,7 @@ export interface ListedSnapshot extends Snapshot {
 export class SnapshotReplicator implements Replicator {
   readonly method = 'snapshots';
   readonly subvolumes: Subvolumes;
+  readonly identity: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #history: History;
   readonly #primary: SnapshotPrimary;
@@ -40,6 +41,7 @@ export class SnapshotReplicator implements Replicator {
     this.subvolumes = subvolumes;
     this.#history = new History(parts, subvolumes, found);
     this.#primary = new SnapshotPrimary(parts, subvolumes, this.#history);
+    this.identity = this.#primary.identity;
     this.#standby = new SnapshotStandby(parts, subvolumes, this.#history);
   }
 
@@ -54,10 +56,6 @@ export class SnapshotReplicator implements Replicator {
     if (role !== 'active' && epoch > 0) await opened.#retireLive(`${epoch}`);
     else if (await subvolumes.hasLive()) await subvolumes.mount('in-the-way');
     return opened;
-  }
-
-  get recognition(): DirectoryIdentity {
-    return this.#primary.recognition;
   }
 
   get isWaiting(): boolean {
@@ -179,7 +177,7 @@ export class SnapshotReplicator implements Replicator {
     if (label !== '' && manual.some((one) => one.label === label))
       throw new Error(`a snapshot named ${label} already exists`);
     if (kind === 'manual') this.#assertBelowLimit(kind);
-    await this.recognition.look();
+    await this.identity.look();
     return await this.#primary.take(kind, label);
   }
 

@@ -1,5 +1,6 @@
 /** Defines snapshot names and decides which snapshots a host keeps. A snapshot has the same name on every host. */
 import type { StorageVersion } from '../../../../crdt/facts/storage-fact.ts';
+import type { DesiredStorage } from '../../../api.ts';
 
 /** `auto` snapshots are taken for replication; some of them are kept as hourly and daily ones. */
 export type SnapshotKind = 'auto' | 'manual' | 'before-update' | 'before-rollback';
@@ -14,11 +15,6 @@ export interface Snapshot extends StorageVersion {
   readonly kind: SnapshotKind;
   /** The label of a manual snapshot, or '' if it has none. */
   readonly label: string;
-}
-
-export interface Retention {
-  readonly hourly?: number | undefined;
-  readonly daily?: number | undefined;
 }
 
 /** Why a snapshot is kept. `latest` and `replication` snapshots are the bases of incremental transfers. */
@@ -100,7 +96,7 @@ export function compareVersions(a: StorageVersion, b: StorageVersion): number {
  */
 export function retain(
   all: readonly Snapshot[],
-  { hourly = 24, daily = 7 }: Retention,
+  { hourly = 24, daily = 7 }: NonNullable<DesiredStorage['retention']>,
   peers: readonly (StorageVersion & { readonly storageId: string })[],
 ): ReadonlyMap<string, KeepReason> {
   const kept = new Map<string, KeepReason>();

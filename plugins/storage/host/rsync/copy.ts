@@ -3,7 +3,7 @@
  * starts a "remote shell" to reach the other side, which here is a short script that connects its pipes to this
  * process.
  */
-import type { Duplex } from 'node:stream';
+import type { Duplex, Writable } from 'node:stream';
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CopyError, copyFailed } from '../copy-error.ts';
@@ -210,13 +210,8 @@ export async function serve(
   return { exit, why: exit === 0 ? '' : errors() || describeRsyncExit(exit) };
 }
 
-async function feed(
-  messages: AsyncIterator<Uint8Array>,
-  input: NodeJS.WritableStream,
-): Promise<void> {
-  for (;;) {
-    const next = await messages.next();
-    if (next.done === true) return;
+async function feed(messages: AsyncIterator<Uint8Array>, input: Writable): Promise<void> {
+  for (let next = await messages.next(); next.done !== true; next = await messages.next()) {
     const part = readPart(next.value);
     if (part?.kind !== 'bytes')
       throw new Error('received an unexpected message instead of rsync data');
@@ -225,11 +220,8 @@ async function feed(
 }
 
 async function sendAll(chunks: AsyncIterator<Buffer>, stream: StorageStream): Promise<void> {
-  for (;;) {
-    const next = await chunks.next();
-    if (next.done === true) return;
+  for (let next = await chunks.next(); next.done !== true; next = await chunks.next())
     await stream.send(bytesPart(next.value));
-  }
 }
 
 /**

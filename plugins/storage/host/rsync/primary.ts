@@ -5,11 +5,10 @@ import { formatBytes } from '../../../shared/sizes.ts';
 import { CopyError, copyFailed } from '../copy-error.ts';
 import { NoRoomError } from '../disk-space.ts';
 import type { Layout } from '../layout.ts';
-import type { StorageStream } from '../ports.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
 import type { StorageStatus } from '../storage-status.ts';
-import { jsonPart, type CopyRequest } from '../wire.ts';
+import { jsonPart } from '../wire.ts';
 import { serve } from './copy.ts';
 import { Flush } from './flush.ts';
 import { scanAtRest, scanFlushed, scanTree, type Scan } from './scan.ts';
@@ -22,7 +21,7 @@ const busyBytesMin = 64_000_000;
 
 export class RsyncPrimary {
   readonly staging: StagingCopy;
-  readonly recognition: DirectoryIdentity;
+  readonly identity: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
   readonly #status: StorageStatus;
@@ -31,22 +30,17 @@ export class RsyncPrimary {
   #busyBytesMax = busyBytesMax;
 
   constructor(parts: StorageParts) {
-    const { context, ports, layout, status } = parts;
+    const { layout, status } = parts;
     this.#parts = parts;
     this.#layout = layout;
     this.#status = status;
     this.#flush = new Flush(layout.path);
-    this.recognition = new DirectoryIdentity(parts, layout.path);
+    this.identity = new DirectoryIdentity(parts, layout.path);
     this.staging = new StagingCopy({
-      from: layout.path,
-      to: layout.snapshot,
-      bytes: () => status.bytes,
-      timers: context.timers,
-      monotonicMs: () => context.clock.monotonicMs(),
-      pause: (maxMs) => ports.pause(status.desired.id, maxMs),
+      ...parts,
       flush: () => this.#flushed(),
       count: async () => {
-        await this.recognition.look();
+        await this.identity.look();
         return await this.#count('');
       },
       onTooSlow: () => (this.#busyBytesMax = Math.max(busyBytesMin, this.#busy.bytes / 2)),
@@ -65,7 +59,7 @@ export class RsyncPrimary {
       throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
     const { clock, timers } = this.#parts.context;
     const beganMs = clock.monotonicMs();
-    await this.recognition.look();
+    await this.identity.look();
     const { fingerprint, isSettled, bytes, busy } = await scan(this.#layout.path, timers);
     this.#busy = busy;
     this.#status.bytes = bytes;
@@ -88,9 +82,9 @@ export class RsyncPrimary {
 
   async serve({ request, stream, messages }: IncomingRequest): Promise<void> {
     if (!request.isLast) this.#assertSmallEnough();
-    if (!request.isSnapshot) return await this.#serveOpen(request, stream, messages);
+    if (!request.isSnapshot) return await this.#serveOpen({ request, stream, messages });
     const send = async (directory: string, version: number): ReturnType<typeof serve> => {
-      await this.recognition.look();
+      await this.identity.look();
       this.#status.assertServable(request, version);
       await stream.send(jsonPart({ isOk: true, wallMs: Date.now() }));
       return await serve(request, directory, stream, messages);
@@ -117,11 +111,7 @@ export class RsyncPrimary {
     );
   }
 
-  async #serveOpen(
-    request: CopyRequest,
-    stream: StorageStream,
-    messages: AsyncIterator<Uint8Array>,
-  ): Promise<void> {
+  async #serveOpen({ request, stream, messages }: Omit<IncomingRequest, 'from'>): Promise<void> {
     let wallMs: number | null = null;
     const scan: typeof scanAtRest = async (root, timers) => {
       const found = await scanFlushed(root, timers, () => this.#flushed());

@@ -20,6 +20,7 @@ const scanPauseMsMax = 4_000;
 export class RsyncReplicator implements Replicator {
   readonly method = 'rsync';
   readonly isWaiting = false;
+  readonly identity: DirectoryIdentity;
   readonly #parts: StorageParts;
   readonly #primary: RsyncPrimary;
   readonly #standby: RsyncStandby;
@@ -28,11 +29,8 @@ export class RsyncReplicator implements Replicator {
   constructor(parts: StorageParts) {
     this.#parts = parts;
     this.#primary = new RsyncPrimary(parts);
+    this.identity = this.#primary.identity;
     this.#standby = new RsyncStandby(parts);
-  }
-
-  get recognition(): DirectoryIdentity {
-    return this.#primary.recognition;
   }
 
   async promote(epoch: number): Promise<void> {
@@ -76,7 +74,7 @@ export class RsyncReplicator implements Replicator {
     await this.#primary.staging.drop();
     // Scan once more to include the latest writes. The local data can only become a replica if the new primary has
     // those too.
-    const isSame = !(await this.recognition.isAnother());
+    const isSame = !(await this.identity.isAnother());
     if (isSame) await this.#primary.look(scanAtRest);
     const isTakenOver = isSame && status.isTakenOver(epoch);
     status.state = await layout.leave(status.state);

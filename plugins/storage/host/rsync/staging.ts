@@ -10,7 +10,7 @@ import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts'
 import { isRetryable, localOptions } from './copy.ts';
 import { invalidateRecentFiles } from './scan.ts';
 import { killedExit, missingExit, startGroup } from '../programs.ts';
-import type { Timers } from '../../../timers.ts';
+import type { StorageParts } from '../replicator.ts';
 
 /** The initial limit for pausing services. It doubles after a pause turns out to be too short, as on a busy host. */
 const pauseMsMin = 500;
@@ -25,16 +25,7 @@ export const freshMs = 2_100;
 /** The timeout for the pass while services are running. It is long because the first copy may be large. */
 const openPassMsMax = 3_600_000;
 
-export interface StagingOptions {
-  /** The primary's directory and the directory of the staging copy. */
-  readonly from: string;
-  readonly to: string;
-  /** Returns the last measured size of the data. */
-  readonly bytes: () => number;
-  readonly timers: Timers;
-  readonly monotonicMs: () => number;
-  /** See `StoragePorts.pause`. */
-  readonly pause: (maxMs: number) => Promise<(() => Promise<boolean>) | null>;
+export interface StagingOptions extends StorageParts {
   /** See `Flush.run`. */
   readonly flush: () => Promise<number>;
   /** Assigns a version number to the current data. Called while the services are paused. */
@@ -71,7 +62,7 @@ export class StagingCopy {
       if (signal.aborted)
         throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
       while (this.#making !== null) await this.#making;
-      const isFresh = this.#options.monotonicMs() - this.#takenMs < freshMs;
+      const isFresh = this.#options.context.clock.monotonicMs() - this.#takenMs < freshMs;
       if (this.#version !== null && this.#version > have && isFresh) break;
       this.#making = this.#make().finally(() => (this.#making = null));
     }
@@ -106,19 +97,20 @@ export class StagingCopy {
   }
 
   async #make(): Promise<void> {
-    const { to, timers } = this.#options;
+    const { layout, status, context } = this.#options;
+    const to = layout.snapshot;
     while (this.#readers > 0) await new Promise<void>((resolve) => this.#whenFree.push(resolve));
     this.#version = null;
     // Discard a copy left by an earlier process, which may have stopped in the middle of a pass.
     if (!this.#isTrusted) {
       await rm(to, { recursive: true, force: true });
-      await assertFreeSpace(dirname(to), this.#options.bytes());
+      await assertFreeSpace(dirname(to), status.bytes);
     }
     await mkdir(to, { recursive: true, mode: 0o700 });
     this.#isTrusted = true;
     try {
       await assertFreeSpace(to, 0);
-      await whileSpaceLasts(timers, to, this.#stop.signal, (signal) => this.#copy(signal));
+      await whileSpaceLasts(context.timers, to, this.#stop.signal, (signal) => this.#copy(signal));
     } catch (error) {
       // Free the space, which the services need more than a partial copy does.
       if (error instanceof NoRoomError) await this.#remove();
@@ -128,11 +120,11 @@ export class StagingCopy {
 
   async #remove(): Promise<void> {
     this.#isTrusted = false;
-    await rm(this.#options.to, { recursive: true, force: true });
+    await rm(this.#options.layout.snapshot, { recursive: true, force: true });
   }
 
   async #copy(signal: AbortSignal): Promise<void> {
-    const { to } = this.#options;
+    const to = this.#options.layout.snapshot;
     const openedWallMs = await this.#options.flush();
     const exit = await this.#pass(openPassMsMax, signal);
     await invalidateRecentFiles(to, openedWallMs - stampMsMax);
@@ -153,19 +145,20 @@ export class StagingCopy {
   async #whilePaused(
     pass: (version: number, pause: { wallMs: number; leftMs: number }) => Promise<number>,
   ): Promise<number> {
-    const { monotonicMs, pause, count, flush, timers } = this.#options;
-    await timers.pause(Math.max(0, this.#pauseAgainMs - monotonicMs()));
+    const { context, ports, status, count, flush } = this.#options;
+    const { clock, timers } = context;
+    await timers.pause(Math.max(0, this.#pauseAgainMs - clock.monotonicMs()));
     // Flush now, so that little is left to flush during the pause.
     await flush();
     const pauseMs = this.#pauseMs;
-    const resume = await pause(pauseMs);
+    const resume = await ports.pause(status.desired.id, pauseMs);
     if (resume === null) {
       // Request the shortest pause next time, because an older release of the process that freezes the services refuses
       // long ones.
       this.#pauseMs = pauseMsMin;
       throw copyFailed("cannot pause the storage's services for a consistent copy");
     }
-    const pausedMs = monotonicMs();
+    const pausedMs = clock.monotonicMs();
     this.#pauseAgainMs = pausedMs + Math.max(freshMs, 2 * pauseMs);
     const pausedWallMs = Date.now();
     let version = 0;
@@ -174,16 +167,16 @@ export class StagingCopy {
     try {
       version = await count();
       await flush();
-      const leftMs = Math.max(1, Math.round(pausedMs + pauseMs - monotonicMs()));
+      const leftMs = Math.max(1, Math.round(pausedMs + pauseMs - clock.monotonicMs()));
       exit = await pass(version, { wallMs: pausedWallMs, leftMs });
       isComplete = exit === 0;
     } finally {
       isComplete = (await resume()) && isComplete;
     }
     // Allow twice as much time for the next pause, which may need longer than this one.
-    const nextMs = 2 * (isComplete ? monotonicMs() - pausedMs : pauseMs);
+    const nextMs = 2 * (isComplete ? clock.monotonicMs() - pausedMs : pauseMs);
     this.#pauseMs = Math.min(pauseMsMax, Math.max(pauseMsMin, Math.ceil(nextMs)));
-    this.#takenMs = monotonicMs();
+    this.#takenMs = clock.monotonicMs();
     if (isComplete) return version;
     const isLate = exit === 0 || exit === killedExit;
     if (isLate && pauseMs === pauseMsMax) this.#options.onTooSlow();
@@ -195,10 +188,10 @@ export class StagingCopy {
 
   /** Runs one rsync pass and returns its exit code, or `killedExit` on a timeout. None of its processes writes afterward. */
   async #pass(maxMs: number, signal: AbortSignal): Promise<number> {
-    const { from, to, timers } = this.#options;
-    const args = [...localOptions, `${from}/`, `${to}/`];
+    const { layout, context } = this.#options;
+    const args = [...localOptions, `${layout.path}/`, `${layout.snapshot}/`];
     const { ended, kill } = startGroup('rsync', args, 'ignore', signal);
-    await timers.within(maxMs, ended, kill);
+    await context.timers.within(maxMs, ended, kill);
     const exit = await ended;
     signal.throwIfAborted();
     return exit.code ?? (exit.signal === null ? missingExit : killedExit);

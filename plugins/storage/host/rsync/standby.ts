@@ -56,7 +56,11 @@ export class RsyncStandby {
       await this.#finish(active.epoch, version);
       this.#status.copied({ epoch: active.epoch, version }, atMs);
     } catch (error) {
-      if (error instanceof NoRoomError) await this.#freeSpace();
+      if (error instanceof NoRoomError) {
+        this.#wasDiskFull = true;
+        // A partial transfer is useless on a full disk.
+        await this.#layout.dropNext();
+      }
       throw error;
     }
   }
@@ -103,12 +107,6 @@ export class RsyncStandby {
     const isBegun = (await readdir(this.#layout.next)).length > 0;
     if (this.#wasDiskFull || !(isBegun || basis?.isProven === true))
       await assertFreeSpace(this.#layout.next, this.#status.newestBytes);
-  }
-
-  /** Deletes the partial transfer, which is useless on a full disk. */
-  async #freeSpace(): Promise<void> {
-    this.#wasDiskFull = true;
-    await this.#layout.dropNext();
   }
 
   /**
