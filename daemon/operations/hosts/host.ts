@@ -141,7 +141,7 @@ function setting(host: HostView, key: string, value: LeafPut['value']): LeafPut 
   return { object: 'settings', pointer: pointerOf('hosts', host.id, key), value };
 }
 
-function setHost(context: OperationContext, given: Given<'host set'>): Promise<EditAnswer> {
+async function setHost(context: OperationContext, given: Given<'host set'>): Promise<EditAnswer> {
   const host = findHost(nodeOf(context, given), given.host);
   const puts = given.pairs.map((pair) => metaPut(host, pair));
   if (given.frozen !== undefined) puts.push(setting(host, 'frozen', given.frozen === 'on' || null));
@@ -151,7 +151,11 @@ function setHost(context: OperationContext, given: Given<'host set'>): Promise<E
   }
   const words = given.frozen === undefined ? [] : [`frozen ${given.frozen}`];
   const message = `host ${host.name}: ${[...given.pairs.map(withoutSecret), ...words].join(' ')}`;
-  return editAndPlan(context, given, { message, puts });
+  const answer = await editAndPlan(context, given, { message, puts });
+  const witness = given.pairs.findLast((pair) => pair.startsWith('witness='));
+  if (witness !== 'witness=true' || host.roles.length === 0) return answer;
+  const warning = `${host.name} still has roles, but as a witness it can no longer take over exclusive services or Compose projects; to undo this, run \`trellis host set ${host.name} witness=\``;
+  return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
 }
 
 function metaPut(host: HostView, pair: string): LeafPut {

@@ -16,8 +16,7 @@ import { statusOf } from '../../../daemon/health/status.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { planLines } from '../../../daemon/cli/views/parts.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { FakeNode, runOperation } from './fake-node.ts';
-import type { RunOptions } from './fake-node.ts';
+import { FakeNode, runOperation, type RunOptions } from './fake-node.ts';
 
 const removed: string[] = [];
 const tools = {
@@ -127,6 +126,19 @@ describe('hosts', () => {
       code: 'USAGE',
     });
   });
+
+  test.each([true, false])(
+    'warn when one with roles becomes a witness (dry run: %s)',
+    async (dryRun) => {
+      node.host('h2').roles = ['web'];
+      const set = (host: string, pair: string) => run('host/set', { host, pairs: [pair], dryRun });
+      expect(await set('h2', 'witness=true')).toMatchObject({
+        warnings: [expect.stringContaining('`trellis host set h2 witness=`')],
+      });
+      expect(await set('h2', 'witness=')).toMatchObject({ warnings: [] });
+      expect(await set('h3', 'witness=true')).toMatchObject({ warnings: [] });
+    },
+  );
 
   test('must have unique names', async () => {
     await expect(run('host/rename', { host: 'h2', name: 'h1' })).rejects.toMatchObject({
