@@ -25,10 +25,17 @@ export class PastCalls {
   /** The monotonic expiry time of each nonce, in order of arrival. */
   readonly #until = new Map<string, number>();
   #lines = 0;
+  /** If the file could not be read, any call that was signed before this time may have run already. */
+  readonly unknownBeforeWallMs: number = -Infinity;
 
   constructor(options: PastCallsOptions) {
     this.#options = options;
-    if (options.file !== null) this.#read(options.file);
+    try {
+      if (options.file !== null) this.#read(options.file);
+    } catch (error) {
+      options.log.warn('remote.calls-not-read', { reason: reasonOf(error) });
+      this.unknownBeforeWallMs = options.clock.wallMs();
+    }
   }
 
   get size(): number {

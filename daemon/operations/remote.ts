@@ -304,6 +304,8 @@ export class CallGuard {
         'synchronize the clocks with NTP',
       );
     }
+    if (record.at < this.#past.unknownBeforeWallMs)
+      throw this.#refused('that host cannot read its list of earlier calls', 'try again later');
     const nonce = hex(record.nonce);
     if (this.#past.has(nonce))
       throw this.#refused('it is a duplicate of an earlier call', 'try again');

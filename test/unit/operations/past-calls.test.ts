@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync, mkdirSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -55,4 +55,10 @@ test('accepts calls even if the file of past calls cannot be written', () => {
   const { calls } = callsAt(0);
   calls.add('aa');
   expect(calls.has('aa')).toBe(true);
+});
+
+test('does not take an unreadable file for an empty one', () => {
+  expect(callsAt(1_000_000).calls.unknownBeforeWallMs).toBe(-Infinity);
+  mkdirSync(file);
+  expect(callsAt(1_000_000).calls.unknownBeforeWallMs).toBe(1_000_000);
 });
