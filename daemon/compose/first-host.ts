@@ -179,7 +179,10 @@ function migrationHint(
   return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
 }
 
-/** Returns `usual`, unless another host has to be chosen for its GPU. `ask` checks the hosts for paths. */
+/**
+ * Returns `usual`, unless the project needs a GPU that only another host has: it could never leave a host where it
+ * cannot run. `ask` checks the hosts for paths.
+ */
 export async function withGpu(
   usual: StartHost,
   { services, bound, role }: ComposeProject & { readonly role: string | null },

@@ -69,7 +69,6 @@ interface ApplyParams extends FileParams, Change {
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull: boolean;
-  /** Replace the instances of the file's services on all hosts at once. */
 }
 
 export async function apply(context: OperationContext, given: ApplyParams): Promise<ApplyAnswer> {

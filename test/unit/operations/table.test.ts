@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, expectTypeOf } from 'vitest';
 import { camelCase } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/cli/table.ts';
-import { allOperations } from '../../../daemon/operations/all-operations.ts';
-import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
+import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
+import type { Operations } from '../../../daemon/ui/client/api-types.ts';
+import type { CallName } from '../../../daemon/operations/call.ts';
 
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
 const names = operations.map(({ group, command }) => `${group}/${command}`);
@@ -158,4 +159,8 @@ test('every flag and positional argument of a command is a parameter of its oper
     const summary = command.summary.length;
     expect(summary, command.words.join(' ')).toBeLessThan(80);
   }
+});
+
+test('every operation in the API description has a typed answer', () => {
+  expectTypeOf<Exclude<keyof Operations, CallName>>().toBeNever();
 });
