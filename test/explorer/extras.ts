@@ -43,6 +43,7 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     files: {
       '/root/rent/notes.yaml': notesFile(1, 1),
       '/root/idle/notes.yaml': notesFile(1, 0),
+      '/root/none/notes.yaml': 'apiVersion: trellis/v1\nroles: { rented: {} }',
       '/root/release/notes.yaml': notesFile(0, 0),
     },
     commands: ['apply -f /root/rent/notes.yaml --no-push'],

@@ -94,7 +94,9 @@ async function reboot(run: Run, machine: Machine, damage: DamageJob['damage']): 
 }
 
 async function findingsOn({ operator }: Run, host: string): Promise<readonly Finding[]> {
-  return (await operator.query<Finding[]>(host, 'findings')) ?? [];
+  const all = (await operator.query<Finding[]>(host, 'findings')) ?? [];
+  // The reboot has a finding of its own.
+  return all.filter(({ id }) => !id.includes('reboot'));
 }
 
 /** Returns null once everything works, or else what is wrong. */
