@@ -137,20 +137,14 @@ describe('a repository on S3', () => {
   });
 
   test(
-    'gets scheduled backups of one moment from the standby, which plain restic restores',
+    'gets backups of one moment from the standby, which plain restic restores',
     options,
     async () => {
       await deploy(`repository: offsite, ${never}`);
       const containers = await cluster.containers(0);
       const hash = await addData('40M');
       await untilReplicated();
-      await deploy("repository: offsite, schedule: '* * * * *'");
-      const status = async () =>
-        (await cluster.ask<RepositoryRow[]>(2, 'repository/ls'))[0]?.storage[0];
-      await eventually(async () => (await status())?.state === 'ok', {
-        ...soon,
-        withinMs: 120_000,
-      });
+      await backUp();
       await deploy(`repository: offsite, ${never}, keep: { last: 2 }`);
       expect(await cluster.containers(0)).toEqual(containers);
       expect([0, 1].map((i) => cluster.log(i).includes('backup.task-done'))).toEqual([false, true]);

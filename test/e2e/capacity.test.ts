@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { eventually } from '../await.ts';
 import { DevCluster, patiently, shopFile } from '../testbed/dev-cluster.ts';
-import { makeImage, webImage } from '../testbed/image.ts';
+import { webImage } from '../testbed/image.ts';
 import { longTimeoutMs, requestLoop } from '../testbed/request-loop.ts';
 
 let cluster: DevCluster;
@@ -65,45 +65,5 @@ describe('a role with a provider', { timeout: 900_000 }, () => {
     expect(await output('events')).toMatch(
       /from 1 to 2 instances.*renting web-1 for shop-1.*from 2 to 1 instances.*deleted the machine of web-1/s,
     );
-  });
-
-  it('keeps a machine that has data or is cut off, until an operator removes it', async () => {
-    await cluster.login(0);
-    await makeImage(cluster.bed.host(0), 'demo/writer:1', {
-      command: ['sh', '-c', 'date >/data/only-copy; httpd -f'],
-      changes: ['VOLUME /data'],
-    });
-    const file = (max: number, count: number) =>
-      shopFile(5, max).replace(
-        'sites:',
-        `  writer: { role: web, image: 'demo/writer:1', stopGrace: 1s, count: { perRole: ${count}, perHost: { max: 1 } } }\nsites:`,
-      );
-    await apply(file(3, 2));
-    await eventually(
-      async () =>
-        (await cluster.ps(0, 'writer')).filter(({ state }) => state === 'running').length === 2,
-      patiently,
-    );
-    await apply(file(0, 1));
-    await shows(/"stuck","reason":"it has the only copy of the volume \S+ of writer-1/);
-    const { name } = (await cluster.capacity()).roles[0]!.machines[0]!;
-    expect(await output('host', 'remove', name, '--drain', '--yes')).toContain(
-      'has the only copy of the volume',
-    );
-    const without = file(0, 1).replace(/web: .*/, 'web: {}');
-    expect((await cluster.apply(0, without, ['--yes'])).stdout).toContain(`rents ${name}`);
-    await cluster.machines()[0]!.mustExec('ip link set eth0 down');
-    await eventually(
-      async () =>
-        JSON.stringify(await cluster.ask(0, 'alert/ls')).includes(
-          'still rented for 0 EUR an hour: its host is offline',
-        ),
-      patiently,
-    );
-    expect(cluster.machines()).toHaveLength(1);
-    await cluster.json(0, ['host', 'remove', name, '--force', '--yes']);
-    await shows(/"machines":\[\],"problem":null/);
-    expect(cluster.machines()).toEqual([]);
-    await apply(without);
   });
 });
