@@ -36,6 +36,7 @@ export async function writeDurably(
   path: string,
   text: string | Uint8Array,
   mode = 0o600,
+  beforeRename?: (temp: string) => Promise<unknown>,
 ): Promise<void> {
   const temp = `${path}.${randomBytes(4).toString('hex')}.tmp`;
   try {
@@ -47,6 +48,7 @@ export async function writeDurably(
     } finally {
       await file.close();
     }
+    await beforeRename?.(temp);
     await rename(temp, path);
   } catch (error) {
     await rm(temp, { force: true });

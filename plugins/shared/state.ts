@@ -74,7 +74,8 @@ export class StateFile<State> {
   readonly #definition: StateDefinition<State>;
   readonly #place: StatePlace;
   readonly #inTurn = oneAtATime();
-  #state: State | undefined;
+  /** The text is kept, so that a later change of the caller's objects is not mistaken for the saved state. */
+  #saved: { readonly state: State; readonly text: string } | null = null;
 
   constructor(definition: StateDefinition<State>, place: StatePlace) {
     this.path = join(place.stateDir, definition.name);
@@ -84,8 +85,7 @@ export class StateFile<State> {
 
   /** The state that is on the disk. The file is read on first use, and again for as long as it is refused. */
   get now(): State {
-    if (this.#state === undefined) this.#state = readState(this.#definition, this.#place);
-    return this.#state;
+    return this.#load().state;
   }
 
   /** Changes some fields, atomically and durably. */
@@ -101,15 +101,20 @@ export class StateFile<State> {
   remove(): Promise<void> {
     return this.#inTurn(async () => {
       await rm(this.path, { force: true });
-      this.#state = this.#definition.empty;
+      this.#saved = null;
     });
+  }
+
+  #load(): { readonly state: State; readonly text: string } {
+    if (this.#saved !== null) return this.#saved;
+    const state = readState(this.#definition, this.#place);
+    return (this.#saved = { state, text: JSON.stringify(state) });
   }
 
   async #write(state: State): Promise<void> {
     const text = JSON.stringify(state);
-    if (text === JSON.stringify(this.now)) return;
+    if (text === this.#load().text) return;
     await writeFileAtomic(this.path, text);
-    // A copy, so that a later change of the caller's objects is not mistaken for the saved state.
-    this.#state = JSON.parse(text) as State;
+    this.#saved = { state, text };
   }
 }
