@@ -8,28 +8,11 @@ export interface ContainerRuntime {
    * Streams a container's output in chunks, oldest first. With `follow`, continues until the signal aborts or the
    * container exits.
    */
-  logs(
-    containerId: string,
-    options: {
-      follow: boolean;
-      tail?: number;
-      sinceMs?: number;
-      /** A timestamp in the format that `startedAt` returns. */
-      since?: string;
-      timestamps?: boolean;
-      signal: AbortSignal;
-    },
-  ): AsyncIterable<{ stream: 'stdout' | 'stderr'; bytes: Uint8Array }>;
+  logs(containerId: string, options: LogOptions): ExecSession['output'];
   /** Streams a container's output as complete lines with timestamps. */
   lines(
     containerId: string,
-    options: {
-      follow: boolean;
-      tail?: number;
-      /** A timestamp in the format that `startedAt` returns. */
-      since?: string;
-      signal: AbortSignal;
-    },
+    options: Omit<LogOptions, 'sinceMs' | 'timestamps'>,
   ): AsyncIterable<OutputLine>;
   /**
    * Returns an instance's most recent log lines within a time range, oldest first. Includes any saved output of its
@@ -144,6 +127,16 @@ export interface ContainerRuntime {
     faults?: readonly EngineProblem[];
     reason?: string;
   }>;
+}
+
+export interface LogOptions {
+  follow: boolean;
+  tail?: number;
+  sinceMs?: number;
+  /** A timestamp in the format that `startedAt` returns. */
+  since?: string;
+  timestamps?: boolean;
+  signal: AbortSignal;
 }
 
 /** Metadata in which an image declares how it should be run. */

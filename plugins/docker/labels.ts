@@ -40,12 +40,14 @@ export interface Self {
   readonly hostId: HostId;
 }
 
-export function isOurs(labels: Readonly<Record<string, string>>, self: Self): boolean {
-  return (
-    labels[label.cluster] === self.clusterId &&
-    labels[label.host] === self.hostId &&
-    labels[label.instance] !== undefined
-  );
+export type Labels = Readonly<Record<string, string>>;
+
+export function isOfHost(labels: Labels, self: Self): boolean {
+  return labels[label.cluster] === self.clusterId && labels[label.host] === self.hostId;
+}
+
+export function isOurs(labels: Labels, self: Self): boolean {
+  return isOfHost(labels, self) && labels[label.instance] !== undefined;
 }
 
 /** Returns the engine's label filter for everything that this host created. */
@@ -54,7 +56,7 @@ export function hostFilter({ clusterId, hostId }: Self): string[] {
 }
 
 /** Returns the container's fixed IP address, or '' if its labels have none. */
-export function addressIn(labels: Readonly<Record<string, string>>): string {
+export function addressIn(labels: Labels): string {
   return labels[label.bind]?.split(' ')[0] ?? '';
 }
 
@@ -66,11 +68,7 @@ export function containerNameOf(self: Self, instance: string): string {
  * Whether Trellis could have given a container this name. A container that was renamed or created from a committed
  * image has Trellis labels but a different name, and is left alone.
  */
-export function isOwnName(
-  name: string,
-  labels: Readonly<Record<string, string>>,
-  self: Self,
-): boolean {
+export function isOwnName(name: string, labels: Labels, self: Self): boolean {
   const stem = containerNameOf(self, `${labels[label.service] ?? ''}-`);
   return name.startsWith(stem) && ownEnd.test(name.slice(stem.length));
 }
@@ -82,7 +80,7 @@ const ownEnd = /^([0-9a-f]+-)?\d+(\.next|\.old(\.[0-9a-f]+)?)?$/;
  * `address-keys.ts`).
  */
 export function claimsOf(
-  containers: readonly { readonly labels: Readonly<Record<string, string>> }[],
+  containers: readonly { readonly labels: Labels }[],
   self: Self,
 ): Map<string, string> {
   const claims = new Map<string, string>();

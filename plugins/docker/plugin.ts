@@ -14,13 +14,13 @@ import {
   type PluginKey,
   type Blobs,
 } from '../api.ts';
-import type { ContainerRuntime } from '../container-runtime.ts';
+import type { ContainerRuntime, LogOptions } from '../container-runtime.ts';
 import { defaultDockerConfig, type DockerConfig } from './config.ts';
 import { Containers } from './containers/containers.ts';
 import { Engine, type EngineState } from './engine/engine.ts';
 import { reasonOf, unreachable } from './engine/errors.ts';
 import type { ExclusiveControl } from './exclusive/exclusive.ts';
-import { type PreviousHost, PreviousIdentity } from './containers/previous-identity.ts';
+import { PreviousIdentity } from './containers/previous-identity.ts';
 import { Gates } from './exclusive/gates.ts';
 import { removeLeftoverHelpers } from './containers/helper-containers.ts';
 import { HostsFiles } from './network/hosts-files.ts';
@@ -48,7 +48,7 @@ import { StartOrder } from './containers/start-order.ts';
 import { Volumes } from './volumes/volumes.ts';
 import { mkdirSync } from 'node:fs';
 import { findEngineProblems } from './engine/engine-client.ts';
-import { hostFilter } from './labels.ts';
+import { hostFilter, type Self } from './labels.ts';
 import type { BaseParts } from './parts.ts';
 import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
@@ -72,7 +72,7 @@ export interface RunningDocker extends RunningPlugin {
    */
   removePreviousMembership(): Promise<readonly string[]>;
   /** Returns the cluster and host IDs that this machine used previously, as found in the labels of leftover containers. */
-  formerHosts(): readonly PreviousHost[];
+  formerHosts(): readonly Self[];
   /**
    * Returns the IP addresses allocated to containers, including those about to be created. See `address-keys.ts` for
    * the keys.
@@ -133,7 +133,7 @@ async function start(
     onState: () => observer.changed(),
   });
   observer.start();
-  void parts.volumes.watchData(parts.onChange);
+  parts.volumes.watchData(parts.onChange);
   return {
     runtime: runtimeOf(parts),
     facts: () => observer.fact(),
@@ -183,7 +183,7 @@ async function open(
   });
   const repository = `trellis.internal/${self.clusterId.slice(0, 8)}-${self.hostId.slice(0, 4)}`;
   const network = new Network(base);
-  const resources = {
+  const stores = {
     ...base,
     images: imagesOf({ ...base, registry, repository }),
     volumes: new Volumes(base),
@@ -200,13 +200,13 @@ async function open(
     own: new IntendedStops(context),
   });
   const shared: BaseParts = {
-    ...resources,
+    ...stores,
     network,
     gates,
     lastEnds,
     onChange,
     seen: () => observer,
-    surroundings: new ContainerResources({ ...resources, ownNetwork: network.name, labels }),
+    surroundings: new ContainerResources({ ...stores, ownNetwork: network.name, labels }),
     formerLife: new PreviousIdentity(base),
     tries: new TrialRecords(context),
     turns: new StartOrder({
@@ -318,7 +318,7 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   await parts.surroundings.networkVolumes.keepOnly([]);
   await parts.network.remove();
   await parts.images.local.purge();
-  await parts.lastEnds.leave();
+  await parts.lastEnds.intended.forget();
   await parts.turns.written();
   await parts.tries.written();
   await parts.past.forget();
@@ -337,16 +337,14 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
     'past',
     namesFile,
   ];
-  for (const file of files) {
-    await rm(join(stateDir, file), { recursive: true, force: true });
-  }
+  for (const file of files) await rm(join(stateDir, file), { recursive: true, force: true });
 }
 
 /** Reads one container's log as lines. Set `isClosed` if the container may be frozen (see `logs`). */
 async function* linesOf(
   engine: Engine,
   containerId: string,
-  options: Omit<Parameters<ContainerRuntime['logs']>[1], 'follow'> & { follow?: boolean },
+  options: Omit<LogOptions, 'follow'> & { follow?: boolean },
   isClosed = false,
 ): AsyncGenerator<ReadLine> {
   const asked = { follow: false, ...options, timestamps: true };
@@ -376,17 +374,19 @@ function runtimeOf(parts: Parts): ContainerRuntime {
           if (!(error instanceof PluginError) || error.code !== 'NOT_FOUND') throw error;
         }
       };
-      return newestLines(
-        { read, former: () => maskLines(past.lines(instance), engine.masker()) },
-        span,
-      );
+      const former = () => maskLines(past.lines(instance), engine.masker());
+      return newestLines({ read, former }, span);
     },
     runs: (instance) => past.runs(instance),
     startedAt: async (containerId) =>
       isClosed(containerId) ? null : await startedAt(engine, containerId),
     exec: async (containerId, options) => {
-      if (isClosed(containerId)) throw notHeld(containerId);
-      return await exec(engine, containerId, options);
+      if (!isClosed(containerId)) return await exec(engine, containerId, options);
+      // A command in a frozen container would hang until it is thawed.
+      const reason =
+        'cannot run commands in this container because this host does not hold its lease';
+      const todo = 'use the host that holds the lease, which `trellis lease ls` shows';
+      throw new PluginError('CONFLICT', { reason, todo }, `${containerId}: ${reason}`);
     },
     pushImage: (reference, options) => images.pushes.push(reference, options),
     localImageId: async (reference) =>
@@ -394,7 +394,7 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     atRegistry: (reference, onRefused) => lookUpInRegistry(parts, reference, onRefused),
     imagePlatform: (reference) => images.local.platform(reference),
     runningImages: () => images.local.running(),
-    imagePorts: (reference) => images.local.ports(reference),
+    imagePorts: async (reference) => (await images.local.hints(reference))?.ports ?? [],
     imageHints: (reference) => images.local.hints(reference),
     imageHealth: (reference) => images.local.hasHealthCheck(reference),
     imageSinceMs: (held) => images.local.sinceMs(held),
@@ -415,17 +415,4 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       return { state, endpoint, ...version, dataDir: info.DockerRootDir, faults };
     },
   };
-}
-
-/**
- * Builds the error for an exec in a container whose lease is held elsewhere. A command in a frozen container would hang
- * until it is thawed.
- */
-function notHeld(containerId: string): PluginError {
-  const reason = 'cannot run commands in this container because this host does not hold its lease';
-  return new PluginError(
-    'CONFLICT',
-    { reason, todo: 'use the host that holds the lease, which `trellis lease ls` shows' },
-    `${containerId}: ${reason}`,
-  );
 }

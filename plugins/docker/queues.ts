@@ -41,6 +41,11 @@ export class KeyedQueue {
     return done;
   }
 
+  /** Like `run`, but joins the task in progress if there is one. */
+  async share(key: string, task: () => Promise<void>): Promise<void> {
+    await (this.#last.get(key) ?? this.run(key, task));
+  }
+
   isBusy(key: string): boolean {
     return this.#last.has(key);
   }

@@ -6,9 +6,14 @@ import { z } from 'zod';
 export const formatVersion = z.literal(1).catch(1);
 
 /** Lists a directory, which counts as empty if it does not exist. */
-export function namesIn(dir: string): Promise<string[]> {
-  return readdir(dir).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
+export async function namesIn(dir: string): Promise<string[]> {
+  return (await unlessAbsent(readdir(dir))) ?? [];
+}
+
+/** Resolves to null if the file does not exist. */
+export function unlessAbsent<T>(call: Promise<T>): Promise<T | null> {
+  return call.catch((error: NodeJS.ErrnoException) => {
+    if (error.code === 'ENOENT') return null;
     throw error;
   });
 }

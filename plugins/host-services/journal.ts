@@ -2,14 +2,12 @@
 import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import { hostServiceOf } from '../../crdt/containers/host-services.ts';
-import type { ContainerRuntime, OutputLine } from '../container-runtime.ts';
+import type { ContainerRuntime, OutputLine, LogOptions } from '../container-runtime.ts';
 import { timestampFromMs, timestampFromSeconds } from '../shared/timestamps.ts';
 import { hasSystemd } from '../shared/unit.ts';
 import { mustRunTool } from '../shared/tools.ts';
 import { startProgram } from '../shared/start-program.ts';
 import { conflict } from '../docker/engine/errors.ts';
-
-type LogOptions = Parameters<ContainerRuntime['logs']>[1];
 
 const isContainerId = (id: string): boolean => hostServiceOf(id) === null;
 

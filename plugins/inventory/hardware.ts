@@ -125,11 +125,7 @@ export async function readStateDisk(
   return space === null ? null : { mount: holder, ...space };
 }
 
-interface Mount {
-  readonly device: string;
-  readonly mount: string;
-  readonly type: string;
-}
+type Mount = Readonly<Record<'device' | 'mount' | 'type', string>>;
 
 async function readMounts(source: Source): Promise<readonly Mount[]> {
   const text = (await readSourceFile(source, 'proc/self/mounts', true)) ?? '';

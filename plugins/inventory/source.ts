@@ -57,17 +57,11 @@ export async function namesIn(source: Source, dir: string): Promise<string[]> {
   }
 }
 
-export interface DiskSpace {
-  readonly totalBytes: number;
-  /** The space available to an unprivileged process. */
-  readonly freeBytes: number;
-}
-
 /**
- * Returns a file system's total and free space, or null after two seconds. A network file system whose server is down
- * would block forever.
+ * Returns a file system's total space and the space available to an unprivileged process, or null after two seconds. A
+ * network file system whose server is down would block forever.
  */
-export async function readDiskSpace(source: TimedSource, mount: string): Promise<DiskSpace | null> {
+export async function readDiskSpace(source: TimedSource, mount: string) {
   try {
     const asked = statfs(path.join(source.root, mount));
     const { bsize, blocks, bavail } = await inTime(source.timers, asked, `statfs ${mount}`);

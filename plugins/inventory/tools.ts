@@ -2,6 +2,8 @@
 import http from 'node:http';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { findProgram } from '../shared/find-program.ts';
+import { textOrNull } from '../../crdt/shapes.ts';
+import { z } from 'zod';
 
 const networkTools = ['iptables', 'nft', 'ip', 'conntrack'];
 const tools = ['docker', ...networkTools, 'systemctl', 'rc-service', 'curl', 'openssl', 'haproxy'];
@@ -10,6 +12,7 @@ const systemPath = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 const outputBytesMax = 64 << 10;
 const engineTimeoutMs = 2_000;
+const versionShape = z.object({ Version: z.string(), ApiVersion: textOrNull });
 
 /** Returns each tool's version: null if it is not installed, or 'unknown' if it does not report one. */
 export async function toolVersions(
@@ -37,42 +40,26 @@ export function socketOf(endpoint: string): string | null {
  * Queries the engine's version. The state is `absent` if nothing listens, and `hung` if there is no usable response in
  * time. Never rejects.
  */
-export function queryEngine(endpoint: string): Promise<InventoryFact['engine']> {
+export async function queryEngine(endpoint: string): Promise<InventoryFact['engine']> {
   const unanswered = { endpoint, version: null, apiVersion: null };
   const target = requestTarget(endpoint);
-  if (target === null) return Promise.resolve({ ...unanswered, state: 'absent' });
-  return new Promise((resolve) => {
-    const request = http.get(
-      { ...target, path: '/version', timeout: engineTimeoutMs },
-      (response) => {
-        let text = '';
-        response.setEncoding('utf8');
-        response.on('data', (chunk: string) => {
-          text += chunk;
-          if (text.length > outputBytesMax) request.destroy();
-        });
-        response.on('end', () => resolve(parseEngine(endpoint, text)));
-        response.on('error', () => resolve({ ...unanswered, state: 'hung' }));
-        response.on('close', () => resolve({ ...unanswered, state: 'hung' }));
-      },
-    );
-    request.on('timeout', () => request.destroy(new Error('timeout')));
-    request.on('error', (error: NodeJS.ErrnoException) => {
-      const isAbsent = ['ENOENT', 'ECONNREFUSED', 'EACCES', 'ENOTFOUND'].includes(error.code ?? '');
-      resolve({ ...unanswered, state: isAbsent ? 'absent' : 'hung' });
-    });
-  });
-}
-
-function parseEngine(endpoint: string, text: string): InventoryFact['engine'] {
+  if (target === null) return { ...unanswered, state: 'absent' };
   try {
-    const { Version, ApiVersion } = JSON.parse(text) as { Version?: unknown; ApiVersion?: unknown };
-    if (typeof Version !== 'string') throw new Error('the response contains no version');
-    const apiVersion = typeof ApiVersion === 'string' ? ApiVersion : null;
-    return { state: 'ok', endpoint, version: Version, apiVersion };
-  } catch {
-    // Something responded, but it is not a usable container engine.
-    return { state: 'hung', endpoint, version: null, apiVersion: null };
+    const response = await new Promise<http.IncomingMessage>((resolve, reject) => {
+      const request = http.get({ ...target, path: '/version', timeout: engineTimeoutMs }, resolve);
+      request.on('error', reject).on('timeout', () => request.destroy(new Error('timeout')));
+    });
+    let text = '';
+    for await (const chunk of response.setEncoding('utf8')) {
+      text += chunk as string;
+      if (text.length > outputBytesMax) throw new Error('the response is too large');
+    }
+    const { Version: version, ApiVersion: apiVersion } = versionShape.parse(JSON.parse(text));
+    return { state: 'ok', endpoint, version, apiVersion };
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    const isAbsent = ['ENOENT', 'ECONNREFUSED', 'EACCES', 'ENOTFOUND'].includes(code);
+    return { ...unanswered, state: isAbsent ? 'absent' : 'hung' };
   }
 }
 

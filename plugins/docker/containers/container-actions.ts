@@ -2,7 +2,7 @@
 import type { ContainerCreateOptions } from 'dockerode';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
-import type { Action, Observed } from './diff.ts';
+import type { Action, Observed, Changing } from './diff.ts';
 import type { PreRolloutCommands } from '../rollout/pre-rollout.ts';
 import type { Drift } from './drift.ts';
 import { isLeftoverTaskError } from '../engine/errors.ts';
@@ -17,6 +17,7 @@ import { cgroupParentOf, createOptions } from './spec.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
 import { assertSecretValues } from './secret-values.ts';
 import { problemOf } from '../../../crdt/facts/instance-reason.ts';
+import { callContainer } from '../engine/calls.ts';
 
 interface Parts extends ReconcilerParts {
   readonly replacement: Replacement;
@@ -47,10 +48,7 @@ export class ContainerActions {
     }
   }
 
-  async #change(
-    action: Exclude<Action, { readonly kind: 'remove' }>,
-    view: DesiredView,
-  ): Promise<string> {
+  async #change(action: Changing, view: DesiredView): Promise<string> {
     const { replacement, drift, exclusive, situations, lifecycle } = this.#parts;
     const { instance } = action.wanted;
     const name = instance.containerName;
@@ -62,9 +60,8 @@ export class ContainerActions {
         await this.#create(instance, view, { old: action.container });
         return `recreated ${name} (${action.reason})`;
       case 'replace':
-        return await replacement.run(
-          { instance, old: action.container, view },
-          (next, wanted, place) => this.#create(next, wanted, { old: null, place }),
+        return await replacement.run(instance, action.container, (next, place) =>
+          this.#create(next, view, { old: null, place }),
         );
       case 'start':
         return await this.#start(instance, view, action.container);
@@ -80,7 +77,7 @@ export class ContainerActions {
         return `repaired ${name} (${restored.join(', ')})`;
       }
       case 'unpause':
-        await lifecycle.unpause(action.container.id);
+        await callContainer(this.#parts.engine, 'unpause', { id: action.container.id });
         return `unpaused ${name}`;
       case 'stop':
         if (instance.exclusive === undefined)
@@ -97,16 +94,12 @@ export class ContainerActions {
   async #start(instance: DesiredInstance, view: DesiredView, old: Observed): Promise<string> {
     const { containerName, exclusive, stopGraceMs } = instance;
     try {
-      await (exclusive === undefined ? this.#parts.lifecycle : this.#parts.exclusive).start(
-        instance,
-        old.id,
-      );
+      const starter = exclusive === undefined ? this.#parts.lifecycle : this.#parts.exclusive;
+      await starter.start(instance, old.id);
     } catch (error) {
       if (!isLeftoverTaskError(error)) throw error;
-      await terminateProcesses(old.id, {
-        graceMs: stopGraceMs,
-        timers: this.#parts.context.timers,
-      });
+      const { timers } = this.#parts.context;
+      await terminateProcesses(old.id, { graceMs: stopGraceMs, timers });
       await this.#create(instance, view, { old });
       return `recreated ${containerName} (the engine could not restart the container after it was killed)`;
     }

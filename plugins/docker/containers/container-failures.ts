@@ -1,6 +1,6 @@
 /** Reports container problems as instance failures, in the log, and in the instance's status. */
 import { PluginError, type ItemFailure, type DesiredInstance } from '../../api.ts';
-import type { Foreign, Stray, Observed, Wanted } from './diff.ts';
+import { type Foreign, type Stray, type Observed, type Wanted, indexByName } from './diff.ts';
 import { permanentCodes, reasonOf, conflict, failureReason } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { unmanagedContainerError } from './lifecycle.ts';
@@ -50,32 +50,18 @@ export class ContainerFailures {
   }
 
   toFailure(item: string, error: unknown): ItemFailure {
-    this.#parts.network.doubt();
-    this.#parts.hosts.doubt();
+    const { network, hosts, context, situations } = this.#parts;
+    network.doubt();
+    hosts.doubt();
+    const reason = reasonOf(error);
     const coded =
-      error instanceof PluginError
-        ? error
-        : new PluginError('INTERNAL', { reason: reasonOf(error) }, reasonOf(error), error);
-    const said = typeof coded.details['said'] === 'string' ? { said: coded.details['said'] } : {};
-    this.#parts.context.log.debug('docker.item-failed', {
-      item,
-      failure: coded.code,
-      reason: coded.message,
-      ...said,
-    });
+      error instanceof PluginError ? error : new PluginError('INTERNAL', { reason }, reason);
+    const { code, message, details } = coded;
+    const said = typeof details['said'] === 'string' ? { said: details['said'] } : {};
+    context.log.debug('docker.item-failed', { item, failure: code, reason: message, ...said });
     if (item !== 'engine')
-      this.#parts.situations.settle(item, {
-        state: 'failed',
-        reason: failureReason(coded),
-        ...said,
-      });
-    return {
-      item,
-      code: coded.code,
-      message: coded.message,
-      details: coded.details,
-      isTransient: !permanentCodes.has(coded.code),
-    };
+      situations.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
+    return { item, code, message, details, isTransient: !permanentCodes.has(code) };
   }
 }
 
@@ -87,9 +73,7 @@ export function unpublishedPorts(
   wanted: readonly Wanted[],
   containers: readonly Observed[],
 ): ItemFailure[] {
-  const byName = new Map(
-    containers.flatMap((one) => one.names.map((name) => [name, one] as const)),
-  );
+  const byName = indexByName(containers);
   return wanted.flatMap(({ instance, bind }) => {
     const container = byName.get(instance.containerName);
     if (container?.state !== 'running') return [];

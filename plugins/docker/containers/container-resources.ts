@@ -2,9 +2,8 @@
  * Prepares the resources that a container needs besides the Trellis bridge network: storage directories, image volumes,
  * deployed files and project networks. Does nothing for a container that uses none of them.
  */
-import type { DesiredInstance, DesiredMount, DesiredView, PluginContext } from '../../api.ts';
+import type { DesiredInstance, DesiredMount, DesiredView } from '../../api.ts';
 import { DeployedFiles } from '../volumes/deployed-files.ts';
-import type { Engine } from '../engine/engine.ts';
 import { MountedFiles } from '../volumes/mounted-files.ts';
 import {
   findExposedPool,
@@ -22,39 +21,33 @@ import { StorageParts } from '../volumes/storage-parts.ts';
 import type { Volumes } from '../volumes/volumes.ts';
 import type { MountSource } from '../volumes/mount-source.ts';
 import { conflict } from '../engine/errors.ts';
+import type { EngineParts } from '../engine/engine.ts';
+
+interface Parts extends EngineParts {
+  readonly images: Pick<Images, 'pulls'>;
+  readonly volumes: Volumes;
+  readonly ownNetwork: string;
+  readonly labels: Pick<SelinuxLabels, 'keep'>;
+  readonly hosts: Pick<HostsFiles, 'dir'>;
+}
 
 export class ContainerResources {
   readonly networks: SharedNetworks;
   readonly carried: DeployedFiles;
   readonly given: MountedFiles;
   readonly networkVolumes: NetworkVolumes;
-  readonly #images: Pick<Images, 'pulls'>;
+  readonly #parts: Parts;
   readonly #storage: StorageParts;
   /** In the order of their mounts. */
   readonly #sources: readonly MountSource[];
-  readonly #labels: Pick<SelinuxLabels, 'keep'>;
-  /** The directory that contains each instance's hosts file. */
-  readonly #hostsDir: string;
-  readonly #context: PluginContext;
   /**
    * Caches each instance's complete mount list for its current configuration. The list is computed when the container
    * is created, so that starting it needs no query to Docker.
    */
   readonly #complete = new Map<string, DesiredInstance>();
 
-  constructor(parts: {
-    engine: Engine;
-    context: PluginContext;
-    images: Pick<Images, 'pulls'>;
-    volumes: Volumes;
-    ownNetwork: string;
-    labels: Pick<SelinuxLabels, 'keep'>;
-    hosts: Pick<HostsFiles, 'dir'>;
-  }) {
-    this.#context = parts.context;
-    this.#labels = parts.labels;
-    this.#hostsDir = parts.hosts.dir;
-    this.#images = parts.images;
+  constructor(parts: Parts) {
+    this.#parts = parts;
     this.networks = new SharedNetworks(parts);
     this.carried = new DeployedFiles(parts.context);
     this.given = new MountedFiles(parts.context);
@@ -91,15 +84,15 @@ export class ContainerResources {
       this.#prepareParts(instance),
       this.networks.ensure(instance),
     ]);
-    const allowed = this.#context.allowedPaths?.();
+    const allowed = this.#parts.context.allowedPaths?.();
     const own = hostMounts(instance.settings);
     const detour =
       (await findUnsafeLink([...(instance.mounts ?? []), ...own], allowed)) ??
       (await findExposedPool(own, allowed));
     if (detour !== null) throw conflict(`${this.networks.hostName} ${detour}`, provideTodo);
     const { exclusive } = instance;
-    await this.#labels.keep([
-      this.#hostsDir,
+    await this.#parts.labels.keep([
+      this.#parts.hosts.dir,
       ...(exclusive === undefined ? [] : [exclusive.leaseDir]),
       ...mounts.map(({ source }) => source),
     ]);
@@ -110,12 +103,12 @@ export class ContainerResources {
    * because until then another host may be using the same network shares.
    */
   async fillNetworkVolumes(instance: DesiredInstance): Promise<void> {
-    await this.networkVolumes.fill(instance, () => this.#images.pulls.resolve(instance));
+    await this.networkVolumes.fill(instance, () => this.#parts.images.pulls.resolve(instance));
   }
 
   /** Prepares and returns all mounts, except host paths that the service mounts explicitly. */
   async #prepareParts(instance: DesiredInstance): Promise<readonly DesiredMount[]> {
-    const imageId = (): Promise<string> => this.#images.pulls.resolve(instance);
+    const imageId = (): Promise<string> => this.#parts.images.pulls.resolve(instance);
     if (!this.#hasManagedMounts(instance)) return [];
     const known = this.#complete.get(instance.instance);
     const complete =

@@ -4,7 +4,7 @@
  */
 import type { HealthCheck, ServicePort } from '../../../crdt/objects.ts';
 import type { DesiredInstance } from '../../api.ts';
-import { label } from '../labels.ts';
+import { label, type Labels } from '../labels.ts';
 
 export interface ContainerSpec {
   readonly revision?: string;
@@ -35,7 +35,7 @@ export class ContainerSpecs {
    * Returns the configuration that a container was created from. Null if that is unknown, which can happen if the
    * service has changed since an earlier release or daemon process created the container.
    */
-  of(labels: Readonly<Record<string, string>>): ContainerSpec | null {
+  of(labels: Labels): ContainerSpec | null {
     const known = this.#known.get(labels[label.instance] ?? '')?.get(labels[label.spec] ?? '');
     return known ?? readServes(labels);
   }
@@ -46,7 +46,7 @@ export function servesText({ ports, health }: Pick<DesiredInstance, 'ports' | 'h
   return JSON.stringify({ ports, ...(health === undefined ? {} : { health }) });
 }
 
-function readServes(labels: Readonly<Record<string, string>>): ContainerSpec | null {
+function readServes(labels: Labels): ContainerSpec | null {
   const { [label.serves]: text, [label.revision]: revision } = labels;
   if (text === undefined) return null;
   try {

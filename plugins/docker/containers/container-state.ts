@@ -197,9 +197,8 @@ function healthOf(status: string | undefined): InstanceFact['health'] {
 }
 
 /** Returns the complete output of Docker's last command health check, or null if it passed or there is none. */
-export function healthCheckOutput({
-  State: { Health: health },
-}: ContainerInspectInfo): string | null {
+export function healthCheckOutput(info: ContainerInspectInfo): string | null {
+  const { Health: health } = info.State;
   const last = health?.Log?.at(-1);
   if (last === undefined || last.ExitCode === 0 || health?.Status === 'healthy') return null;
   const said = last.Output.trim();

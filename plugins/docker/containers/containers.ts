@@ -20,7 +20,7 @@ import { orAbort } from '../engine/engine.ts';
 import { unreachable, failureReason } from '../engine/errors.ts';
 import { Exclusive } from '../exclusive/exclusive.ts';
 import { InPlaceReplacement } from '../rollout/in-place.ts';
-import { claimsOf, isOurs, label } from '../labels.ts';
+import { claimsOf, isOurs } from '../labels.ts';
 import { SharedNamespaces } from './joined-containers.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { listContainers, nameOf } from '../engine/list-containers.ts';
@@ -102,7 +102,6 @@ export class Containers {
       ...shared,
       tasks: this.#tasks,
       bindOf: (instance, view) => this.#bindOf(instance, view),
-      list: () => listContainers(parts.engine),
     });
     this.inPlace = new InPlaceReplacement(shared);
     this.#replacement = new Replacement(shared);
@@ -137,7 +136,7 @@ export class Containers {
     this.arrivals.follow(view.instances);
     this.#postponed = [];
     this.#lifecycle.hostName = view.hostName;
-    this.#lifecycle.advertise = this.#parts.network.advertise = view.advertise;
+    this.#parts.network.advertise = view.advertise;
     try {
       const work = this.#work(view, batch, signal);
       this.#last = work.catch(() => undefined);
@@ -210,11 +209,11 @@ export class Containers {
     await this.#parts.volumes.adopt(containers);
     this.places.follow(containers);
     this.#parts.surroundings.networks.learnAddresses(containers, view);
-    const places = [
+    const keys = [
       ...view.instances.flatMap((instance) => this.places.all(instance)),
       ...view.keep.map((instance) => this.places.of(instance)),
     ];
-    await network.allocate(places, claimsOf(containers, context.self));
+    await network.allocate(keys, claimsOf(containers, context.self));
     signal.throwIfAborted();
     const hosts = this.#writeHosts(view);
     // Record the new configuration only for idle containers. A task in progress still works with the configuration that
@@ -286,7 +285,7 @@ export class Containers {
     this.#postponed = postponed;
     this.inPlace.watch(view.instances, containers);
     this.departures.follow(view, containers);
-    for (const container of leaving) this.#drains.begin(container, drainMsOf(container, view));
+    for (const container of leaving) this.#drains.begin(container, view);
     for (const container of unnamed)
       if (!isBusy(servingNameOf(nameOf(container)))) this.#finishRename(container, batch);
     const due = this.exclusive.dueNow(
@@ -330,8 +329,6 @@ export class Containers {
       if (isRecreated && this.#mustWaitForDependencies(action, view)) continue;
       if (this.#mustWaitForShared(action)) continue;
       const isFreeing = action.kind === 'remove' || action.kind === 'stop';
-      const before = (): Promise<void>[] =>
-        isFreeing ? [] : order.prerequisitesOf(action.wanted.instance);
       const name =
         action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
       // Leave the extra containers of a replacement in progress to that replacement.
@@ -339,32 +336,21 @@ export class Containers {
       // A task that was running when the containers were listed has finished since, so the list is stale for this
       // container. That task has already requested another reconcile.
       if (isBusy(name) && !this.#tasks.isBusy(name)) continue;
-      const work = this.#tasks.start(
-        {
-          container: name,
-          item: action.kind === 'remove' ? name : action.wanted.instance.instance,
-          run: async () => {
-            await Promise.all(before());
-            if (!isFreeing) await hosts.get(action.wanted.instance.instance);
-            if (action.kind === 'create') this.#expect(action.wanted.instance);
-            return await this.#actions.apply(action, view);
-          },
-        },
-        batch,
-      );
+      const item = action.kind === 'remove' ? name : action.wanted.instance.instance;
+      const run = async (): Promise<string> => {
+        await Promise.all(isFreeing ? [] : order.prerequisitesOf(action.wanted.instance));
+        if (!isFreeing) await hosts.get(item);
+        if (action.kind === 'create')
+          this.arrivals.expect(action.wanted.instance, this.#addressOf(item));
+        return await this.#actions.apply(action, view);
+      };
+      const work = this.#tasks.start({ container: name, item, run }, batch);
       // Do not wait for a replacement, because the old container keeps serving.
       if (action.kind === 'replace') continue;
       all.push(work);
       order.add(action, work);
     }
     await Promise.all(all);
-  }
-
-  #expect(instance: DesiredInstance): void {
-    this.arrivals.expect(
-      instance,
-      this.#parts.network.addressOf(this.places.of(instance.instance)),
-    );
   }
 
   #finishRename(container: Observed, batch: Batch): void {
@@ -479,21 +465,12 @@ export class Containers {
     return { gate: this.exclusive.gateOf(instance, container, view) };
   }
 
-  #bindOf(instance: DesiredInstance, view: DesiredView): string {
-    return bindOf(instance, {
-      address: this.#parts.network.addressOf(this.places.of(instance.instance)) ?? '',
-      advertise: view.advertise,
-      forwarding: this.#parts.forwarding(),
-      isHere,
-    });
+  #addressOf(instance: string): string {
+    return this.#parts.network.addressOf(this.places.of(instance)) ?? '';
   }
-}
 
-/**
- * Returns how long a container may take to finish its connections, or undefined if its instance is no longer desired or
- * has no such setting.
- */
-function drainMsOf({ labels }: Observed, { instances }: DesiredView): number | undefined {
-  const own = instances.find(({ instance }) => instance === labels[label.instance]);
-  return own?.replacement?.drainMs;
+  #bindOf(instance: DesiredInstance, { advertise }: DesiredView): string {
+    const address = this.#addressOf(instance.instance);
+    return bindOf(instance, { address, advertise, forwarding: this.#parts.forwarding(), isHere });
+  }
 }

@@ -102,7 +102,7 @@ export type Action =
       readonly reason: 'not desired' | 'duplicate';
     };
 
-type Changing = Exclude<Action, { readonly kind: 'remove' }>;
+export type Changing = Exclude<Action, { readonly kind: 'remove' }>;
 
 export interface Foreign {
   readonly wanted: Wanted;
@@ -155,11 +155,15 @@ export interface DiffInput {
    * Whether the containers that run under this lease may be frozen because the lease is not held. Called for containers
    * that are no longer desired.
    */
-  isClosed?(lease: string): boolean;
+  readonly isClosed?: (lease: string) => boolean;
 }
 
 export function diff(input: DiffInput): Difference {
-  const { next, old, rest } = splitByRole(input.containers, input.self);
+  const byRole = Object.groupBy(input.containers, (one) => {
+    const role = roleOf(one, input.self);
+    return role === 'next' || role === 'old' ? role : 'rest';
+  });
+  const { next = [], old = [], rest = [] } = byRole;
   const unnamed = unnamedAmong(next, { ...input, containers: rest });
   const { removals, actions, ...found } = compare({ ...input, containers: rest }, unnamed);
   const replaced = new Set(
@@ -207,17 +211,16 @@ export function diff(input: DiffInput): Difference {
  * a temporary name (`unnamed`).
  */
 function compare(
-  { self, keep, containers, ...input }: DiffInput,
+  input: DiffInput,
   unnamed: readonly Observed[],
 ): Pick<Difference, 'foreign' | 'strays' | 'waiting'> & {
   readonly removals: readonly Action[];
   readonly actions: readonly Changing[];
 } {
+  const { self, keep, containers } = input;
   const isClosed = (lease: string): boolean => input.isClosed?.(lease) ?? true;
-  const byName = new Map(
-    containers.flatMap((container) => container.names.map((name) => [name, container] as const)),
-  );
-  const servers = serversOf(input.wanted, { self, containers, byName });
+  const byName = indexByName(containers);
+  const servers = serversOf(input, byName);
   const wantedInstances = new Set(input.wanted.map(({ instance }) => instance.instance));
   const wantedNames = new Set(input.wanted.map(({ instance }) => instance.containerName));
   const removals: Action[] = [];
@@ -226,7 +229,7 @@ function compare(
     // Containers that have a desired instance's name, or that serve in its place, are handled below.
     if (container.names.some((name) => wantedNames.has(name))) continue;
     if ([...servers.values()].includes(container)) continue;
-    const classification = classifyUnclaimed(container, { self, keep, wantedInstances, isClosed });
+    const classification = classifyUnclaimed(container, { self, keep, isClosed }, wantedInstances);
     if (classification === 'stray') strays.push({ container, inPlaceOf: null });
     else if (classification !== null)
       removals.push({ kind: 'remove', container, reason: classification });
@@ -255,19 +258,6 @@ function compare(
       });
   }
   return { removals, actions, strays, foreign, waiting };
-}
-
-/** Separates the new and old containers of replacements in progress from all other containers. */
-function splitByRole(
-  containers: readonly Observed[],
-  self: Self,
-): Readonly<Record<'next' | 'old' | 'rest', readonly Observed[]>> {
-  const found = { next: [], old: [], rest: [] } as Record<'next' | 'old' | 'rest', Observed[]>;
-  for (const container of containers) {
-    const role = roleOf(container, self);
-    found[role === 'next' || role === 'old' ? role : 'rest'].push(container);
-  }
-  return found;
 }
 
 /**
@@ -308,14 +298,8 @@ function ownedInstance({ labels }: Observed, self: Self): string | undefined {
  * Finds instances whose expected container is not running while another container of theirs is, and maps them to that
  * container.
  */
-function serversOf(
-  all: readonly Wanted[],
-  known: {
-    self: Self;
-    containers: readonly Observed[];
-    byName: ReadonlyMap<string, Observed>;
-  },
-): Map<Wanted, Observed> {
+function serversOf(known: DiffInput, byName: ReadonlyMap<string, Observed>): Map<Wanted, Observed> {
+  const { wanted: all } = known;
   const owners = new Map(all.map(({ instance }) => [instance.containerName, instance.instance]));
   // A container that has been given another instance's name prevents that other instance from being created, so it is
   // not treated as serving its own instance.
@@ -331,7 +315,7 @@ function serversOf(
   const servers = new Map<Wanted, Observed>();
   for (const wanted of all) {
     const { instance, containerName } = wanted.instance;
-    const named = known.byName.get(containerName);
+    const named = byName.get(containerName);
     const server = serving.get(instance);
     const isFree = named === undefined || (isOurs(named.labels, known.self) && !isActive(named));
     if (isFree && server !== undefined) servers.set(wanted, server);
@@ -346,17 +330,12 @@ function hasOwnName({ names, labels }: Observed, self: Self): boolean {
 /** Decides what to do with a container that belongs to no desired instance. Returns null to leave it alone. */
 function classifyUnclaimed(
   container: Observed,
-  context: {
-    self: Self;
-    keep: ReadonlySet<string>;
-    wantedInstances: ReadonlySet<string>;
-    isClosed(lease: string): boolean;
-  },
+  { self, keep, isClosed }: Required<Pick<DiffInput, 'self' | 'keep' | 'isClosed'>>,
+  wantedInstances: ReadonlySet<string>,
 ): 'not desired' | 'duplicate' | 'stray' | null {
-  const { self, keep, wantedInstances } = context;
   if (!isOurs(container.labels, self) || container.state === 'removing') return null;
   const lease = container.labels[label.lease];
-  if (lease !== undefined && isActive(container) && context.isClosed(lease)) return null;
+  if (lease !== undefined && isActive(container) && isClosed(lease)) return null;
   const instance = container.labels[label.instance] ?? '';
   if (keep.has(instance)) return null;
   if (wantedInstances.has(instance)) {
@@ -479,9 +458,9 @@ function recreateReason(wanted: Wanted, container: Observed): string | null {
  * automatically, with backoff.
  */
 export function isActive(container: Observed): boolean {
-  return (
-    container.state === 'running' ||
-    container.state === 'restarting' ||
-    container.state === 'paused'
-  );
+  return ['running', 'restarting', 'paused'].includes(container.state);
+}
+
+export function indexByName(containers: readonly Observed[]): ReadonlyMap<string, Observed> {
+  return new Map(containers.flatMap((one) => one.names.map((name) => [name, one] as const)));
 }

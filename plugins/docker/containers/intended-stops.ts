@@ -39,11 +39,15 @@ export class IntendedStops {
     for (const id of this.#file.now.containers) this.#ends.set(id, { atMs: 0, isOver: false });
   }
 
-  /** Call this before Trellis stops a container. Its exits count as intended until its next start. */
-  add(id: string): void {
+  /**
+   * Call this before Trellis stops a container. Its exits count as intended until its next start. Returns false if that
+   * was already recorded.
+   */
+  add(id: string): boolean {
     const isKnown = this.isExpected(id);
     this.#ends.set(id, { atMs: this.#clock.wallMs(), isOver: false });
     if (!isKnown) this.#write();
+    return !isKnown;
   }
 
   /** Reverts `add`, because Trellis did not stop the container after all. */

@@ -18,7 +18,7 @@ import {
   queryContainers,
   inspectExisting,
   removeContainer,
-  type CallOptions,
+  callContainer,
 } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
 import { withSecretValues } from './secret-values.ts';
@@ -42,8 +42,6 @@ export class Lifecycle {
   readonly #parts: BaseParts;
   /** This host's name, for error messages. */
   hostName = '';
-  /** The address at which other cluster members reach this host. */
-  advertise = '';
   readonly #starts = new Limiter(startsMax);
   readonly #stops = new Limiter(stopsMax);
   readonly #gated = new Limiter(gatedMax);
@@ -99,10 +97,8 @@ export class Lifecycle {
   ): Promise<string> {
     const name = instance.containerName;
     try {
-      return await this.#createContainer(
-        instance,
-        withSecretValues(options, instance, this.#parts.context.secrets),
-      );
+      const complete = withSecretValues(options, instance, this.#parts.context.secrets);
+      return await this.#createContainer(instance, complete);
     } catch (error) {
       if (statusIn(error) !== 409) throw explainMissing(error, this.hostName);
       const found = await this.#find(instance);
@@ -130,11 +126,7 @@ export class Lifecycle {
       // Use the container list, because an inspection may block.
       const [made] = await queryContainers(this.#parts.engine, { filters: { id: [id] } });
       if (made?.ImageID === imageId) return id;
-      await this.#parts.engine.call(
-        `remove ${instance.containerName}`,
-        (signal) => this.#parts.engine.docker.getContainer(id).remove({ abortSignal: signal }),
-        { mayBlock: true },
-      );
+      await callContainer(this.#parts.engine, 'remove', { id, name: instance.containerName });
     } catch (error) {
       if (!isMissing(error)) throw error;
     }
@@ -170,25 +162,23 @@ export class Lifecycle {
   }
 
   async #startPrepared(instance: DesiredInstance, id: string, isRetry = false): Promise<void> {
+    const { engine, config, surroundings } = this.#parts;
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(this.hostName, missing);
-    await this.#parts.surroundings.fillNetworkVolumes(instance);
+    await surroundings.fillNetworkVolumes(instance);
     try {
-      await this.#parts.engine.call(
-        `start ${instance.containerName}`,
-        (signal) => this.#parts.engine.docker.getContainer(id).start({ abortSignal: signal }),
-        { timeoutMs: this.#parts.config.startTimeoutMs, mayBlock: true },
-      );
+      const timeoutMs = config.startTimeoutMs;
+      await callContainer(engine, 'start', { id, name: instance.containerName, timeoutMs });
     } catch (error) {
       if (isUnchanged(error)) return;
       // A container from an earlier release has a dynamic address, and may have taken this one's while it was stopped.
       if (!isRetry && isAddressTaken(error) && instance.settings?.networks !== undefined) {
-        await this.#parts.surroundings.networks.readdress(instance, id);
+        await surroundings.networks.readdress(instance, id);
         return await this.#startPrepared(instance, id, true);
       }
       throw (
-        this.#parts.surroundings.networkVolumes.explain(instance, error) ??
+        surroundings.networkVolumes.explain(instance, error) ??
         (await this.#explainStart(instance, error))
       );
     }
@@ -199,9 +189,9 @@ export class Lifecycle {
    * forwarding rules would otherwise steal that process's traffic.
    */
   async #assertPorts(instance: DesiredInstance): Promise<void> {
-    const { advertise } = this;
     const forwarding = this.#parts.forwarding();
     if (forwarding === null) return;
+    const { advertise } = this.#parts.network;
     for (const { port, fixed } of fixedPortsOf(instance)) {
       if (!forwarding.canForward(fixed, advertise)) continue;
       const owner = await forwarding.takenBy(fixed, { protocol: port.protocol, advertise });
@@ -246,17 +236,10 @@ export class Lifecycle {
     await removeContainer(this.#parts.engine, container.id, nameOf(container));
   }
 
-  /** Stops and removes a container that is being recreated, and saves its last output. */
-  async replace({ instance, stopGraceMs }: DesiredInstance, old: Observed): Promise<void> {
-    await this.#stopIfActive(old, stopGraceMs);
+  /** Like `remove`, but saves the container's last output. */
+  async retire(instance: string, old: Observed, graceMs: number | null = null): Promise<void> {
+    await this.#stopIfActive(old, graceMs);
     if (old.state !== 'created') await this.#parts.past.keep(instance, old.id);
-    await removeContainer(this.#parts.engine, old.id, nameOf(old));
-  }
-
-  /** Stops and removes a drained container with the grace period that it was created with, and saves its last output. */
-  async retire(instance: string, old: Observed): Promise<void> {
-    await this.#stopIfActive(old, null);
-    await this.#parts.past.keep(instance, old.id);
     await removeContainer(this.#parts.engine, old.id, nameOf(old));
   }
 
@@ -267,7 +250,7 @@ export class Lifecycle {
   ): Promise<void> {
     const { id } = container;
     const isGated = container.labels[label.lease] !== undefined;
-    if (container.state === 'paused') await this.unpause(id);
+    if (container.state === 'paused') await callContainer(this.#parts.engine, 'unpause', { id });
     if (container.state !== 'exited' && container.state !== 'created')
       await (isGated ? this.stopGated(id, graceMs, signal) : this.stop(id, graceMs, signal));
   }
@@ -283,17 +266,9 @@ export class Lifecycle {
     await this.#stops.run(() =>
       this.#stopIntentionally(id, async () => {
         const t = graceMs === null ? await ownTimeoutS() : Math.ceil(graceMs / 1000);
-        await this.#sendStop(id, { t }, { timeoutMs: t * 1000 + stopExtraMs, signal });
+        const limits = { timeoutMs: t * 1000 + stopExtraMs, signal, mayBlock: false };
+        await callContainer(engine, 'stop', { id, query: { t }, ...limits });
       }),
-    );
-  }
-
-  #sendStop(id: string, grace: { readonly t?: number }, options: CallOptions): Promise<void> {
-    const { engine } = this.#parts;
-    return engine.call(
-      `stop ${id}`,
-      (abortSignal) => engine.docker.getContainer(id).stop({ ...grace, abortSignal }),
-      options,
     );
   }
 
@@ -302,11 +277,11 @@ export class Lifecycle {
    * original exit reason is kept.
    */
   async #stopIntentionally(id: string, stop: () => Promise<void>): Promise<void> {
-    const isNews = this.#parts.lastEnds.willEnd(id);
+    const isNews = this.#parts.lastEnds.intended.add(id);
     try {
       await stop();
     } catch (error) {
-      if (isNews && isUnchanged(error)) this.#parts.lastEnds.hadEnded(id);
+      if (isNews && isUnchanged(error)) this.#parts.lastEnds.intended.remove(id);
       if (!isMissing(error) && !isUnchanged(error)) throw error;
     }
   }
@@ -320,16 +295,8 @@ export class Lifecycle {
     const timeoutMs = (graceMs ?? stopGraceMsMax) + stopExtraMs;
     await this.#gated.run(() =>
       this.#stopIntentionally(id, () =>
-        this.#sendStop(id, grace, { timeoutMs, mayBlock: true, signal }),
+        callContainer(this.#parts.engine, 'stop', { id, query: grace, timeoutMs, signal }),
       ),
-    );
-  }
-
-  async unpause(id: string): Promise<void> {
-    await this.#parts.engine.call(
-      `unpause ${id}`,
-      (signal) => this.#parts.engine.docker.getContainer(id).unpause({ abortSignal: signal }),
-      { mayBlock: true },
     );
   }
 }

@@ -5,7 +5,13 @@
  */
 import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { gateDirOf, isMainProcess, processesIn, unlessGone } from '../exclusive/gate-processes.ts';
+import {
+  gateDirOf,
+  isMainProcess,
+  processesIn,
+  unlessGone,
+  sendSignal,
+} from '../exclusive/gate-processes.ts';
 import type { Timers } from '../../timers.ts';
 
 /** How long to wait for killed processes. They exit within milliseconds unless they are blocked on disk I/O. */
@@ -23,7 +29,7 @@ export function processesOf(containerId: string, proc = '/proc'): readonly numbe
     .map(Number);
 }
 
-function cgroupsOf(pid: number | string, proc = '/proc'): string {
+export function cgroupsOf(pid: number | string, proc = '/proc'): string {
   return unlessGone(() => readFileSync(join(proc, String(pid), 'cgroup'), 'latin1'), '');
 }
 
@@ -35,9 +41,9 @@ export async function terminateProcesses(
   const left = (): readonly number[] => processesOf(containerId, proc);
   const found = left();
   if (found.length === 0) return;
-  for (const pid of found.filter(isMainProcess)) send(pid, 'SIGTERM');
+  for (const pid of found.filter(isMainProcess)) sendSignal(pid, 'SIGTERM');
   await untilNone(timers, left, graceMs);
-  for (const pid of left()) send(pid, 'SIGKILL');
+  for (const pid of left()) sendSignal(pid, 'SIGKILL');
   if (!(await untilNone(timers, left, dyingMsMax)))
     throw new Error(`${found.length} processes in the container did not exit`);
 }
@@ -49,7 +55,7 @@ export async function terminateProcesses(
 export async function killGate(containerId: string, timers: Timers): Promise<void> {
   const dirs = new Set(processesOf(containerId).flatMap((pid) => gatesOf(cgroupsOf(pid))));
   for (const dir of dirs) {
-    for (const pid of processesIn(dir)) send(pid, 'SIGKILL');
+    for (const pid of processesIn(dir)) sendSignal(pid, 'SIGKILL');
     thaw(dir);
     await untilNone(timers, () => processesIn(dir), dyingMsMax);
   }
@@ -72,10 +78,6 @@ function thaw(dir: string): void {
   if (existsSync(state)) unlessGone(() => writeFileSync(state, 'THAWED'), undefined);
   const below = unlessGone(() => readdirSync(dir, { withFileTypes: true }), []);
   for (const one of below) if (one.isDirectory()) thaw(join(dir, one.name));
-}
-
-function send(pid: number, name: NodeJS.Signals): void {
-  unlessGone(() => process.kill(pid, name), true);
 }
 
 function untilNone(timers: Timers, list: () => readonly number[], timeoutMs: number) {

@@ -17,10 +17,10 @@ import type { ItemFailure, PluginContext } from '../../api.ts';
 import { isInContainer } from '../../shared/container.ts';
 import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
-import { type Self, isOurs, isOwnName, label } from '../labels.ts';
+import { type Self, isOurs, isOwnName, label, type Labels } from '../labels.ts';
 import { killGate } from './orphaned-processes.ts';
 import { Limiter } from '../queues.ts';
-import { queryContainers, removeContainer } from '../engine/calls.ts';
+import { queryContainers, removeContainer, callContainer } from '../engine/calls.ts';
 import { listNetworks, removeNetwork } from '../network/bridges.ts';
 
 const endsMax = 16;
@@ -34,26 +34,11 @@ interface Listed extends Pick<ContainerInfo, 'Id' | 'Names' | 'Labels' | 'State'
   readonly Mounts?: ContainerInfo['Mounts'];
 }
 
-/** The cluster and host ID that this machine had before it lost its state and rejoined. */
-export interface PreviousHost {
-  readonly clusterId: ClusterId;
-  readonly hostId: HostId;
-}
-
-export interface PreviousContainers {
-  readonly own: readonly Listed[];
-  /** Running containers whose daemon cannot be found on this machine. */
-  readonly doubtful: readonly Listed[];
-}
-
-/**
- * Finds the containers that this machine created under a previous host ID, and Trellis containers whose owner is
- * unknown. Accesses the file system only through `isThere`.
- */
+/** Finds the containers of this machine's previous host IDs, and running Trellis containers whose owner is unknown. */
 function findPreviousContainers(
   containers: readonly Listed[],
-  { self, stateDir, isThere }: { self: Self; stateDir: string; isThere: (path: string) => boolean },
-): PreviousContainers {
+  { self, stateDir }: PluginContext,
+): Record<'own' | 'doubtful', readonly Listed[]> {
   const own: Listed[] = [];
   const doubtful: Listed[] = [];
   const root = `${join(stateDir, 'hosts')}/`;
@@ -65,13 +50,13 @@ function findPreviousContainers(
     if (!Names.some((name) => isOwnName(name.slice(1), labels, maker))) continue;
     const file = Mounts.find(({ Destination }) => Destination === '/etc/hosts')?.Source;
     if (file?.startsWith(root) === true) own.push(container);
-    else if (State === 'running' && (file === undefined || !isThere(file)))
+    else if (State === 'running' && (file === undefined || !existsSync(file)))
       doubtful.push(container);
   }
   return { own, doubtful };
 }
 
-function creatorOf(labels: Readonly<Record<string, string>>): PreviousHost | null {
+function creatorOf(labels: Labels): Self | null {
   const { [label.cluster]: clusterId, [label.host]: hostId, [label.instance]: instance } = labels;
   if (clusterId === undefined || hostId === undefined || instance === undefined) return null;
   return { clusterId: clusterId as ClusterId, hostId: hostId as HostId };
@@ -82,11 +67,12 @@ export class PreviousIdentity {
   readonly #context: PluginContext;
   readonly #isBlind: boolean;
   readonly #places = new Limiter(endsMax);
-  readonly #ended: string[] = [];
-  readonly #makers = new Map<HostId, PreviousHost>();
+  /** The names of the containers that were removed since this process started. */
+  readonly ended: string[] = [];
+  readonly #makers = new Map<HostId, Self>();
   /** Changes that have not been reported yet. */
   readonly #news: string[] = [];
-  #hosts: readonly PreviousHost[] = [];
+  #hosts: readonly Self[] = [];
   #doubts: readonly ItemFailure[] = [];
   #isSettled = false;
   #ending: Promise<void> | null = null;
@@ -101,13 +87,8 @@ export class PreviousIdentity {
     this.#isBlind = parts.isBlind ?? isInContainer();
   }
 
-  /** The names of the containers that were removed since this process started. */
-  get ended(): readonly string[] {
-    return this.#ended;
-  }
-
   /** The previous host IDs of this machine for which containers were found and removed. */
-  get hosts(): readonly PreviousHost[] {
+  get hosts(): readonly Self[] {
     return this.#hosts;
   }
 
@@ -128,15 +109,10 @@ export class PreviousIdentity {
   }
 
   async #end(): Promise<void> {
-    const { self, stateDir } = this.#context;
     // Skip a remote engine, because the ownership of its files cannot be checked from here.
     const isHere = this.#engine.endpoint.startsWith('unix://');
     const containers = isHere ? await queryContainers(this.#engine) : [];
-    const { own, doubtful } = findPreviousContainers(containers, {
-      self,
-      stateDir,
-      isThere: existsSync,
-    });
+    const { own, doubtful } = findPreviousContainers(containers, this.#context);
     const ended: string[] = [];
     const results = await Promise.allSettled(
       own.map((container) =>
@@ -151,7 +127,7 @@ export class PreviousIdentity {
       if (maker !== null) this.#makers.set(maker.hostId, maker);
     }
     if (ended.length > 0) this.#news.push(describeRemoved(ended.toSorted()));
-    this.#ended.push(...ended.toSorted());
+    this.ended.push(...ended.toSorted());
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     this.#hosts = [...this.#makers.values()];
     if (own.length > 0) await this.#removeNetworks();
@@ -175,18 +151,13 @@ export class PreviousIdentity {
   }
 
   async #remove(container: Listed): Promise<void> {
-    const { docker } = this.#engine;
     const { Id: id, Labels: labels } = container;
     const name = nameOf(container);
     // Kill the processes directly first. The container may be frozen in the cgroup of its old lease, which nothing will
     // thaw anymore, and Docker cannot stop a frozen container.
     if (labels[label.lease] !== undefined) await killGate(id, this.#context.timers);
     try {
-      await this.#engine.call(
-        `stop ${name}`,
-        (signal) => docker.getContainer(id).stop({ abortSignal: signal }),
-        { timeoutMs: stopMsMax, mayBlock: true },
-      );
+      await callContainer(this.#engine, 'stop', { id, name, timeoutMs: stopMsMax });
     } catch (error) {
       // The container has already exited, or the removal below will kill it.
       this.#context.log.debug('docker.former-life-stop', { name, reason: reasonOf(error) });

@@ -11,10 +11,9 @@ export async function runCommand(
   engine: Engine,
   id: string,
   command: readonly string[],
-  stopping: AbortSignal,
 ): Promise<string | null> {
   const late = engine.timers.timeout(commandMsMax);
-  const signal = AbortSignal.any([stopping, late]);
+  const signal = AbortSignal.any([engine.timers.stopped, late]);
   try {
     const session = await exec(engine, id, { command, isTty: false, signal });
     session.end();

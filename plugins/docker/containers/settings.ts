@@ -73,15 +73,9 @@ export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
  */
 const openSystemPaths = 'systempaths=unconfined';
 
-function securitySettings({
-  noNewPrivileges,
-  securityOptions = [],
-  privileged,
-  capAdd,
-  runtime,
-  cgroupMode,
-  userMode,
-}: ContainerSettings): HostConfig {
+function securitySettings(settings: ContainerSettings): HostConfig {
+  const { noNewPrivileges, securityOptions = [], privileged, capAdd } = settings;
+  const { runtime, cgroupMode, userMode } = settings;
   const options = securityOptions.filter((option) => option !== openSystemPaths);
   const isOpen = options.length < securityOptions.length;
   return {

@@ -154,11 +154,9 @@ export function cgroupParentOf(gate: string, driver: string): string {
   return driver === 'systemd' ? `${gate.replaceAll('-', String.raw`\x2d`)}.slice` : `/${gate}`;
 }
 
-export function resourceLimits({ resources, hasVolatileSecrets }: DesiredInstance): {
-  Memory?: number;
-  MemorySwap?: number;
-  NanoCpus?: number;
-} {
+type Limits = Partial<Record<'Memory' | 'MemorySwap' | 'NanoCpus', number>>;
+
+export function resourceLimits({ resources, hasVolatileSecrets }: DesiredInstance): Limits {
   // Docker can only disable swap together with a memory limit, so use one that no host reaches.
   const unlimited = hasVolatileSecrets === true ? 2 ** 50 : undefined;
   const memoryBytes =

@@ -36,7 +36,7 @@ import { z } from 'zod';
 import { defineState, StateFile } from '../../shared/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
-type View = Pick<DesiredView, 'instances' | 'storage'>;
+export type View = Pick<DesiredView, 'instances' | 'storage'>;
 
 /**
  * Identifies a run of a container by its configuration hash, and by the lease acquisition (epoch) or host boot during
@@ -224,11 +224,8 @@ export class StartOrder {
     if (storage !== null || endedElsewhere === undefined) return null;
     // Save the job result that another host reported, because that host stops reporting it once it has removed the
     // job's container.
-    this.#remember(
-      instance,
-      { spec: instance.spec, run: 'elsewhere' },
-      { end: endedElsewhere, view },
-    );
+    const run = { spec: instance.spec, run: 'elsewhere' };
+    this.#remember(instance, run, { end: endedElsewhere, view });
     return endedElsewhere;
   }
 

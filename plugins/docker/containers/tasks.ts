@@ -44,11 +44,7 @@ export class Tasks {
 
   /** Resolves when no task is running for this container. */
   async whenFree(container: string): Promise<void> {
-    for (;;) {
-      const running = this.#running.get(container);
-      if (running === undefined) return;
-      await running;
-    }
+    while (this.#running.has(container)) await this.#running.get(container);
   }
 
   get count(): number {
@@ -71,8 +67,11 @@ export class Tasks {
     batch.isOver = true;
   }
 
-  /** Starts a task, unless one is already running for its container. Never rejects. */
-  start(task: Task, batch: Batch): Promise<void> {
+  /**
+   * Starts a task, unless one is already running for its container. Never rejects. Without a batch, the next reconcile
+   * reports the result.
+   */
+  start(task: Task, batch: Batch = { ...newBatch(), isOver: true }): Promise<void> {
     const running = this.#running.get(task.container);
     if (running !== undefined) return running;
     // Do not retry yet if the previous failure has not been reported. The daemon must see that failure first, so that

@@ -4,6 +4,7 @@ import type { Engine } from './engine.ts';
 import { statusIn, isMissing, unlessMissing } from './errors.ts';
 import { maskState } from '../logs/masking.ts';
 
+type Inspection = Docker.ContainerInspectInfo;
 export type CallOptions = Parameters<Engine['call']>[2];
 
 /** Lists all containers, or those that `options` select. The engine answers this even if a container is frozen. */
@@ -16,38 +17,36 @@ export function queryContainers(
   );
 }
 
-/** Inspects a container by ID or name. This blocks while the container is frozen, starting or stopping. */
-export async function inspectExisting(
+/** Makes a call on one container, which blocks while that container is frozen, starting or stopping. */
+export function callContainer<T = void>(
   engine: Engine,
-  id: string,
-): Promise<Docker.ContainerInspectInfo> {
-  const info = await engine.call(
-    `inspect ${id}`,
-    (abortSignal) => engine.docker.getContainer(id).inspect({ abortSignal }),
-    { mayBlock: true },
-  );
+  verb: 'inspect' | 'start' | 'stop' | 'unpause' | 'remove',
+  { id, name = id, query, ...options }: { id: string; name?: string; query?: object } & CallOptions,
+): Promise<T> {
+  const container: Record<typeof verb, (query: object) => Promise<unknown>> =
+    engine.docker.getContainer(id);
+  const send = (abortSignal: AbortSignal) =>
+    container[verb]({ ...query, abortSignal }) as Promise<T>;
+  return engine.call(`${verb} ${name}`, send, { mayBlock: true, ...options });
+}
+
+/** Inspects a container by ID or name. */
+export async function inspectExisting(engine: Engine, id: string): Promise<Inspection> {
+  const info = await callContainer<Inspection>(engine, 'inspect', { id });
   const masker = engine.masker();
   if (masker !== null) maskState(info, masker);
   return info;
 }
 
 /** Like `inspectExisting`, but returns null if the container does not exist. */
-export function inspectContainer(
-  engine: Engine,
-  id: string,
-): Promise<Docker.ContainerInspectInfo | null> {
+export function inspectContainer(engine: Engine, id: string): Promise<Inspection | null> {
   return unlessMissing(inspectExisting(engine, id));
 }
 
 /** Removes a container and keeps its volumes. Succeeds if it is already gone or is being removed by someone else. */
 export async function removeContainer(engine: Engine, id: string, name: string): Promise<void> {
   try {
-    await engine.call(
-      `remove ${name}`,
-      (abortSignal) =>
-        engine.docker.getContainer(id).remove({ force: true, v: false, abortSignal }),
-      { mayBlock: true },
-    );
+    await callContainer(engine, 'remove', { id, name, query: { force: true, v: false } });
   } catch (error) {
     if (!isMissing(error) && statusIn(error) !== 409) throw error;
   }

@@ -61,16 +61,12 @@ export class EngineClient {
 
   // dockerode's `version` and `info` accept an abort signal, although its published types omit it.
 
-  async version(signal: AbortSignal): Promise<EngineVersion> {
-    const { docker } = this;
-    const ask = docker.version.bind(docker) as (options: object) => Promise<EngineVersion>;
-    return await ask({ abortSignal: signal });
+  version(abortSignal: AbortSignal): Promise<EngineVersion> {
+    return (this.docker.version as (options: object) => Promise<EngineVersion>)({ abortSignal });
   }
 
-  async info(signal: AbortSignal): Promise<EngineInfo> {
-    const { docker } = this;
-    const ask = docker.info.bind(docker) as (options: object) => Promise<EngineInfo>;
-    return await ask({ abortSignal: signal });
+  info(abortSignal: AbortSignal): Promise<EngineInfo> {
+    return (this.docker.info as (options: object) => Promise<EngineInfo>)({ abortSignal });
   }
 }
 
@@ -116,24 +112,18 @@ function olderApi(reported: string, known: string): string | null {
 function clientOf(endpoint: string): Docker {
   // Disable keep-alive: after an engine restart, a reused connection fails with an error that looks like a rejected
   // request.
-  const agent = new TerseAgent({ keepAlive: false });
-  const options = { agent };
+  const plain = { agent: new TerseAgent({ keepAlive: false }), protocol: 'http' } as const;
   const url = endpoint.includes('://') ? endpoint : `tcp://${endpoint}`;
   // Pass an empty host, or dockerode would use the host in DOCKER_HOST instead of the socket.
   if (url.startsWith('unix://')) {
     const socketPath = url.slice('unix://'.length);
-    return new Docker({ socketPath, host: '', protocol: 'http', ...options });
+    return new Docker({ socketPath, host: '', ...plain });
   }
   // For TLS connections, dockerode reads DOCKER_CERT_PATH itself.
   const { hostname, port, protocol } = new URL(url);
   const isTls = protocol === 'https:' || process.env['DOCKER_TLS_VERIFY'] === '1';
   if (isTls) return new Docker({ host: hostname, port: Number(port || 2376), protocol: 'https' });
-  return new Docker({
-    host: hostname,
-    port: Number(port || 2375),
-    protocol: 'http',
-    ...options,
-  });
+  return new Docker({ host: hostname, port: Number(port || 2375), ...plain });
 }
 
 /**

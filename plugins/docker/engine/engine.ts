@@ -20,14 +20,14 @@ import {
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { maskError } from '../logs/masking.ts';
-import type { Readable } from 'node:stream';
 import { backoff, type Timers } from '../../timers.ts';
+import { splitLines } from '../logs/output-lines.ts';
+import { Readable } from 'node:stream';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
 /** The fields of an engine event that Trellis uses. */
 export interface EngineEvent {
-  readonly type: string;
   readonly action: string;
   readonly id: string;
   readonly labels: Readonly<Record<string, string>>;
@@ -39,11 +39,9 @@ export interface EngineListener {
   onEvent(event: EngineEvent): void;
   /** Called when events may have been missed and a full rescan is needed, including on the first connection. */
   onRelist(): void;
-  onState(state: EngineState, reason: string): void;
+  onState(): void;
 }
 
-/** The maximum length of an event line. A longer line is not a valid event, so the stream is reopened. */
-const eventBytesMax = 1 << 20;
 const notContacted = 'not contacted yet';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
@@ -59,6 +57,7 @@ export class Engine {
   readonly endpoint: string;
   /** The engine's data directory, or null until the engine has described itself. */
   dataDir: string | null = null;
+  readonly docker: Docker;
   readonly #client: EngineClient;
   readonly #config: DockerConfig;
   readonly #context: PluginContext;
@@ -82,10 +81,7 @@ export class Engine {
     this.#labels = labels;
     this.endpoint = config.endpoint ?? process.env['DOCKER_HOST'] ?? 'unix:///var/run/docker.sock';
     this.#client = new EngineClient(this.endpoint);
-  }
-
-  get docker(): Docker {
-    return this.#client.docker;
+    this.docker = this.#client.docker;
   }
 
   /** Returns what masks secrets in the engine's responses, or null if this host has none. */
@@ -218,7 +214,7 @@ export class Engine {
     // Clear the cache, because the engine may come back with a different configuration.
     this.#info = null;
     this.#context.log.info('docker.engine', { state, reason });
-    this.#listener?.onState(state, reason);
+    this.#listener?.onState();
   }
 
   /** Connects to the engine and reads its events, reconnecting whenever the stream breaks, until stopped. */
@@ -256,27 +252,15 @@ export class Engine {
     });
     try {
       this.#listener?.onRelist();
-      await this.#readEvents(stream);
+      for await (const line of splitLines(stream)) this.#handleEventLine(line);
     } finally {
       done.abort();
       stopPings();
     }
   }
 
-  async #readEvents(stream: NodeJS.ReadableStream): Promise<void> {
-    let rest = '';
-    for await (const chunk of stream) {
-      rest += String(chunk);
-      const lines = rest.split('\n');
-      rest = lines.pop() ?? '';
-      if (rest.length > eventBytesMax) throw new Error('an engine event is too large');
-      for (const line of lines) if (line.trim() !== '') this.#handleEventLine(line);
-    }
-  }
-
   #handleEventLine(line: string): void {
     let raw: {
-      Type?: string;
       Action?: string;
       timeNano?: number;
       Actor?: { ID?: string; Attributes?: Record<string, string> };
@@ -290,7 +274,6 @@ export class Engine {
     const nanoS = typeof raw.timeNano === 'number' ? (raw.timeNano / 1e9).toFixed(9) : null;
     this.#newest = nanoS ?? this.#newest;
     this.#listener?.onEvent({
-      type: raw.Type ?? '',
       action: raw.Action ?? '',
       id: raw.Actor?.ID ?? '',
       labels: raw.Actor?.Attributes ?? {},
@@ -335,11 +318,5 @@ export async function orAbort<T>(promise: Promise<T>, signal: AbortSignal): Prom
  * error.
  */
 function discard(late: unknown): void {
-  const stream = late as {
-    destroy?: () => void;
-    on?: (event: string, handle: () => void) => void;
-  } | null;
-  if (typeof stream?.destroy !== 'function' || typeof stream.on !== 'function') return;
-  stream.on('error', () => undefined);
-  stream.destroy();
+  if (late instanceof Readable) late.on('error', () => undefined).destroy();
 }

@@ -18,11 +18,9 @@ export function toObserved(info: ContainerInfo): Observed {
   const address = info.Labels[label.bind]?.split(' ')[0];
   // Network details may be missing from the list while the engine is starting.
   const listed = info.NetworkSettings?.Networks;
-  const networks = Object.values(listed ?? {});
-  const endpoints = Object.entries(listed ?? {}).map(
-    ([name, one]) => [name, one.EndpointID] as const,
-  );
-  const addresses = Object.entries(listed ?? {}).flatMap(([name, one]) => {
+  const networks = Object.entries(listed ?? {});
+  const endpoints = networks.map(([name, one]) => [name, one.EndpointID] as const);
+  const addresses = networks.flatMap(([name, one]) => {
     const { IPv4Address } = (one.IPAMConfig ?? {}) as { IPv4Address?: string };
     const found = one.IPAddress || IPv4Address;
     return found ? [[name, found] as const] : [];
@@ -40,6 +38,6 @@ export function toObserved(info: ContainerInfo): Observed {
     ),
     ...(listed === undefined ? {} : { endpoints: Object.fromEntries(endpoints) }),
     addresses: Object.fromEntries(addresses),
-    isAddressed: address !== undefined && networks.some((one) => one.IPAddress === address),
+    isAddressed: address !== undefined && networks.some(([, one]) => one.IPAddress === address),
   };
 }

@@ -10,24 +10,22 @@
 import { mkdirSync } from 'node:fs';
 import type { ContainerCreateOptions } from 'dockerode';
 import { PluginError } from '../../api.ts';
-import type { DesiredInstance, DesiredView, ItemFailure, PluginContext } from '../../api.ts';
+import type { DesiredInstance, DesiredView, ItemFailure } from '../../api.ts';
 import { type Action, type GateState, type Observed, isActive } from '../containers/diff.ts';
-import type { Engine } from '../engine/engine.ts';
-import { isUnreachable, reasonOf } from '../engine/errors.ts';
+import { isUnreachable, reasonOf, statusIn } from '../engine/errors.ts';
 import { gateDirOf } from './gate-processes.ts';
-import type { Gates, OpenGate } from './gates.ts';
+import type { OpenGate } from './gates.ts';
 import { joinedIds, needsOneOf } from '../containers/joined-containers.ts';
 import { label } from '../labels.ts';
-import type { LastExits } from '../status/last-exits.ts';
 import { stopLeaseContainers } from './lease-stop.ts';
-import type { Lifecycle } from '../containers/lifecycle.ts';
-import { type Known, type SeenContainer, isUpToDate, instancesOf } from './lease-readiness.ts';
+import { type Known, isUpToDate, instancesOf } from './lease-readiness.ts';
 import { isReadyButForFaults, unpreparedReason } from './lease-readiness.ts';
 import { type Attempt, Restarts } from './restarts.ts';
 import { cgroupParentOf } from '../containers/spec.ts';
-import { type Tasks, newBatch } from '../containers/tasks.ts';
-import type { StartOrder } from '../containers/start-order.ts';
+import type { Tasks } from '../containers/tasks.ts';
+import type { View } from '../containers/start-order.ts';
 import type { Reason } from '../../../crdt/reason.ts';
+import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 
 /** How often to check whether a waiting instance can start, while the containers on this host are changing state. */
 const activePollMs = 300;
@@ -83,17 +81,7 @@ export interface ExclusiveControl {
   stopAll(lease: string, signal: AbortSignal): Promise<void>;
 }
 
-interface Options {
-  readonly engine: Engine;
-  readonly context: PluginContext;
-  readonly gates: Gates;
-  readonly lifecycle: Lifecycle;
-  readonly tasks: Tasks;
-  readonly turns: StartOrder;
-  readonly lastEnds: LastExits;
-  readonly bindOf: (instance: DesiredInstance, view: DesiredView) => string;
-  list(): Promise<Observed[]>;
-}
+type Options = ReconcilerParts & Pick<Known, 'bindOf'> & { readonly tasks: Tasks };
 
 export class Exclusive {
   readonly #options: Options;
@@ -113,11 +101,7 @@ export class Exclusive {
   }
 
   /** Decides whether an instance may be started or touched now. `container` is null if it has none. */
-  gateOf(
-    instance: DesiredInstance,
-    container: Observed | null,
-    view: Pick<DesiredView, 'instances' | 'storage'>,
-  ): GateState {
+  gateOf(instance: DesiredInstance, container: Observed | null, view: View): GateState {
     const attempt = this.#attemptOf(instance);
     const state = this.#options.gates.stateOf(instance.exclusive?.lease ?? '');
     if (attempt === null || state !== 'open' || !instance.isEnabled) return state;
@@ -144,11 +128,7 @@ export class Exclusive {
     return 'resting';
   }
 
-  #isWaitingForOthers(
-    instance: DesiredInstance,
-    container: Observed | null,
-    view: Pick<DesiredView, 'instances' | 'storage'>,
-  ): boolean {
+  #isWaitingForOthers(instance: DesiredInstance, container: Observed | null, view: View): boolean {
     const { turns } = this.#options;
     if (turns.waitsFor(instance, container, view) !== null) return true;
     return container !== null && !isActive(container) && turns.waitsToResume(instance, view);
@@ -202,15 +182,13 @@ export class Exclusive {
       const { lease } = exclusive;
       const epoch = this.#options.gates.epochOf(lease);
       const isNoneUp = this.#isNoneUp(lease, view, containers);
-      return [
-        {
-          item,
-          code: 'START_FAILED',
-          message: `${item} did not start: ${why.text}`,
-          details: { item, reason: why.text, problem: why.code, lease, epoch, spec, isNoneUp },
-          isTransient: false,
-        },
-      ];
+      return {
+        item,
+        code: 'START_FAILED',
+        message: `${item} did not start: ${why.text}`,
+        details: { item, reason: why.text, problem: why.code, lease, epoch, spec, isNoneUp },
+        isTransient: false,
+      };
     });
   }
 
@@ -295,16 +273,7 @@ export class Exclusive {
 
   // ---- Controls for the daemon ----
 
-  control(parts: {
-    view: () => DesiredView | null;
-    seen: (instance: string) => SeenContainer | null;
-    missingSecrets: (instance: DesiredInstance) => readonly string[];
-    /** Returns why the instance's container cannot be created, or null if no problem is known. */
-    faultOf: (instance: string) => string | null;
-    /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
-    failingMs: (instance: string) => number;
-    onGates: () => void;
-  }): ExclusiveControl {
+  control(parts: Omit<Known, 'bindOf'> & { onGates(): void }): ExclusiveControl {
     const known = { ...parts, bindOf: this.#options.bindOf };
     const endParts = { ...this.#options, ...parts, restarts: this.#restarts };
     return {
@@ -331,7 +300,7 @@ export class Exclusive {
       const seen = parts.seen(instance.instance);
       const isReady = seen !== null && !seen.isRunning && isUpToDate(instance, seen, view, parts);
       if (!isReady || !this.#isToRun(instance) || isSpent(instance, seen)) continue;
-      const { turns, gates } = this.#options;
+      const { turns, gates, tasks } = this.#options;
       if (turns.endOf(instance, view) !== null) continue;
       if (!this.#isAfterOthers(instance, view, parts)) continue;
       const isFirst = gates.epochOf(lease) === 1 || turns.isBeforeItsJobs(instance, view);
@@ -340,20 +309,11 @@ export class Exclusive {
         this.scheduleRecheck();
         continue;
       }
-      // No reconcile is waiting for this task, so mark its batch as finished. The next reconcile then reports the
-      // task's result.
-      const batch = { ...newBatch(), isOver: true };
-      void this.#options.tasks.start(
-        {
-          container: instance.containerName,
-          item: instance.instance,
-          run: async () => {
-            await this.start(instance, seen.id);
-            return `started ${instance.containerName}`;
-          },
-        },
-        batch,
-      );
+      const run = async (): Promise<string> => {
+        await this.start(instance, seen.id);
+        return `started ${instance.containerName}`;
+      };
+      void tasks.start({ container: instance.containerName, item: instance.instance, run });
     }
   }
 
@@ -448,7 +408,5 @@ function standbyLeaseOf(action: Action): string | null {
  * container still has the same name (HTTP 409).
  */
 function isAboutContainer(error: unknown): boolean {
-  return (
-    !isUnreachable(error) && !(error instanceof PluginError && error.details['status'] === 409)
-  );
+  return !isUnreachable(error) && statusIn(error) !== 409;
 }

@@ -32,7 +32,7 @@ export async function terminateGate(
     (driver) => gateDirOf(cgroupParentOf(gate, driver)) ?? [],
   );
   const first = dirs.flatMap(processesIn).filter(isMainProcess);
-  for (const pid of first) unlessGone(() => process.kill(pid, 'SIGTERM'), true);
+  for (const pid of first) sendSignal(pid, 'SIGTERM');
   const isOver = (): boolean => signal.aborted || dirs.flatMap(processesIn).length === 0;
   if (first.length > 0) await timers.poll({ everyMs: pollMs, timeoutMs: graceMs }, isOver);
 }
@@ -66,3 +66,7 @@ export function unlessGone<T>(act: () => T, gone: T): T {
 }
 
 const goneCodes: ReadonlySet<string> = new Set(['ENOENT', 'ENODEV', 'ESRCH']);
+
+export function sendSignal(pid: number, name: NodeJS.Signals): void {
+  unlessGone(() => process.kill(pid, name), true);
+}

@@ -8,7 +8,7 @@
  */
 import type { DesiredView, DesiredInstance } from '../../api.ts';
 import type { GateState } from '../containers/diff.ts';
-import { label } from '../labels.ts';
+import { label, type Labels } from '../labels.ts';
 
 export interface OpenGate {
   readonly epoch: number;
@@ -43,7 +43,7 @@ export class Gates {
   }
 
   /** Whether the container with these labels may be frozen, because its lease is not held. */
-  mayBeFrozen(labels: Readonly<Record<string, string>>): boolean {
+  mayBeFrozen(labels: Labels): boolean {
     const lease = labels[label.lease];
     return lease !== undefined && !this.isOpen(lease);
   }

@@ -8,14 +8,10 @@ import { joinedIds, joinedText, needsOneOf } from '../containers/joined-containe
 import { label } from '../labels.ts';
 import { bindMismatch } from '../network/published.ts';
 import type { Reason } from '../../../crdt/reason.ts';
+import type { Observed } from '../containers/diff.ts';
 
 /** The last observed state of an instance's container. */
-export interface SeenContainer {
-  readonly id: string;
-  readonly labels: Readonly<Record<string, string>>;
-  readonly isRunning: boolean;
-  readonly state: string;
-}
+export type SeenContainer = Pick<Observed, 'id' | 'labels' | 'state'> & { isRunning: boolean };
 
 /** Access to the desired state and the last observed containers. */
 export interface Known {
@@ -23,8 +19,12 @@ export interface Known {
   seen(instance: string): SeenContainer | null;
   /** Returns the names of the secrets that this host lacks for an instance. */
   missingSecrets?(instance: DesiredInstance): readonly string[];
+  /** Returns why the instance's container cannot be created, or null if no problem is known. */
+  faultOf(instance: string): string | null;
+  /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
+  failingMs(instance: string): number;
   /** Returns the address and ports that the instance's container should have on this host. */
-  bindOf(instance: DesiredInstance, view: DesiredView): string;
+  readonly bindOf: (instance: DesiredInstance, view: DesiredView) => string;
 }
 
 export function instancesOf(lease: string, view: DesiredView): DesiredInstance[] {
@@ -37,7 +37,7 @@ export function instancesOf(lease: string, view: DesiredView): DesiredInstance[]
  */
 export function isReadyButForFaults(
   lease: string,
-  parts: Known & { readonly failingMs: (instance: string) => number },
+  parts: Omit<Known, 'faultOf'>,
   faultMs: number,
   isThere?: (path: string) => boolean,
 ): boolean {
@@ -69,10 +69,7 @@ export function isReadyButForFaults(
  */
 export function unpreparedReason(
   lease: string,
-  parts: Known & {
-    readonly faultOf: (instance: string) => string | null;
-    readonly later: string | undefined;
-  },
+  parts: Known & { readonly later: string | undefined },
 ): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back'> | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
@@ -124,9 +121,6 @@ export function isUpToDate(
     others !== null &&
     (labels[label.joined] ?? '') === joinedText(others) &&
     labels[label.spec] === instance.spec &&
-    bindMismatch(labels[label.bind], {
-      instance,
-      bind: known.bindOf(instance, view),
-    }) === null
+    bindMismatch(labels[label.bind], { instance, bind: known.bindOf(instance, view) }) === null
   );
 }

@@ -3,27 +3,20 @@
  * directly through the kernel.
  */
 import { stopStages } from '../../../crdt/containers/stop-order.ts';
-import type { PluginContext } from '../../api.ts';
 import { type Observed, isActive } from '../containers/diff.ts';
 import { inspectContainer } from '../engine/calls.ts';
-import type { Engine } from '../engine/engine.ts';
 import { isUnreachable, reasonOf, unreachable } from '../engine/errors.ts';
 import { terminateGate } from './gate-processes.ts';
 import { isOurs, label } from '../labels.ts';
-import type { LastExits } from '../status/last-exits.ts';
-import type { Lifecycle } from '../containers/lifecycle.ts';
 import { type Known, instancesOf } from './lease-readiness.ts';
 import type { Restarts } from './restarts.ts';
-import { type Tasks, newBatch } from '../containers/tasks.ts';
+import type { Tasks } from '../containers/tasks.ts';
+import { listContainers } from '../engine/list-containers.ts';
+import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 
-interface Parts extends Pick<Known, 'view' | 'seen'> {
-  readonly engine: Engine;
-  readonly context: PluginContext;
+interface Parts extends Omit<ReconcilerParts, 'seen'>, Pick<Known, 'view' | 'seen'> {
   readonly tasks: Tasks;
-  readonly lifecycle: Lifecycle;
-  readonly lastEnds: LastExits;
   readonly restarts: Restarts;
-  list(): Promise<Observed[]>;
 }
 
 /** Implements `ExclusiveControl.stopAll`. */
@@ -44,7 +37,7 @@ export async function stopLeaseContainers(
     const instances = view === null ? [] : instancesOf(lease, view);
     for (const { instance } of instances) {
       const seen = parts.seen(instance);
-      if (seen?.isRunning === true) parts.lastEnds.willEnd(seen.id);
+      if (seen?.isRunning === true) parts.lastEnds.intended.add(seen.id);
       parts.restarts.forget(instance);
     }
     // The separate guard process kills whatever outlasts its grace period, before another host takes over.
@@ -59,6 +52,7 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
   const wanted = new Map(parts.view()?.instances.map((one) => [one.containerName, one] as const));
   const isOfLease = ({ labels }: Observed): boolean =>
     isOurs(labels, context.self) && labels[label.lease] === lease;
+  const list = async () => (await listContainers(parts.engine)).filter(isOfLease);
   const failures: unknown[] = [];
   const stopOne = async (container: Observed): Promise<void> => {
     const name = container.names[0] ?? container.id;
@@ -73,10 +67,10 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
       }
       return `stopped ${name}`;
     };
-    await tasks.start({ container: name, item: name, run }, { ...newBatch(), isOver: true });
+    await tasks.start({ container: name, item: name, run });
   };
   // Visit all containers, not just running ones, because a start may have been in progress when they were listed.
-  const found = (await parts.list()).filter(isOfLease).map((container) => {
+  const found = (await list()).map((container) => {
     const { service = '', waitFor = {} } = wanted.get(container.names[0] ?? '') ?? {};
     return { name: service, waitFor, container };
   });
@@ -84,7 +78,7 @@ async function stopThroughEngine(lease: string, parts: Parts, signal: AbortSigna
     await Promise.all(stage.map(({ container }) => stopOne(container)));
   if (failures.length > 0) throw failures[0];
   // Docker may respond to a stop before it has updated its list of containers.
-  for (const { id, names } of (await parts.list()).filter(isOfLease).filter(isActive))
+  for (const { id, names } of (await list()).filter(isActive))
     if ((await inspectContainer(parts.engine, id))?.State.Running === true)
       throw new Error(`${names[0] ?? id} is still running`);
 }

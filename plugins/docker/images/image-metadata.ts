@@ -7,20 +7,20 @@ import {
   architectureIn,
   architecturesOf,
 } from '../../../crdt/containers/platforms.ts';
-import { PluginError, type PluginContext } from '../../api.ts';
+import { PluginError } from '../../api.ts';
 import type { RegistryImage } from '../../container-runtime.ts';
 import { emulatedArchitectures } from '../../shared/emulators.ts';
-import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { describePullError } from './pull-errors.ts';
 import { registryLogin } from './registry-access.ts';
 import { isLoginProblem } from '../../../crdt/reason.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 const registryAnswerMsMax = 15_000;
 
 /** Implements `ContainerRuntime.atRegistry`. */
 export async function lookUpInRegistry(
-  { engine, context }: { readonly engine: Engine; readonly context: PluginContext },
+  { engine, context }: EngineParts,
   reference: string,
   onRefused?: (reason: string) => void,
 ): Promise<RegistryImage | null> {

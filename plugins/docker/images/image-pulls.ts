@@ -1,12 +1,10 @@
 /** Pulls the images that instances need into this host's engine, from the cluster or from their registry. */
-import type { Duplex } from 'node:stream';
-import type { DesiredInstance, PluginContext } from '../../api.ts';
-import type { DockerConfig } from '../config.ts';
-import type { Engine } from '../engine/engine.ts';
+import { addAbortSignal, type Readable } from 'node:stream';
+import { type DesiredInstance, PluginError } from '../../api.ts';
 import { imageUnavailable } from '../engine/errors.ts';
 import { fetchManifest, type ClusterImage } from './cluster-images.ts';
 import { assertRunnablePlatform } from './image-metadata.ts';
-import { isReference, type LocalImages } from './local-images.ts';
+import { isReference, type LocalImages, type ImageParts } from './local-images.ts';
 import { registryLogin, waitForRegistrySecret } from './registry-access.ts';
 import type { Login } from './registry-credentials.ts';
 import {
@@ -19,12 +17,12 @@ import type { Registry } from './registry.ts';
 import { Limiter } from '../queues.ts';
 import { maskError } from '../logs/masking.ts';
 import { PullProgress } from './pull-progress.ts';
+import { splitLines } from '../logs/output-lines.ts';
 
 const pullsMax = 3;
 /** The minimum delay before a failed pull is retried. */
 const retryAfterMs = 5_000;
 const failuresKeptMax = 200;
-const progressLineCharsMax = 1 << 20;
 
 interface PullOptions {
   readonly platform?: string | undefined;
@@ -40,13 +38,7 @@ interface Pending {
   readonly progress: PullProgress;
 }
 
-interface Parts {
-  readonly engine: Engine;
-  readonly context: PluginContext;
-  readonly config: DockerConfig;
-  readonly registry: Registry;
-  readonly local: LocalImages;
-}
+type Parts = ImageParts & { readonly registry: Registry; readonly local: LocalImages };
 
 export class ImagePulls {
   readonly #parts: Parts;
@@ -75,6 +67,7 @@ export class ImagePulls {
     onArrival: () => void = () => undefined,
     onProgress: (text: string) => void = () => undefined,
   ): Promise<string> {
+    const { clock } = this.#parts.context;
     const instance = { ...wanted, image: versionOf(wanted) };
     if (!isReference(instance.image)) {
       return Promise.reject(imageUnavailable(instance.image, 'invalid image reference'));
@@ -90,10 +83,10 @@ export class ImagePulls {
     // New credentials are tried at once.
     const secret = this.#parts.context.secrets?.registryCredential(instance.image);
     const login = secret?.text == null ? '' : secret.version;
-    if (failed?.login === login && this.#parts.context.clock.monotonicMs() < failed.untilMs)
+    if (failed?.login === login && clock.monotonicMs() < failed.untilMs)
       return Promise.reject(failed.error as Error);
     const waiting = [onArrival];
-    const progress = new PullProgress(this.#parts.context.clock, (text) => this.#report(key, text));
+    const progress = new PullProgress(clock, (text) => this.#report(key, text));
     const onLayer = (message: unknown): void => {
       for (const notify of waiting.splice(0)) notify();
       progress.onEngineMessage(message);
@@ -101,7 +94,8 @@ export class ImagePulls {
     const work = this.#resolve(instance, onLayer, progress)
       .then((id) => this.#assertRunnable(instance.image, id))
       .catch((error: unknown) => {
-        this.#remember(key, error, login);
+        if (this.#failed.size >= failuresKeptMax) this.#failed.clear();
+        this.#failed.set(key, { error, login, untilMs: clock.monotonicMs() + retryAfterMs });
         throw error;
       })
       .finally(() => this.#pending.delete(key));
@@ -129,22 +123,16 @@ export class ImagePulls {
     onLayer: PullOptions['onLayer'],
     progress: PullProgress,
   ): Promise<string> {
-    if (instance.clusterImage === null) {
-      const options = { onLayer, platform: instance.settings?.platform };
-      return (
-        (await this.#parts.local.idOf(instance.image)) ??
-        (await this.byName(instance.image, options))
-      );
+    const { local } = this.#parts;
+    const { image, clusterImage, settings } = instance;
+    if (clusterImage === null) {
+      const options = { onLayer, platform: settings?.platform };
+      return (await local.idOf(image)) ?? (await this.byName(image, options));
     }
-    const { manifest, imageId } = instance.clusterImage;
-    const local =
-      (await this.#parts.local.idOf(imageId)) ??
-      (await this.#parts.local.idOf(this.#parts.local.ownName(manifest)));
     return (
-      local ??
-      (await this.#pulls.run(() =>
-        this.#pullFromCluster(instance.image, { manifest, imageId }, onLayer, progress),
-      ))
+      (await local.idOf(clusterImage.imageId)) ??
+      (await local.idOf(local.ownName(clusterImage.manifest))) ??
+      (await this.#pulls.run(() => this.#pullFromCluster(image, clusterImage, onLayer, progress)))
     );
   }
 
@@ -164,12 +152,9 @@ export class ImagePulls {
       throw toUnavailable(reference, error, (text) => describePullError(text, reference, secret));
     }
     const id = await this.#parts.local.idOf(reference);
-    if (id === null)
-      throw imageUnavailable(
-        reference,
-        'the container engine does not have the image after pulling it',
-      );
-    return id;
+    if (id !== null) return id;
+    const reason = 'the container engine does not have the image after pulling it';
+    throw imageUnavailable(reference, reason);
   }
 
   async #pullFromCluster(
@@ -178,10 +163,10 @@ export class ImagePulls {
     onLayer: PullOptions['onLayer'],
     progress: PullProgress,
   ): Promise<string> {
-    const startedMs = this.#parts.context.clock.monotonicMs();
+    const { blobs, clock, log } = this.#parts.context;
+    const startedMs = clock.monotonicMs();
     const stop = new AbortController();
     const signal = AbortSignal.any([stop.signal, this.#parts.context.timers.stopped]);
-    const { blobs } = this.#parts.context;
     const content = await fetchManifest(blobs, image, { manifest, imageId }, signal);
     let touch: () => void = () => undefined;
     const offer = this.#parts.registry.offer({
@@ -201,10 +186,10 @@ export class ImagePulls {
       if (id !== imageId && id !== `sha256:${manifest}`)
         throw new Error(`the pulled image has the unexpected ID ${String(id)}`);
       await this.#parts.local.keepAs(offer.reference, this.#parts.local.ownName(manifest));
-      this.#parts.context.log.info('docker.image-pulled', {
+      log.info('docker.image-pulled', {
         image,
         manifest,
-        elapsedMs: this.#parts.context.clock.monotonicMs() - startedMs,
+        elapsedMs: clock.monotonicMs() - startedMs,
       });
       return id;
     } catch (error) {
@@ -248,55 +233,21 @@ export class ImagePulls {
           }),
         { timeoutMs: config.pullIdleTimeoutMs, signal },
       );
-      await readProgress(stream, signal, touch, onLayer);
+      for await (const line of splitLines(addAbortSignal(signal, stream as Readable))) {
+        touch();
+        throwIfError(line);
+        if (line.includes('"progressDetail"')) onLayer?.(JSON.parse(line));
+      }
+      signal.throwIfAborted();
+    } catch (error) {
+      throw signal.aborted && !(error instanceof PluginError) ? signal.reason : error;
     } finally {
       cancel();
     }
   }
-
-  #remember(key: string, error: unknown, login: string): void {
-    if (this.#failed.size >= failuresKeptMax) this.#failed.clear();
-    this.#failed.set(key, {
-      error,
-      login,
-      untilMs: this.#parts.context.clock.monotonicMs() + retryAfterMs,
-    });
-  }
 }
 
-/** Reads the engine's pull progress to the end. Errors arrive inside the stream, after an HTTP status of 200. */
-async function readProgress(
-  stream: NodeJS.ReadableStream,
-  signal: AbortSignal,
-  onLine: () => void,
-  onLayer: PullOptions['onLayer'],
-): Promise<void> {
-  const destroy = (): void => {
-    (stream as Duplex).destroy(signal.reason as Error);
-  };
-  if (signal.aborted) destroy();
-  signal.addEventListener('abort', destroy, { once: true });
-  try {
-    let rest = '';
-    for await (const chunk of stream) {
-      onLine();
-      rest += String(chunk);
-      const lines = rest.split('\n');
-      rest = lines.pop() ?? '';
-      if (rest.length > progressLineCharsMax)
-        throw new Error('a progress line from the container engine is too long');
-      for (const line of lines) {
-        throwIfError(line);
-        if (line.includes('"progressDetail"')) onLayer?.(JSON.parse(line));
-      }
-    }
-    throwIfError(rest);
-    signal.throwIfAborted();
-  } finally {
-    signal.removeEventListener('abort', destroy);
-  }
-}
-
+/** Errors arrive inside the progress stream, after an HTTP status of 200. */
 function throwIfError(line: string): void {
   if (!line.includes('"error')) return;
   const message = (JSON.parse(line) as { error?: string; errorDetail?: { message?: string } })

@@ -4,16 +4,13 @@
  */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { PluginContext } from '../../api.ts';
 import type { ContainerRuntime } from '../../container-runtime.ts';
-import type { DockerConfig } from '../config.ts';
-import type { Engine } from '../engine/engine.ts';
 import { imageUnavailable, isMissing } from '../engine/errors.ts';
 import { alreadyStored, exportImage } from './image-export.ts';
 import { platformIn } from './image-metadata.ts';
-import { tagImage, type ImageNames } from './image-names.ts';
+import { tagImage } from './image-names.ts';
 import type { ImagePulls } from './image-pulls.ts';
-import { isReference, type LocalImages } from './local-images.ts';
+import { isReference, type LocalImages, type ImageParts } from './local-images.ts';
 import { type ImageManifest, encodeManifest, hashOf } from './manifest.ts';
 import { inspectImage, listImages } from '../engine/calls.ts';
 
@@ -26,14 +23,7 @@ const localImagesSearchedMax = 200;
 type Push = Awaited<ReturnType<ContainerRuntime['pushImage']>>;
 type PushOptions = Parameters<ContainerRuntime['pushImage']>[1];
 
-interface Parts {
-  readonly engine: Engine;
-  readonly context: PluginContext;
-  readonly config: DockerConfig;
-  readonly names: ImageNames;
-  readonly local: LocalImages;
-  readonly pulls: ImagePulls;
-}
+type Parts = ImageParts & { readonly local: LocalImages; readonly pulls: ImagePulls };
 
 export class ImagePushes {
   readonly #parts: Parts;
@@ -73,10 +63,8 @@ export class ImagePushes {
     // Tag the image with its manifest hash. An engine with the containerd image store cannot find it by configuration
     // hash, and would pull it again.
     await tagImage(this.#parts.engine, image.Id, this.#parts.local.ownName(manifest));
-    const sizeBytes = stored.layers.reduce(
-      (sum, layer) => sum + layer.sizeBytes,
-      stored.config.sizeBytes,
-    );
+    const all = [stored.config, ...stored.layers];
+    const sizeBytes = all.reduce((sum, one) => sum + one.sizeBytes, 0);
     options.onProgress('done', sizeBytes, sizeBytes);
     return {
       reference,

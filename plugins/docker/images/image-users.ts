@@ -2,11 +2,10 @@
  * Resolves the numeric user and group that a container runs as, so that its writable directories can be given the right
  * owner. User names are defined by the image, so its /etc/passwd and /etc/group are read through the engine.
  */
-import type { PluginContext } from '../../api.ts';
-import type { Engine } from '../engine/engine.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
 import { discardContainer, inspectImage } from '../engine/calls.ts';
 import { unlessMissing } from '../engine/errors.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 export interface UserIds {
   readonly uid: number;
@@ -19,14 +18,12 @@ const knownMax = 1_000;
 const blockBytes = 512;
 
 export class ImageUsers {
-  readonly #engine: Engine;
-  readonly #context: PluginContext;
+  readonly #parts: EngineParts;
   /** Cached results by image ID and user, which stay valid because images are immutable. */
   readonly #known = new Map<string, UserIds | null>();
 
-  constructor(parts: { engine: Engine; context: PluginContext }) {
-    this.#engine = parts.engine;
-    this.#context = parts.context;
+  constructor(parts: EngineParts) {
+    this.#parts = parts;
   }
 
   /**
@@ -37,7 +34,7 @@ export class ImageUsers {
     const key = `${imageId} ${user ?? ''}`;
     const known = this.#known.get(key);
     if (known !== undefined) return known;
-    const name = user ?? (await inspectImage(this.#engine, imageId)).Config.User;
+    const name = user ?? (await inspectImage(this.#parts.engine, imageId)).Config.User;
     const lists = isPlain(name) ? noLists : await this.#listsOf(imageId);
     const ids = userIds(name, lists);
     if (this.#known.size >= knownMax) this.#known.clear();
@@ -47,8 +44,8 @@ export class ImageUsers {
 
   /** Reads an image's users and groups from a temporary container that is never started. */
   async #listsOf(imageId: string): Promise<UserLists> {
-    const engine = this.#engine;
-    const name = helperName(this.#context.self, 'users');
+    const { engine, context } = this.#parts;
+    const name = helperName(context.self, 'users');
     await createHelper(engine, `create a helper container from ${imageId}`, { name, imageId });
     const read = async (path: string): Promise<string> => {
       const text = engine.call(`read ${path} from ${imageId}`, async () =>

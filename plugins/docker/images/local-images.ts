@@ -10,9 +10,7 @@ import { isHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { imageNameError } from '../../../crdt/containers/image-name.ts';
 import type { ImageHints, ContainerRuntime } from '../../container-runtime.ts';
 import { readImagePorts } from '../../../crdt/containers/image-ports.ts';
-import type { PluginContext } from '../../api.ts';
 import type { DockerConfig } from '../config.ts';
-import type { Engine } from '../engine/engine.ts';
 import { platformIn } from './image-metadata.ts';
 import { tagImage, removeImage, splitTag, type ImageNames } from './image-names.ts';
 import { inspectImage, listImages, queryContainers } from '../engine/calls.ts';
@@ -22,15 +20,14 @@ import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
 import { defineState, StateFile } from '../../shared/state.ts';
 import { recordOf } from '../../../crdt/shapes.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
 /** Stands for the time since which a tag has been unused, while it is in use. */
 const inUse = Number.MAX_SAFE_INTEGER;
 
-interface Parts {
-  readonly engine: Engine;
-  readonly context: PluginContext;
+export interface ImageParts extends EngineParts {
   readonly config: DockerConfig;
   readonly repository: string;
   readonly names: ImageNames;
@@ -44,13 +41,13 @@ const unusedState = defineState({
 });
 
 export class LocalImages {
-  readonly #parts: Parts;
+  readonly #parts: ImageParts;
   readonly #file: StateFile<typeof unusedState.empty>;
   /** The wall-clock time since which each tag has been unused. It is saved so that restarts do not delay the removal. */
   readonly #unusedSince: Map<string, number>;
   #isPurged = false;
 
-  constructor(parts: Parts) {
+  constructor(parts: ImageParts) {
     this.#parts = parts;
     this.#file = new StateFile(unusedState, parts.context);
     this.#unusedSince = new Map(Object.entries(this.#file.now.since));
@@ -84,11 +81,6 @@ export class LocalImages {
       if (!Number.isNaN(builtMs)) found.push({ service, builtMs });
     }
     return found;
-  }
-
-  /** Implements `ContainerRuntime.imagePorts`. */
-  async ports(reference: string): Promise<readonly string[]> {
-    return (await this.hints(reference))?.ports ?? [];
   }
 
   /** Implements `ContainerRuntime.imageHints`. */

@@ -37,13 +37,6 @@ const registryState = defineState({
   ifDamaged: 'recompute',
 });
 
-export interface Offer {
-  /** The reference that the engine must pull: '127.0.0.1:PORT/SECRET@sha256:...'. */
-  readonly reference: string;
-  /** Stops serving the image. Safe to call more than once. */
-  withdraw(): void;
-}
-
 interface OfferedImage {
   readonly manifest: Hash;
   /** The hashes of the image's configuration and layers. */
@@ -90,8 +83,8 @@ export class Registry {
     return registry;
   }
 
-  /** Makes one image available for pulling until `withdraw` is called on the result. */
-  offer(image: OfferedImage): Offer {
+  /** Makes one image available for pulling as `reference`, until `withdraw` is called. */
+  offer(image: OfferedImage): { readonly reference: string; withdraw(): void } {
     this.#offered.add(image);
     return {
       reference: `127.0.0.1:${this.#port}/${this.#name}@sha256:${image.manifest}`,
@@ -162,11 +155,8 @@ export async function sendFile(
 ): Promise<void> {
   const { request, response, timers } = options;
   response.setHeader('Content-Type', options.mediaType);
-  await timers.within(
-    headersMs,
-    arriving,
-    () => request.method === 'GET' && response.flushHeaders(),
-  );
+  if (request.method === 'GET')
+    await timers.within(headersMs, arriving, () => response.flushHeaders());
   const path = await arriving;
   if (response.headersSent) return await pipeline(createReadStream(path), response);
   const { size } = await stat(path);

@@ -127,3 +127,15 @@ class LineReader {
     return new TextDecoder().decode(result.masked, { stream: this.#leftOut > 0 });
   }
 }
+
+/** Splits a stream of short text records into lines. The last one may be incomplete. */
+export async function* splitLines(stream: NodeJS.ReadableStream): AsyncGenerator<string> {
+  let rest = '';
+  for await (const chunk of stream) {
+    const lines = (rest + String(chunk)).split('\n');
+    rest = lines.pop() ?? '';
+    if (rest.length > 1 << 20) throw new Error('a line from the container engine is too long');
+    yield* lines;
+  }
+  if (rest !== '') yield rest;
+}

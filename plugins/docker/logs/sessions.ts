@@ -1,14 +1,16 @@
 /** Reads container logs and runs commands in containers. */
 import type { Duplex } from 'node:stream';
 import { PluginError } from '../../api.ts';
-import type { ContainerRuntime, ExecSession } from '../../container-runtime.ts';
+import type { ContainerRuntime, ExecSession, LogOptions } from '../../container-runtime.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, unlessMissing } from '../engine/errors.ts';
 import type { LogPiece } from './output-lines.ts';
 import { separateRuns } from './run-ends.ts';
-import { readFileSync } from 'node:fs';
-import { unlessGone } from '../exclusive/gate-processes.ts';
+import { sendSignal } from '../exclusive/gate-processes.ts';
 import type { Exec } from 'dockerode';
+import { cgroupsOf } from '../containers/orphaned-processes.ts';
+
+type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
 const lastOutputLines = 5;
 const lastOutputMsMax = 10_000;
@@ -20,24 +22,18 @@ const exitPollMsMax = 5_000;
 export async function* logs(
   engine: Engine,
   containerId: string,
-  options: Parameters<ContainerRuntime['logs']>[1],
+  options: LogOptions,
   /**
    * Set this if the container may be frozen, so that it is not inspected, which could hang. It is then assumed to have
    * no TTY.
    */
   isClosed = false,
 ): AsyncGenerator<LogPiece> {
+  const { signal } = options;
   const container = engine.docker.getContainer(containerId);
-  const isTty = isClosed
-    ? false
-    : await named(containerId, async () => {
-        const { Config } = await engine.call(
-          'read logs',
-          (signal) => container.inspect({ abortSignal: signal }),
-          { signal: options.signal },
-        );
-        return Config.Tty;
-      });
+  const inspect = () =>
+    engine.call('read logs', (abortSignal) => container.inspect({ abortSignal }), { signal });
+  const isTty = !isClosed && (await named(containerId, inspect)).Config.Tty;
   const query = {
     stdout: true,
     stderr: true,
@@ -49,22 +45,22 @@ export async function* logs(
   };
   // Timestamps already tell runs apart, and Podman also splits short lines into several entries.
   const separates = !query.timestamps && engine.product?.name === 'Engine';
-  const piecesOf = (source: AsyncIterable<Uint8Array>): AsyncGenerator<LogPiece> =>
+  const piecesOf = (source: Chunks): AsyncGenerator<LogPiece> =>
     separates ? separateRuns(demux(source, isTty)) : demux(source, isTty);
   if (!options.follow) {
     // Reading the whole log is safe, because every Trellis container has a log size limit.
     const whole = await engine.call(
       'read logs',
-      (signal) => container.logs({ ...query, follow: false, abortSignal: signal }),
-      { signal: options.signal },
+      (abortSignal) => container.logs({ ...query, follow: false, abortSignal }),
+      { signal },
     );
-    yield* piecesOf(oneChunk(whole));
+    yield* piecesOf([whole]);
     return;
   }
   const stream = await engine.call(
     'follow logs',
-    () => container.logs({ ...query, follow: true, abortSignal: options.signal }),
-    { signal: options.signal },
+    () => container.logs({ ...query, follow: true, abortSignal: signal }),
+    { signal },
   );
   yield* piecesOf(untilAborted(stream as Duplex, options.signal));
 }
@@ -185,10 +181,7 @@ async function exitCodeOf(engine: Engine, exec: Exec, signal: AbortSignal): Prom
  * first byte is the stream, and the last four are the length. Payloads are passed on as they arrive, so the frame size
  * needs no limit.
  */
-export async function* demux(
-  source: AsyncIterable<Uint8Array>,
-  isTty: boolean,
-): AsyncGenerator<LogPiece> {
+export async function* demux(source: Chunks, isTty: boolean): AsyncGenerator<LogPiece> {
   let header = Buffer.alloc(0);
   let stream: LogPiece['stream'] = 'stdout';
   let left = 0;
@@ -221,9 +214,7 @@ export async function* demux(
 }
 
 async function* untilAborted(stream: Duplex, signal: AbortSignal): AsyncGenerator<Uint8Array> {
-  const destroy = (): void => {
-    stream.destroy();
-  };
+  const destroy = (): void => void stream.destroy();
   signal.addEventListener('abort', destroy, { once: true });
   try {
     for await (const chunk of stream) yield chunk as Uint8Array;
@@ -234,10 +225,6 @@ async function* untilAborted(stream: Duplex, signal: AbortSignal): AsyncGenerato
     signal.removeEventListener('abort', destroy);
     stream.destroy();
   }
-}
-
-async function* oneChunk(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield bytes;
 }
 
 async function named<T>(containerId: string, call: () => Promise<T>): Promise<T> {
@@ -268,9 +255,7 @@ async function hangUp(engine: Engine, containerId: string, command: Exec): Promi
     return info.Running && info.Pid === 0 ? null : info;
   });
   if (found?.Running !== true) return;
-  const pid = found.Pid;
   // Verify through the kernel that the PID belongs to the container, because the engine may run in a different PID
   // namespace.
-  const groups = unlessGone(() => readFileSync(`/proc/${pid}/cgroup`, 'latin1'), '');
-  if (groups.includes(containerId)) unlessGone(() => process.kill(pid, 'SIGHUP'), true);
+  if (cgroupsOf(found.Pid).includes(containerId)) sendSignal(found.Pid, 'SIGHUP');
 }

@@ -25,9 +25,9 @@ const unreachableAddress = '255.255.255.255';
 /** Matches instance names that are safe to use as directory names. */
 export const instancePattern = /^[a-z0-9][a-z0-9._-]{0,199}$/;
 
-interface Peers {
-  readonly peers?: ReadonlyMap<string, string> | undefined;
-}
+type OwnNames = Pick<OwnHosts, 'hostname' | 'address'> &
+  Partial<OwnHosts> &
+  Pick<DesiredInstance, 'networkNames'> & { peers?: ReadonlyMap<string, string> | undefined };
 
 export class HostsFiles {
   readonly dir: string;
@@ -129,10 +129,7 @@ export class HostsFiles {
  */
 export function hostsText(
   view: Pick<DesiredView, 'routes' | 'virtualAddress' | 'siteNames' | 'names'>,
-  self: Pick<OwnHosts, 'hostname' | 'address'> &
-    Partial<OwnHosts> &
-    Pick<DesiredInstance, 'networkNames'> &
-    Peers,
+  self: OwnNames,
 ): string {
   // The names in these lines take precedence over service and site names.
   const own = [
@@ -172,7 +169,7 @@ const reservedNames = ['ip6-localnet', 'ip6-mcastprefix', 'ip6-allnodes', 'ip6-a
  */
 function shortNameLines(
   routes: readonly ServiceRoute[],
-  own: Pick<OwnHosts, 'hostname' | 'address'> & Peers & { readonly lines: readonly string[] },
+  own: OwnNames & { readonly lines: readonly string[] },
   networkNames: NonNullable<DesiredInstance['networkNames']>,
 ): string[] {
   const existing = own.lines.flatMap((line) => line.split(/\s+/).slice(1));

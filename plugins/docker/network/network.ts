@@ -4,10 +4,9 @@
  * Because the addresses are fixed, forwarding rules stay valid across a daemon crash, a container restart and a reboot.
  * The network is created once, in a subnet that overlaps no route or network on this host.
  */
-import { PluginError, type PluginContext } from '../../api.ts';
+import { PluginError } from '../../api.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
 import type { DockerConfig } from '../config.ts';
-import type { Engine } from '../engine/engine.ts';
 import {
   type Allocation,
   type Subnet,
@@ -19,7 +18,7 @@ import {
   parseSubnet,
   reclaim,
 } from './subnets.ts';
-import { label } from '../labels.ts';
+import { isOfHost } from '../labels.ts';
 import { conflict } from '../engine/errors.ts';
 import {
   inspectNetwork,
@@ -30,6 +29,7 @@ import {
 } from './bridges.ts';
 import { defineState, StateFile } from '../../shared/state.ts';
 import { parsedBy } from '../../../crdt/shapes.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 /** How often the network's existence is checked, instead of on every reconcile. */
 const trustMs = 30_000;
@@ -47,19 +47,15 @@ export class Network {
   /** The address at which other cluster members reach this host. */
   advertise = '';
   readonly #file: StateFile<Allocation | null>;
-  readonly #engine: Engine;
-  readonly #context: PluginContext;
-  readonly #config: DockerConfig;
+  readonly #parts: EngineParts & { config: DockerConfig };
   #allocation: Allocation | null;
   #seenMs = -Infinity;
 
-  constructor(parts: { engine: Engine; context: PluginContext; config: DockerConfig }) {
+  constructor(parts: EngineParts & { config: DockerConfig }) {
     const { clusterId, hostId } = parts.context.self;
     this.name = `trellis-${clusterId.slice(0, 8)}-${hostId.slice(0, 4)}`;
     this.#file = new StateFile(addressesState, parts.context);
-    this.#engine = parts.engine;
-    this.#context = parts.context;
-    this.#config = parts.config;
+    this.#parts = parts;
     this.#allocation = this.#file.now;
   }
 
@@ -89,7 +85,7 @@ export class Network {
 
   /** Creates the network if it does not exist, and returns whether it did. Rejects with CONFLICT or an engine error. */
   async ensure(): Promise<boolean> {
-    const nowMs = this.#context.clock.monotonicMs();
+    const nowMs = this.#parts.context.clock.monotonicMs();
     if (nowMs - this.#seenMs < trustMs) return false;
     const isNew = await this.#findOrCreate();
     this.#seenMs = nowMs;
@@ -115,7 +111,7 @@ export class Network {
       return false;
     }
     const create = (subnet: Subnet): Promise<string | null> => this.#create(subnet);
-    const refusals = await tryFreeSubnets(this.#engine, this.#candidates(), create);
+    const refusals = await tryFreeSubnets(this.#parts.engine, this.#candidates(), create);
     if (refusals !== null) throw noFreeSubnet(this.name, refusals[0]);
     return true;
   }
@@ -143,14 +139,13 @@ export class Network {
       throw error;
     });
     this.doubt();
-    if (found !== null) await removeNetwork(this.#engine, this.name);
+    if (found !== null) await removeNetwork(this.#parts.engine, this.name);
   }
 
   async #inspect(): Promise<string | null> {
-    const network = await inspectNetwork(this.#engine, this.name);
+    const network = await inspectNetwork(this.#parts.engine, this.name);
     if (network === null) return null;
-    const { clusterId, hostId } = this.#context.self;
-    if (network.Labels?.[label.cluster] !== clusterId || network.Labels[label.host] !== hostId)
+    if (!isOfHost(network.Labels ?? {}, this.#parts.context.self))
       throw networkConflict(
         `network ${this.name} already exists and is not managed by this Trellis host`,
       );
@@ -168,22 +163,24 @@ export class Network {
   }
 
   #candidates(): Subnet[] {
-    const configured = this.#config.subnets.map(parseSubnet).filter((subnet) => subnet !== null);
+    const configured = this.#parts.config.subnets
+      .map(parseSubnet)
+      .filter((subnet) => subnet !== null);
     const candidates =
-      configured.length > 0 ? configured : candidateSubnets(this.#context.self.hostId);
+      configured.length > 0 ? configured : candidateSubnets(this.#parts.context.self.hostId);
     const previous = this.#allocation === null ? null : parseSubnet(this.#allocation.subnet);
     return previous === null ? candidates : [previous, ...candidates];
   }
 
   /** Creates the network. Returns null on success, or the reason why the engine rejected this subnet. */
   async #create(subnet: Subnet): Promise<string | null> {
-    const { self, log } = this.#context;
+    const { self, log } = this.#parts.context;
     const config = {
       Subnet: formatSubnet(subnet),
       Gateway: formatAddress(subnet.base + 1),
       IPRange: formatSubnet({ base: subnet.base + 768, length: 24 }),
     };
-    const made = await createBridge(this.#engine, self, this.advertise, {
+    const made = await createBridge(this.#parts.engine, self, this.advertise, {
       Name: this.name,
       Options: { 'com.docker.network.bridge.name': bridgeNameOf(self) },
       IPAM: { Config: [config] },

@@ -35,14 +35,13 @@ import {
   tryFreeSubnets,
   noFreeSubnet,
 } from './bridges.ts';
-
-const prefixLength = 24;
+import { KeyedQueue } from '../queues.ts';
 
 export class SharedNetworks {
   readonly #engine: Engine;
   readonly #context: PluginContext;
   readonly #prefix: string;
-  readonly #making = new Map<string, Promise<void>>();
+  readonly #making = new KeyedQueue();
   readonly #addresses = new StaticAddresses();
   /** The subnet of each network that was found or created, by name. */
   readonly #subnets = new Map<string, Subnet | null>();
@@ -247,13 +246,8 @@ export class SharedNetworks {
   }
 
   #ensure(network: SharedNetwork): Promise<void> {
-    const { name } = network;
-    this.#known?.add(name);
-    const making = this.#making.get(name);
-    if (making !== undefined) return making;
-    const made = this.#findOrCreate(network).finally(() => this.#making.delete(name));
-    this.#making.set(name, made);
-    return made;
+    this.#known?.add(network.name);
+    return this.#making.share(network.name, () => this.#findOrCreate(network));
   }
 
   async #findOrCreate({ name, range }: SharedNetwork): Promise<void> {
@@ -319,12 +313,7 @@ function bridgeOf(networkId: string): string {
 
 /** Returns candidate /24 subnets from two private ranges that hosts rarely use. */
 function candidates(): Subnet[] {
-  const all: Subnet[] = [];
-  for (const [a, b] of [
-    [10, 214],
-    [172, 29],
-  ] as const)
-    for (let c = 0; c < 256; c++)
-      all.push({ base: ((a * 256 + b) * 256 + c) * 256, length: prefixLength });
-  return all;
+  return ['10.214', '172.29'].flatMap((start) =>
+    Array.from({ length: 256 }, (_, third) => parseSubnet(`${start}.${third}.0/24`)!),
+  );
 }

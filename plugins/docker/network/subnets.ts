@@ -1,4 +1,6 @@
 /** IPv4 subnet arithmetic: choosing a subnet without overlaps, and allocating fixed addresses in it. No side effects. */
+import { z } from 'zod';
+import { parseAs } from '../../../crdt/shapes.ts';
 
 export interface Subnet {
   /** The subnet's first address as an unsigned integer. */
@@ -81,14 +83,11 @@ export function dynamicRange(
  */
 export function candidateSubnets(hostId: string): Subnet[] {
   const start = Number.parseInt(hostId.slice(0, 2), 16) % 64 || 0;
-  const out: Subnet[] = [];
-  for (let i = 0; i < 64; i++)
-    out.push({ base: number(10, 213, 4 * ((start + i) % 64)), length: ownLength });
-  for (let i = 0; i < 16; i++)
-    out.push({ base: number(172, 16, 128 + 4 * ((start + i) % 16)), length: ownLength });
-  for (let i = 0; i < 16; i++)
-    out.push({ base: number(192, 168, 128 + 4 * ((start + i) % 16)), length: ownLength });
-  return out;
+  const blocks = (prefix: string, first: number, count: number): Subnet[] =>
+    Array.from({ length: count }, (_, index) => first + 4 * ((start + index) % count)).map(
+      (third) => parseSubnet(`${prefix}.${third}.0/${ownLength}`)!,
+    );
+  return [...blocks('10.213', 0, 64), ...blocks('172.16', 128, 16), ...blocks('192.168', 128, 16)];
 }
 
 /** Parses the subnets in /proc/net/route (little-endian hex). Skips the default route, which overlaps everything. */
@@ -155,36 +154,25 @@ export function reclaim(allocation: Allocation, claims: ReadonlyMap<string, stri
   return isChanged ? { subnet: allocation.subnet, addresses } : allocation;
 }
 
+const allocationShape = z.object({
+  subnet: z.string(),
+  addresses: z.record(z.string(), z.string()),
+});
+
 /** Validates an allocation that was read from a file. Returns null if any entry is invalid. */
 export function checkAllocation(raw: unknown): Allocation | null {
-  const { subnet: text, addresses } = (raw ?? {}) as { subnet?: unknown; addresses?: unknown };
-  const subnet = typeof text === 'string' ? parseSubnet(text) : null;
-  if (
-    subnet === null ||
-    typeof text !== 'string' ||
-    typeof addresses !== 'object' ||
-    addresses === null
-  )
-    return null;
-  const values = Object.values(addresses);
-  if (values.length > addressesMax || new Set(values).size !== values.length) return null;
-  const isSane = values.every((value) => {
-    const address = typeof value === 'string' ? parseAddress(value) : null;
-    return (
-      address !== null &&
-      address >= subnet.base + firstOffset &&
-      address <= subnet.base + lastOffset
-    );
-  });
-  return isSane ? { subnet: text, addresses: addresses as Record<string, string> } : null;
+  const allocation = parseAs(allocationShape, raw);
+  const subnet = parseSubnet(allocation?.subnet ?? '');
+  if (allocation === null || subnet === null) return null;
+  const offsets = Object.values(allocation.addresses).map(
+    (one) => (parseAddress(one) ?? 0) - subnet.base,
+  );
+  const isInRange = offsets.every((offset) => offset >= firstOffset && offset <= lastOffset);
+  return isInRange && new Set(offsets).size === offsets.length ? allocation : null;
 }
 
 function mask(length: number): number {
   return length === 0 ? 0 : (0xffff_ffff << (32 - length)) >>> 0;
-}
-
-function number(a: number, b: number, c: number): number {
-  return ((a * 256 + b) * 256 + c) * 256;
 }
 
 /** Parses eight hex digits in little-endian byte order. Returns 0 for other text. */

@@ -96,10 +96,8 @@ export class Departures {
       if (signal.aborted) return false;
       context.log.warn('docker.not-left', { instance, reason: reasonOf(error) });
       await context.timers.pause(retryMs, signal);
-      if (!signal.aborted)
-        context.timers.after(0, () =>
-          context.requestReconcile(`retrying the drain of ${instance}`),
-        );
+      const reason = `retrying the drain of ${instance}`;
+      if (!signal.aborted) context.timers.after(0, () => context.requestReconcile(reason));
       return false;
     }
   }

@@ -9,6 +9,7 @@ import { reasonOf } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { nameOf } from '../engine/list-containers.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import type { DesiredView } from '../../api.ts';
 
 const leastMs = 2_000;
 const rulesMsMax = 60_000;
@@ -25,7 +26,9 @@ export class Drains {
   }
 
   /** Starts draining a container, unless it is already draining. */
-  begin(container: Observed, drainMs: number = updateDefaults.drainMs): void {
+  begin(container: Observed, { instances }: DesiredView): void {
+    const own = instances.find(({ instance }) => instance === container.labels[label.instance]);
+    const drainMs = own?.replacement?.drainMs ?? updateDefaults.drainMs;
     if (!this.#running.has(container.id)) void this.#drain(container, drainMs);
   }
 

@@ -47,7 +47,7 @@ export class InPlaceReplacement {
     const { lifecycle, situations, tries, onChange } = this.#parts;
     const { replacement, instance: name } = instance;
     if (replacement === undefined) {
-      await lifecycle.replace(instance, old);
+      await lifecycle.retire(name, old, instance.stopGraceMs);
       return true;
     }
     try {
@@ -55,7 +55,7 @@ export class InPlaceReplacement {
       if (isServing && hasOthers(instance, old, view)) await this.#drain(instance, old);
       if (!situations.isWanted(instance)) return false;
       if (replacement.mayBegin || replacement.isUnproven === true) await this.#startTrial(instance);
-      await lifecycle.replace(instance, old);
+      await lifecycle.retire(name, old, instance.stopGraceMs);
       return true;
     } finally {
       // Stop reporting the instance as draining only now, so that it receives no traffic until its container has been
@@ -139,7 +139,7 @@ export class InPlaceReplacement {
       isWanted: () =>
         situations.isWanted(instance) &&
         this.#parts.gates.allows(instance) &&
-        !lastEnds.isEndedByUs(own.id),
+        !lastEnds.intended.isExpected(own.id),
       isReady: () => true,
       // The new container receives traffic without waiting for the monitoring period to end.
       isAlone: () => false,
@@ -152,7 +152,7 @@ export class InPlaceReplacement {
       onOver: () => Promise.resolve(),
     };
     try {
-      const outcome = await runTrial(candidate, this.#parts, this.#parts.context.timers.stopped);
+      const outcome = await runTrial(candidate, this.#parts);
       if (outcome === 'unwanted') return;
       if ('refusal' in outcome) await tries.refuse(instance, outcome.refusal);
       else await tries.forget(instance);
@@ -167,7 +167,7 @@ export class InPlaceReplacement {
 
 /** Whether another instance of the service can take the traffic while this container is replaced. */
 function hasOthers({ service }: DesiredInstance, old: Observed, { routes }: DesiredView): boolean {
-  const address = old.labels[label.bind]?.split(' ')[0];
+  const address = addressIn(old.labels);
   const route = routes.find((one) => one.service === service);
   const ports = [route?.ports ?? [], route?.otherPorts ?? []].flat();
   return ports.some(

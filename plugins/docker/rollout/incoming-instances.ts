@@ -30,11 +30,11 @@ export class IncomingInstances {
    * Starts monitoring the readiness of an instance that is moving to this host. Call this before its container is
    * created.
    */
-  expect(instance: DesiredInstance, address: string | null): void {
+  expect(instance: DesiredInstance, address: string): void {
     if (instance.isComing !== true || this.#starting.has(instance.instance)) return;
     const arrival = new AbortController();
     this.#starting.set(instance.instance, arrival);
-    void this.#watch(instance, address ?? '', arrival.signal).finally(() => {
+    void this.#watch(instance, address, arrival.signal).finally(() => {
       if (this.#starting.get(instance.instance) !== arrival) return;
       this.#starting.delete(instance.instance);
       this.#parts.onChange();

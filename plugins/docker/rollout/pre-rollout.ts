@@ -6,7 +6,7 @@
  */
 import type { ContainerCreateOptions } from 'dockerode';
 import { PluginError, type DesiredInstance } from '../../api.ts';
-import { type Self, label } from '../labels.ts';
+import { type Self, label, isOfHost, type Labels } from '../labels.ts';
 import { describeContainerExit } from './container-readiness.ts';
 import { inspectContainer, discardContainer } from '../engine/calls.ts';
 import { conflict } from '../engine/errors.ts';
@@ -21,26 +21,14 @@ const knownMax = 200;
 
 type Command = NonNullable<NonNullable<DesiredInstance['replacement']>['before']>;
 
-type Parts = Pick<ReconcilerParts, 'engine' | 'context' | 'lifecycle' | 'situations' | 'tries'>;
-
 /** Whether an instance needs the result of the command whose container has these labels. */
-export function awaitsCommand(
-  { replacement }: DesiredInstance,
-  labels: Readonly<Record<string, string>>,
-): boolean {
+export function awaitsCommand({ replacement }: DesiredInstance, labels: Labels): boolean {
   return replacement?.before !== undefined && keyOf(replacement.before) === labels[label.before];
 }
 
 /** Whether these labels belong to a pre-rollout command's container on this host. */
-export function isPreRolloutContainer(
-  labels: Readonly<Record<string, string>>,
-  self: Self,
-): boolean {
-  return (
-    labels[label.before] !== undefined &&
-    labels[label.cluster] === self.clusterId &&
-    labels[label.host] === self.hostId
-  );
+export function isPreRolloutContainer(labels: Labels, self: Self): boolean {
+  return labels[label.before] !== undefined && isOfHost(labels, self);
 }
 
 /**
@@ -55,11 +43,11 @@ const commandsState = defineState({
 });
 
 export class PreRolloutCommands {
-  readonly #parts: Parts;
+  readonly #parts: ReconcilerParts;
   #outcomes: Map<string, boolean | string> | undefined;
   readonly #file: StateFile<typeof commandsState.empty>;
 
-  constructor(parts: Parts) {
+  constructor(parts: ReconcilerParts) {
     this.#parts = parts;
     this.#file = new StateFile(commandsState, parts.context);
   }

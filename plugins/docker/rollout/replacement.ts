@@ -6,7 +6,7 @@
  * The existing containers show a replacement's progress: a `.next` container with the desired configuration is reused,
  * even after a daemon restart.
  */
-import { PluginError, type DesiredInstance, type DesiredView } from '../../api.ts';
+import { PluginError, type DesiredInstance } from '../../api.ts';
 import type { Observed } from '../containers/diff.ts';
 import { reasonOf, unlessMissing } from '../engine/errors.ts';
 import { isOurs, label, addressIn } from '../labels.ts';
@@ -28,11 +28,7 @@ const stateMessages = {
 const rerouteLimits = { leastMs: 0, rulesMsMax: 10_000 };
 
 /** Creates and starts a container for the instance, with its address and hosts file stored under the key `place`. */
-export type CreateContainer = (
-  instance: DesiredInstance,
-  view: DesiredView,
-  place: string,
-) => Promise<void>;
+type CreateContainer = (instance: DesiredInstance, place: string) => Promise<void>;
 
 export class Replacement {
   readonly #parts: ReconcilerParts;
@@ -45,17 +41,14 @@ export class Replacement {
    * Replaces the container and returns a description of the result. Rejects on a host or engine error, in which case
    * the new version is not marked as failed.
    */
-  async run(
-    { instance, old, view }: { instance: DesiredInstance; old: Observed; view: DesiredView },
-    make: CreateContainer,
-  ): Promise<string> {
+  async run(instance: DesiredInstance, old: Observed, make: CreateContainer): Promise<string> {
     const { lifecycle, tries, situations, context, past } = this.#parts;
     const { networks } = this.#parts.surroundings;
     const { containerName: name } = instance;
     let outcome: Outcome;
     let next: Observed | null = null;
     try {
-      next = await this.#nextOf(instance, view, make);
+      next = await this.#nextOf(instance, make);
       await tries.forget(instance);
       outcome = await this.#runTrial(instance, next, old);
     } catch (error) {
@@ -74,11 +67,7 @@ export class Replacement {
         context.log.warn('docker.names-not-taken', { container: name, reason: reasonOf(error) });
       });
       context.requestReconcile(`${name} was replaced`);
-      await this.#parts.traffic.waitUntilUnrouted(
-        old,
-        rerouteLimits,
-        this.#parts.context.timers.stopped,
-      );
+      await this.#parts.traffic.waitUntilUnrouted(old, rerouteLimits, context.timers.stopped);
       return `replaced ${name}`;
     }
     next ??= await this.#find(instance);
@@ -97,11 +86,7 @@ export class Replacement {
   }
 
   /** Returns the new container, reusing one from before a daemon restart or creating it now. */
-  async #nextOf(
-    instance: DesiredInstance,
-    view: DesiredView,
-    make: CreateContainer,
-  ): Promise<Observed> {
+  async #nextOf(instance: DesiredInstance, make: CreateContainer): Promise<Observed> {
     const { lifecycle, places, context } = this.#parts;
     const name = nextNameOf(instance.containerName);
     const found = await this.#find(instance);
@@ -115,7 +100,7 @@ export class Replacement {
     const place = places.free(instance.instance);
     if (place === null)
       throw new Error(`previous containers of ${instance.instance} are still draining`);
-    await make({ ...instance, containerName: name }, view, place);
+    await make({ ...instance, containerName: name }, place);
     const made = await this.#find(instance);
     if (made === null) throw new Error(`${name} was removed while it was being created`);
     return made;
@@ -137,7 +122,7 @@ export class Replacement {
       },
       onOver: () => lifecycle.start(instance, next.id),
     };
-    return await runTrial(candidate, this.#parts, this.#parts.context.timers.stopped);
+    return await runTrial(candidate, this.#parts);
   }
 
   async #takeOver(instance: DesiredInstance, next: Observed, old: Observed): Promise<void> {

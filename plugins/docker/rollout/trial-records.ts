@@ -5,7 +5,7 @@
  */
 import type { FailedRevision } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
-import { label } from '../labels.ts';
+import { label, type Labels } from '../labels.ts';
 import { WriteQueue } from '../queues.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';
@@ -65,7 +65,7 @@ export class TrialRecords {
   }
 
   /** Whether the container with these labels was created from the last failed revision. */
-  isOfRefused(labels: Readonly<Record<string, string>>): boolean {
+  isOfRefused(labels: Labels): boolean {
     const { reason, revision, spec } = this.#known.get(labels[label.instance] ?? '') ?? {};
     if (reason === undefined || (spec !== undefined && spec !== labels[label.spec])) return false;
     return (labels[label.revision] ?? labels[label.spec]) === revision;

@@ -135,14 +135,12 @@ export interface Candidate {
 }
 
 /**
- * Monitors a new container until it has proved to be ready or has failed. Rejects if an engine call fails or the signal
- * aborts.
+ * Monitors a new container until it has proved to be ready or has failed. Rejects if an engine call fails or the plugin
+ * stops.
  */
-export async function runTrial(
-  candidate: Candidate,
-  { engine, context }: EngineParts,
-  signal: AbortSignal,
-): Promise<Outcome> {
+export async function runTrial(candidate: Candidate, parts: EngineParts): Promise<Outcome> {
+  const { engine, context } = parts;
+  const signal = context.timers.stopped;
   const { instance, container, expected } = candidate;
   const nowMs = (): number => context.clock.monotonicMs();
   const trial = new Trial(trialLimits(instance, nowMs()));
@@ -156,7 +154,7 @@ export async function runTrial(
     if (!candidate.isWanted()) return 'unwanted';
     if (check === null) throw new Error(`the new container of ${instance.instance} was removed`);
     if (verify !== undefined && check.isRunning && check.fault === null) {
-      const failure = await runCommand(engine, container, verify, signal);
+      const failure = await runCommand(engine, container, verify);
       if (!candidate.isWanted()) return 'unwanted';
       if (failure !== null) return { refusal: `update.verify failed: ${failure}` };
       verify = undefined;

@@ -30,11 +30,8 @@ export class HealthTargets {
     this.#parts = parts;
     const { context, onChange } = parts;
     this.prober = new Prober(context, onChange);
-    this.listeners = new Listeners({
-      ...context,
-      onChange,
-      processOf: (id) => this.#processOf(id),
-    });
+    const processOf = (id: string) => this.#processOf(id);
+    this.listeners = new Listeners({ ...context, onChange, processOf });
   }
 
   /**

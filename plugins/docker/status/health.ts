@@ -174,13 +174,9 @@ function isDue(probe: Probe, nowMs: number): boolean {
 }
 
 function isSame(a: Target, b: Target): boolean {
-  return (
-    a.containerId === b.containerId &&
-    a.address === b.address &&
-    a.port === b.port &&
-    a.startedMs === b.startedMs &&
-    JSON.stringify(a.check) === JSON.stringify(b.check)
-  );
+  const key = ({ containerId, address, port, startedMs, check }: Target): string =>
+    JSON.stringify([containerId, address, port, startedMs, check]);
+  return key(a) === key(b);
 }
 
 /** Runs one probe with the check's timeout. Returns null on success, or a description of the failure. Never rejects. */
@@ -268,10 +264,7 @@ function probeHttp1(target: TimedTarget, socket?: Socket): Promise<ProbeResult> 
       port: target.port,
       path,
       ...(socket === undefined ? { agent: false } : { createConnection: () => socket }),
-      headers: {
-        ...(Host !== undefined && { Host }),
-        ...headersOf(target),
-      },
+      headers: { ...(Host !== undefined && { Host }), ...headersOf(target) },
     });
     limit(asking, target, resolve);
     asking.once('response', (response) => {

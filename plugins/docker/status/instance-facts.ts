@@ -2,13 +2,9 @@
  * Builds the status that this host publishes for each of its instances, from the desired state, the observed state and
  * recent results. No side effects.
  */
-import type {
-  InstanceExit,
-  InstanceFact,
-  FailedRevision,
-} from '../../../crdt/facts/instances-fact.ts';
+import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
-import type { ContainerSpec } from '../containers/container-specs.ts';
+import type { ContainerSpecs } from '../containers/container-specs.ts';
 import { replacementRoleOf, servingNameOf } from '../network/address-keys.ts';
 import type { InstanceProgress } from './progress-tracker.ts';
 import { label } from '../labels.ts';
@@ -16,6 +12,11 @@ import { portsToServe } from './listeners.ts';
 import { summarizeOutput, type ContainerState } from '../containers/container-state.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
+import type { Containers } from '../containers/containers.ts';
+import type { HealthTargets } from './health-targets.ts';
+import type { MountedFiles } from '../volumes/mounted-files.ts';
+import { specKeyOf } from '../volumes/reloads.ts';
+import type { BaseParts } from '../parts.ts';
 
 /** The maximum number of instances in this host's published status, which must stay below 256 KiB. */
 export const instancesMax = 300;
@@ -27,49 +28,25 @@ const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 const secretsNamedMax = 5;
 
-export interface InstanceFactSources {
+type Parts = Pick<BaseParts, 'tries' | 'lastEnds'> &
+  Pick<Containers, 'situations' | 'arrivals' | 'inPlace'> &
+  Pick<HealthTargets, 'prober' | 'listeners'>;
+
+export interface InstanceFactSources extends Parts {
   readonly view: DesiredView;
   readonly seen: Iterable<ContainerState>;
   /** Why the engine is unavailable, or null if it is responding. */
   readonly engineFault: string | null;
-  situationOf(instance: string): InstanceProgress | null;
+  readonly descriptions: ContainerSpecs;
+  readonly given: MountedFiles;
   /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
-  /** Returns the configuration that the container with these labels was created from, or null if it is no longer known. */
-  descriptionOf(labels: ContainerState['labels']): ContainerSpec | null;
-  /**
-   * Whether the configuration files mounted in the instance's container have outdated content. Omitted if no container
-   * mounts such files.
-   */
-  hasOtherFiles?(desired: DesiredInstance): boolean;
-  /**
-   * Returns the service revision that a container's mounted configuration files come from. It can change while the
-   * container runs, because the files can be reloaded.
-   */
-  revisionOfFiles?(labels: ContainerState['labels']): string | undefined;
-  missingSecrets?(desired: DesiredInstance): readonly string[];
-  /** Returns the instance's last revision that failed to become ready, or null if there is none. */
-  refusalOf(instance: string): FailedRevision | null;
   /** Whether the instance is draining, so that its traffic should go to other instances. */
   isLeaving(instance: string): boolean;
-  /** Whether the instance has moved here from another host and is not ready yet. */
-  isStarting(instance: string): boolean;
-  /** Whether a new container has replaced the old one and still has time to become ready. */
-  isOnTrial(instance: string): boolean;
-  /** Returns the result of Trellis's own health probes for a container, or null if it is not probed. */
-  probeOf(containerId: string): { health: InstanceFact['health']; answer: string | null } | null;
-  /** Returns why the instance's process cannot be reached on its ports, or null if no problem is known. */
-  idlePortOf(instance: string): string | null;
   /** Returns what a container that is not running is waiting for, or null if nothing. */
   whyWaiting?(desired: DesiredInstance, seen: ContainerState): Reason | null;
-  lastEndOf(containerId: string): InstanceExit | null;
   /** Returns the result of a job that will not run again. See `start-order.ts`. */
   endOf(desired: DesiredInstance): InstanceExit | null;
-  /**
-   * Returns how often this daemon has seen the container exit on its own. The engine only counts the restarts that it
-   * performs itself.
-   */
-  endsOf(containerId: string): number;
   addressOf(instance: string): string | null;
   /**
    * Returns the image name that this host previously reported for a container. The engine may know an older container's
@@ -119,13 +96,12 @@ function withMissingSecrets(
   const isRunning = fact.state === 'running';
   const isFine =
     fact.state === 'unknown' || fact.isDone === true || (isRunning && fact.isDue !== true);
-  const missing =
-    desired?.isEnabled !== true || isFine ? [] : (known.missingSecrets?.(desired) ?? []);
+  const missing = desired?.isEnabled !== true || isFine ? [] : known.given.missingSecrets(desired);
   const { lastEnd, reason: _reason, reasonCode, reasonDetails: _details, ...rest } = fact;
   // At boot, the engine tries to start the container before its volatile secrets exist. The daemon starts it next.
   const isEarlyAttempt =
     desired?.hasVolatileSecrets === true &&
-    known.situationOf(fact.instance)?.state !== 'failed' &&
+    known.situations.of(fact.instance)?.state !== 'failed' &&
     reasonCode === 'ENGINE_REFUSED';
   if (missing.length === 0) return isEarlyAttempt ? { ...rest, state: 'waiting' } : fact;
   const missingSecrets = missing.slice(0, secretsNamedMax);
@@ -156,15 +132,17 @@ function factOf(
   known: InstanceFactSources,
 ): InstanceFact {
   const service = seen.labels[label.service] ?? '';
-  const isDue = desired !== undefined && isOutdated(desired, seen, known);
-  const situation = seen.isRunning && !isDue ? null : known.situationOf(instance);
-  const isUnknown = known.engineFault !== null;
+  const isDue =
+    desired !== undefined &&
+    (desired.spec !== seen.labels[label.spec] || known.given.isDue(desired));
+  const situation = seen.isRunning && !isDue ? null : known.situations.of(instance);
+  const hasFailed = situation?.state === 'failed' && !seen.isRunning;
   const isStopped = desired?.isEnabled === false;
   const isAtRest = desired !== undefined && !isDue && !seen.isRunning && !isStopped;
   // Look for a recorded result, because a job may have finished on another host before its project moved here.
   const past = isAtRest && situation === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
-  const lastEnd = isStopped ? null : (past ?? known.lastEndOf(seen.id));
+  const lastEnd = isStopped ? null : (past ?? known.lastEnds.of(seen.id));
   const reason =
     engineReason(known) ??
     reasonOf({ ...seen, ended: past ?? seen.ended }, situation, lastEnd) ??
@@ -174,16 +152,16 @@ function factOf(
     !isDue && state === 'exited' && lastEnd !== null && desired?.whenEnded !== undefined;
   // A new version of a server that exits with code 0 before it is ready is about to be marked as failed, so do not
   // report it as a completed job.
-  const isToServe = isJobOver && known.isOnTrial(instance) && portsToServe(desired).length > 0;
+  const isToServe =
+    isJobOver && known.inPlace.isStarting(instance) && portsToServe(desired).length > 0;
   const isDone = isJobOver && lastEnd.exitCode === 0 && !isToServe;
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
-  const probe = seen.isRunning ? known.probeOf(seen.id) : null;
-  const idlePort = seen.isRunning ? known.idlePortOf(instance) : null;
-  const made = known.descriptionOf(seen.labels);
-  const revision = isDue
-    ? (known.revisionOfFiles?.(seen.labels) ?? made?.revision)
-    : desired?.revision;
-  const refused = known.refusalOf(instance);
+  const probe = seen.isRunning ? known.prober.of(seen.id) : null;
+  const idlePort = seen.isRunning ? known.listeners.faultOf(instance) : null;
+  const made = known.descriptions.of(seen.labels);
+  const loaded = isDue ? known.given.takenBy(specKeyOf(seen)) : null;
+  const revision = isDue ? (loaded?.revision ?? made?.revision) : desired?.revision;
+  const refused = known.tries.refusalOf(instance);
   const answer = seen.isRunning ? (probe === null ? seen.engineAnswer : probe.answer) : null;
   return {
     service,
@@ -193,11 +171,7 @@ function factOf(
     containerId: seen.id,
     address: seen.address,
     // A failed replacement does not mark the instance as failed while its old container is still running.
-    state: isUnknown
-      ? 'unknown'
-      : situation?.state === 'failed' && !seen.isRunning
-        ? 'failed'
-        : state,
+    state: known.engineFault !== null ? 'unknown' : hasFailed ? 'failed' : state,
     health: seen.isRunning ? healthOf(instance, probe?.health ?? seen.engineHealth, known) : 'none',
     image:
       desired?.spec === seen.labels[label.spec]
@@ -209,7 +183,8 @@ function factOf(
     sinceMs: seen.sinceMs,
     ...reasonFields(reason),
     ...situationFields(situation),
-    restarts: Math.max(seen.restarts, known.endsOf(seen.id)),
+    // The engine only counts the restarts that it performs itself.
+    restarts: Math.max(seen.restarts, known.lastEnds.count(seen.id)),
     ...(isDue ? { isDue } : {}),
     ...(revision === undefined ? {} : { revision }),
     ...(known.isLeaving(instance) ? { isLeaving: true as const } : {}),
@@ -218,17 +193,9 @@ function factOf(
     ...healthResultFields(answer),
     ...(idlePort === null ? {} : { idlePort }),
     ...(isDone || isReadyJob(seen, desired) ? { isDone: true as const } : {}),
-    ...runIn(seen),
+    ...(label.run in seen.labels && { run: Number(seen.labels[label.run]) }),
     ...(isWorkOver && desired?.work !== undefined ? { endedWork: desired.work } : {}),
   };
-}
-
-function isOutdated(
-  desired: DesiredInstance,
-  { labels }: ContainerState,
-  known: InstanceFactSources,
-): boolean {
-  return desired.spec !== labels[label.spec] || known.hasOtherFiles?.(desired) === true;
 }
 
 /**
@@ -237,11 +204,6 @@ function isOutdated(
  */
 function isReadyJob({ state }: ContainerState, desired: DesiredInstance | undefined): boolean {
   return desired?.run?.mayStart === false && state === 'created';
-}
-
-function runIn({ labels }: ContainerState): Pick<InstanceFact, 'run'> {
-  const run = labels[label.run];
-  return run === undefined ? {} : { run: Number(run) };
 }
 
 /**
@@ -253,8 +215,8 @@ function healthOf(
   health: InstanceFact['health'],
   known: InstanceFactSources,
 ): InstanceFact['health'] {
-  if (known.isOnTrial(instance)) return 'starting';
-  return health === 'none' && known.isStarting(instance) ? 'starting' : health;
+  if (known.inPlace.isStarting(instance)) return 'starting';
+  return health === 'none' && known.arrivals.isStarting(instance) ? 'starting' : health;
 }
 
 function healthResultFields(
@@ -298,7 +260,7 @@ function waitOf(
 }
 
 function absentFact(desired: DesiredInstance, known: InstanceFactSources): InstanceFact {
-  const situation = known.situationOf(desired.instance);
+  const situation = known.situations.of(desired.instance);
   const reason = engineReason(known) ?? situation?.reason;
   return {
     service: desired.service,
@@ -366,12 +328,8 @@ function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
       reasonDetails: { ...fact.reasonDetails, resource: cut(fact.reasonDetails['resource']) },
     }),
     ...(fact.engineSaid === undefined ? {} : { engineSaid: cut(fact.engineSaid) }),
-    ...(fact.lastEnd === undefined
-      ? {}
-      : { lastEnd: { ...fact.lastEnd, text: cut(fact.lastEnd.text) } }),
-    ...(fact.refused === undefined
-      ? {}
-      : { refused: { ...fact.refused, reason: cut(fact.refused.reason) } }),
+    ...(fact.lastEnd && { lastEnd: { ...fact.lastEnd, text: cut(fact.lastEnd.text) } }),
+    ...(fact.refused && { refused: { ...fact.refused, reason: cut(fact.refused.reason) } }),
     ...(fact.healthAnswer === undefined ? {} : { healthAnswer: cut(fact.healthAnswer) }),
     ...(fact.healthOutput === undefined ? {} : { healthOutput: cut(fact.healthOutput) }),
   }));

@@ -44,16 +44,11 @@ export class LastExits {
   readonly #oomKillMs = new Map<string, number>();
   readonly #reads = new Limiter(readsMax);
   readonly #options: LastExitsOptions;
-  readonly #own: IntendedStops;
+  readonly intended: IntendedStops;
 
   constructor(options: LastExitsOptions) {
     this.#options = options;
-    this.#own = options.own;
-  }
-
-  /** Stops persisting state when the host leaves the cluster. See `IntendedStops.forget`. */
-  leave(): Promise<void> {
-    return this.#own.forget();
+    this.intended = options.own;
   }
 
   of(id: string): InstanceExit | null {
@@ -64,7 +59,7 @@ export class LastExits {
 
   /** Describes an exit that has just happened. */
   howOf(id: string, exitCode: number | null): Pick<InstanceRun, 'text' | 'isOwn'> {
-    if (this.#own.isExpected(id)) return { text: 'stopped by Trellis', isOwn: true };
+    if (this.intended.isExpected(id)) return { text: 'stopped by Trellis', isOwn: true };
     const how = { atMs: 0, exitCode, isOutOfMemory: false, said: '' };
     return { text: (this.of(id) ?? describeExit(how)).text };
   }
@@ -87,12 +82,12 @@ export class LastExits {
     const atMs = this.#options.wallMs();
     if (action === 'oom') this.#oomKillMs.set(id, atMs);
     if (action === 'start') {
-      this.#own.started(id);
+      this.intended.started(id);
       this.#startedMs.set(id, atMs);
     }
     if (action !== 'die') return;
     const isOutOfMemory = atMs - (this.#oomKillMs.get(id) ?? 0) < memoryCountsMs;
-    if (now.isGateClosed || this.#own.isExpected(id)) return this.#markIntended(id);
+    if (now.isGateClosed || this.intended.isExpected(id)) return this.#markIntended(id);
     const previous = this.#ends.get(id);
     this.forget(id);
     // Ignore the `die` event while Trellis is working on the container. Docker also emits it for a rejected start,
@@ -106,37 +101,14 @@ export class LastExits {
     const code = Number(labels['exitCode']);
     const exitCode = Number.isInteger(code) ? code : null;
     const { memoryBytes } = now;
-    this.#take(
-      id,
-      describeExit({ atMs, exitCode, isOutOfMemory, memoryBytes, said: '' }),
-      previous,
-    );
-  }
-
-  /**
-   * Records that Trellis is about to stop the container, so that its exit is not a failure. Returns false if that was
-   * already recorded.
-   */
-  willEnd(id: string): boolean {
-    if (this.#own.isExpected(id)) return false;
-    this.#own.add(id);
-    return true;
-  }
-
-  /** Whether Trellis has stopped this container, or is stopping it, and it has not been started since. */
-  isEndedByUs(id: string): boolean {
-    return this.#own.isExpected(id);
-  }
-
-  /** Reverts `willEnd`, because the container had already exited on its own. */
-  hadEnded(id: string): void {
-    this.#own.remove(id);
+    const end = describeExit({ atMs, exitCode, isOutOfMemory, memoryBytes, said: '' });
+    this.#take(id, end, previous);
   }
 
   #markIntended(id: string): void {
     this.forget(id);
     this.#runsMs.delete(id);
-    this.#own.add(id);
+    this.intended.add(id);
   }
 
   /**
@@ -153,7 +125,7 @@ export class LastExits {
 
   /** Records the exit that the engine reports for a stopped container. */
   saw(id: string, end: InstanceExit): void {
-    if (this.#own.has(id, end.atMs)) return;
+    if (this.intended.has(id, end.atMs)) return;
     const known = this.#ends.get(id);
     const isKnown =
       known !== undefined && known.exitCode === end.exitCode && end.atMs < known.atMs + sameEndMs;
@@ -168,7 +140,7 @@ export class LastExits {
   keepOnly(ids: ReadonlySet<string>): void {
     for (const id of [...this.#ends.keys(), ...this.#oomKillMs.keys()])
       if (!ids.has(id)) this.forget(id);
-    this.#own.keepOnly(ids);
+    this.intended.keepOnly(ids);
     for (const known of [this.#counts, this.#startedMs, this.#runsMs])
       for (const id of known.keys()) if (!ids.has(id)) known.delete(id);
   }

@@ -5,7 +5,6 @@
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
 import {
-  type InstanceExit,
   type InstanceFact,
   type InstancesFact,
   instancesTopic,
@@ -19,7 +18,6 @@ import type { SeenContainer } from '../exclusive/lease-readiness.ts';
 import { instanceFacts, instancesMax } from './instance-facts.ts';
 import { isOurs, label, hostFilter } from '../labels.ts';
 import { replacementRoleOf } from '../network/address-keys.ts';
-import { specKeyOf } from '../volumes/reloads.ts';
 import { SeenContainers } from '../containers/seen-containers.ts';
 import { HealthTargets } from './health-targets.ts';
 import { queryContainers } from '../engine/calls.ts';
@@ -157,7 +155,7 @@ export class Observer {
       this.#wantReconcile(event.labels['name'] ?? '', 'a container was removed');
       return;
     }
-    if (!relevant.some((action) => event.action.startsWith(action))) return;
+    if (!relevant.test(event.action)) return;
     this.#parts.lastEnds.onEvent(event, {
       isBusy: this.#parts.containers.isBusy(event.labels['name'] ?? ''),
       isGateClosed: this.#parts.gates.mayBeFrozen(event.labels),
@@ -200,17 +198,14 @@ export class Observer {
 
   async #scanOnce(): Promise<void> {
     if (this.#parts.engine.state !== 'ok') return this.changed();
-    const { self } = this.#parts.context;
+    const { self, log } = this.#parts.context;
     const list = await queryContainers(this.#parts.engine, {
       filters: { label: hostFilter(self) },
     });
     const all = list.filter(({ Labels }) => isOurs(Labels, self));
     const ours = all.slice(0, instancesMax);
     if (all.length > ours.length)
-      this.#parts.context.log.warn('docker.too-many-instances', {
-        count: all.length,
-        max: instancesMax,
-      });
+      log.warn('docker.too-many-instances', { count: all.length, max: instancesMax });
     const ids = new Set(ours.map(({ Id }) => Id));
     for (const { id } of this.#seen.all()) if (!ids.has(id)) this.#seen.delete(id);
     this.#parts.lastEnds.keepOnly(ids);
@@ -297,14 +292,6 @@ export class Observer {
     };
   }
 
-  /**
-   * Returns the result of a finished job. Null if the job needs a lease that this host does not hold, because the
-   * result is stored in replicated storage, and this host's copy may be outdated.
-   */
-  #endOf(instance: DesiredInstance, view: DesiredView): InstanceExit | null {
-    return this.#mayRun(instance) ? this.#parts.turns.endOf(instance, view) : null;
-  }
-
   #mayRun({ exclusive }: DesiredInstance): boolean {
     return exclusive === undefined || this.#parts.gates.stateOf(exclusive.lease) === 'open';
   }
@@ -313,30 +300,24 @@ export class Observer {
     const { engine, containers, surroundings, tries, lastEnds, network } = this.#parts;
     return instanceFacts({
       view,
-      seen: this.#seen
-        .all()
-        .map((seen) =>
-          seen.joins === null ? seen : { ...seen, address: this.#seen.addressOf(seen) },
-        ),
+      seen: this.#seen.all().map((seen) => ({ ...seen, address: this.#seen.addressOf(seen) })),
       engineFault: engine.state === 'ok' ? null : engine.reason,
-      situationOf: (instance) => containers.situations.of(instance),
+      situations: containers.situations,
+      arrivals: containers.arrivals,
+      inPlace: containers.inPlace,
+      prober: this.#health.prober,
+      listeners: this.#health.listeners,
+      descriptions: this.#descriptions,
+      given: surroundings.given,
+      tries,
+      lastEnds,
       isBusy: (container) => containers.isBusy(container),
-      isStarting: (instance) => containers.arrivals.isStarting(instance),
-      isOnTrial: (instance) => containers.inPlace.isStarting(instance),
       isLeaving: (instance) =>
         containers.inPlace.isLeaving(instance) || containers.departures.isLeaving(instance),
-      probeOf: (containerId) => this.#health.prober.of(containerId),
-      descriptionOf: (labels) => this.#descriptions.of(labels),
-      missingSecrets: (desired) => surroundings.given.missingSecrets(desired),
-      hasOtherFiles: (desired) => surroundings.given.isDue(desired),
-      revisionOfFiles: (labels) => surroundings.given.takenBy(specKeyOf({ labels }))?.revision,
-      refusalOf: (instance) => tries.refusalOf(instance),
-      idlePortOf: (instance) => this.#health.listeners.faultOf(instance),
-      lastEndOf: (containerId) => lastEnds.of(containerId),
-      endOf: (instance) => this.#endOf(instance, view),
+      // Without the lease, this host's replica of the storage may have an outdated result.
+      endOf: (one) => (this.#mayRun(one) ? this.#parts.turns.endOf(one, view) : null),
       whyWaiting: (instance, seen) =>
         this.#mayRun(instance) ? this.#parts.turns.whyWaiting(instance, seen, view) : null,
-      endsOf: (containerId) => lastEnds.count(containerId),
       addressOf: (instance) => network.addressOf(containers.places.of(instance)),
       imageOf: (id) =>
         this.#fact.instances.find(({ containerId }) => containerId === id)?.image ?? null,
@@ -353,19 +334,8 @@ export function publishDelay(busyCount: number): number {
 }
 
 /** Prefixes of the event actions that may change a container's state. */
-const relevant = [
-  'create',
-  'start',
-  'die',
-  'stop',
-  'kill',
-  'oom',
-  'pause',
-  'unpause',
-  'restart',
-  'rename',
-  'health_status',
-] as const;
+const relevant = /^(create|start|die|stop|kill|oom|pause|unpause|restart|rename|health_status)/;
+
 const unhealthy = 'health_status: unhealthy';
 /** Whether a container is running after each kind of event. */
 const outcomeOf: Readonly<Record<string, boolean>> = { start: true, die: false, stop: false };

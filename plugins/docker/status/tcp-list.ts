@@ -2,8 +2,11 @@
  * Reads the kernel's TCP socket table for a container's network namespace, to find its listening ports and connected
  * clients.
  */
-import { open, readFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { createReadStream } from 'node:fs';
+import { text as readAll } from 'node:stream/consumers';
+import { splitLines } from '../logs/output-lines.ts';
 
 /** Reading the start of the table is enough, because the kernel lists listening sockets first. */
 const listBytesMax = 64 << 10;
@@ -18,22 +21,20 @@ export interface Listener {
  * Returns a container's listening sockets. Null if the process is not visible, no longer belongs to the container, or
  * has too many sockets.
  */
-export async function listenersOf(
-  procDir: string,
-  pid: number,
-  containerId: string,
-): Promise<readonly Listener[] | null> {
-  const dir = join(procDir, String(pid));
+export function listenersOf(procDir: string, pid: number, containerId: string) {
+  return readTables(join(procDir, String(pid)), containerId, async (path) => {
+    const tcp = await readList(path);
+    // This file does not exist on a kernel without IPv6.
+    const tcp6 = await readList(`${path}6`).catch(() => '');
+    return tcp === null || tcp6 === null ? null : [...listenersIn(tcp), ...listenersIn(tcp6)];
+  });
+}
+
+async function readTables<T>(dir: string, containerId: string, read: (path: string) => Promise<T>) {
   try {
-    const [tcp, tcp6] = await Promise.all([
-      readList(join(dir, 'net/tcp')),
-      // This file does not exist on a kernel without IPv6.
-      readList(join(dir, 'net/tcp6')).catch(() => ''),
-    ]);
+    const found = await read(join(dir, 'net/tcp'));
     // Check the cgroup last, to detect a PID that was reused in the meantime.
-    const groups = await readFile(join(dir, 'cgroup'), 'utf8');
-    if (!groups.includes(containerId) || tcp === null || tcp6 === null) return null;
-    return [...listenersIn(tcp), ...listenersIn(tcp6)];
+    return (await readFile(join(dir, 'cgroup'), 'utf8')).includes(containerId) ? found : null;
   } catch {
     // The engine runs on another machine, or the process has just exited.
     return null;
@@ -42,24 +43,11 @@ export async function listenersOf(
 
 /** Reads the start of a socket table. Returns null if the listening sockets may continue beyond the part that was read. */
 async function readList(path: string): Promise<string | null> {
-  const file = await open(path, 'r');
-  try {
-    const buffer = Buffer.alloc(listBytesMax);
-    let length = 0;
-    for (;;) {
-      const { bytesRead } = await file.read(buffer, length, listBytesMax - length, null);
-      if (bytesRead === 0) return buffer.toString('latin1', 0, length);
-      length += bytesRead;
-      if (length === listBytesMax) return hasOthers(buffer) ? buffer.toString('latin1') : null;
-    }
-  } finally {
-    await file.close();
-  }
-}
-
-/** Whether the table contains a non-listening socket, which means that all listening ones came before it. */
-function hasOthers(buffer: Buffer): boolean {
-  return [...entriesOf(buffer.toString('latin1'))].some(({ state }) => state !== listening);
+  const text = await readAll(createReadStream(path, { end: listBytesMax - 1 }));
+  // Any other socket proves that all listening ones came before it.
+  const hasAll =
+    text.length < listBytesMax || entriesOf(text).some(({ state }) => state !== listening);
+  return hasAll ? text : null;
 }
 
 const listening = '0A';
@@ -90,40 +78,18 @@ function isLocal(address: string): boolean {
 const busyStates: ReadonlySet<string> = new Set(['01', '03', '04', '08', '09', '0B']);
 
 /** Whether any client is connected to one of a container's listening ports, or null if that cannot be determined. */
-export async function hasClients(
-  procDir: string,
-  pid: number,
-  containerId: string,
-): Promise<boolean | null> {
-  const dir = join(procDir, String(pid));
-  try {
-    const isBusy =
-      (await hasClientIn(join(dir, 'net/tcp'))) ||
-      (await hasClientIn(join(dir, 'net/tcp6')).catch(() => false));
-    const groups = await readFile(join(dir, 'cgroup'), 'utf8');
-    return groups.includes(containerId) ? isBusy : null;
-  } catch {
-    return null;
-  }
+export function hasClients(procDir: string, pid: number, containerId: string) {
+  const isBusy = async (path: string): Promise<boolean> =>
+    (await hasClientIn(path)) || (await hasClientIn(`${path}6`).catch(() => false));
+  return readTables(join(procDir, String(pid)), containerId, isBusy);
 }
 
 /** Stops reading at the first client, because a busy server's socket table can be megabytes long. */
 async function hasClientIn(path: string): Promise<boolean> {
-  const file = await open(path, 'r');
-  try {
-    const buffer = Buffer.alloc(listBytesMax);
-    const ports = new Set<string>();
-    for (let rest = ''; ;) {
-      const { bytesRead } = await file.read(buffer, 0, listBytesMax, null);
-      if (bytesRead === 0) return false;
-      const text = rest + buffer.toString('latin1', 0, bytesRead);
-      const end = text.lastIndexOf('\n') + 1;
-      rest = text.slice(end);
-      if (findsClient(text.slice(0, end), ports)) return true;
-    }
-  } finally {
-    await file.close();
-  }
+  const ports = new Set<string>();
+  for await (const line of splitLines(createReadStream(path)))
+    if (findsClient(line, ports)) return true;
+  return false;
 }
 
 /**

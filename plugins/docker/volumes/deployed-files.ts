@@ -3,7 +3,7 @@
  * `content`, and is unpacked once per host in the plugin's state directory. Unpacked files are never modified, so all
  * containers see the same content.
  */
-import { lstat, mkdir, mkdtemp, readFile, rename, rm, stat } from 'node:fs/promises';
+import { lstat, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { secretMountBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -11,6 +11,8 @@ import type { DesiredInstance, DesiredMount, PluginContext } from '../../api.ts'
 import { namesIn } from '../state-files.ts';
 import type { MountSource } from './mount-source.ts';
 import { mustRunTool } from '../../shared/tools.ts';
+import { existsSync } from 'node:fs';
+import { KeyedQueue } from '../queues.ts';
 
 const unpackTimeoutMs = 60_000;
 
@@ -32,7 +34,7 @@ export async function unpack(
 export class DeployedFiles implements MountSource {
   readonly #context: PluginContext;
   readonly #dir: string;
-  readonly #unpacking = new Map<string, Promise<void>>();
+  readonly #unpacking = new KeyedQueue();
 
   constructor(context: PluginContext) {
     this.#context = context;
@@ -57,7 +59,7 @@ export class DeployedFiles implements MountSource {
 
   /** Returns the path of the unpacked content of the archive with this hash. */
   async contentOf(hash: string): Promise<string> {
-    await this.#ensure(hash);
+    await this.#unpacking.share(hash, () => this.#unpackOnce(hash));
     return join(this.#dir, hash, 'content');
   }
 
@@ -79,34 +81,18 @@ export class DeployedFiles implements MountSource {
         ...secretMountBlobs(settings),
       ]),
     );
-    const found = await namesIn(this.#dir);
     const isSeen = (name: string): boolean =>
       paths.some((path) => path.startsWith(`${join(this.#dir, name)}/`));
-    for (const name of found)
-      if (
-        !wanted.has(name) &&
-        !isSeen(name) &&
-        !this.#unpacking.has(name) &&
-        !name.startsWith('new-')
-      )
+    const isBusy = (name: string): boolean =>
+      this.#unpacking.isBusy(name) || name.startsWith('new-');
+    for (const name of await namesIn(this.#dir))
+      if (!wanted.has(name) && !isSeen(name) && !isBusy(name))
         await rm(join(this.#dir, name), { recursive: true, force: true });
-  }
-
-  #ensure(hash: string): Promise<void> {
-    const known = this.#unpacking.get(hash);
-    if (known !== undefined) return known;
-    const done = this.#unpackOnce(hash).finally(() => this.#unpacking.delete(hash));
-    this.#unpacking.set(hash, done);
-    return done;
   }
 
   async #unpackOnce(hash: string): Promise<void> {
     const place = join(this.#dir, hash);
-    const isThere = await stat(join(place, 'content')).then(
-      () => true,
-      () => false,
-    );
-    if (isThere) return;
+    if (existsSync(join(place, 'content'))) return;
     // The directory must be traversable by whichever user the image runs as.
     await mkdir(this.#dir, { recursive: true, mode: 0o711 });
     const made = await mkdtemp(join(this.#dir, 'new-'));

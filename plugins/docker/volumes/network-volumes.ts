@@ -99,12 +99,8 @@ export class NetworkVolumes {
       if (this.#helpers.has(key)) await discardContainer(this.#engine, name, mayBlock);
       this.#helpers.set(key, name);
       const options = { ...mayBlock, timeoutMs: fillTimeoutMs };
-      await createHelper(
-        this.#engine,
-        `mount ${volume.device}`,
-        { name, imageId, Mounts },
-        options,
-      );
+      const helper = { name, imageId, Mounts };
+      await createHelper(this.#engine, `mount ${volume.device}`, helper, options);
     } catch (error) {
       if (isUnreachable(error) && !this.#isTimeout(error)) throw error;
       throw this.#mountError([volume], error);

@@ -107,12 +107,8 @@ export class Reloads {
     const isBack = taken?.hash === instance.files.hash;
     if (!isBack && (replacement?.mayBegin === false || this.#parts.tries.isRefused(instance)))
       return;
-    if (
-      !this.#parts.gates.allows(instance) &&
-      container.state !== 'created' &&
-      container.state !== 'exited'
-    )
-      return;
+    const isStopped = container.state === 'created' || container.state === 'exited';
+    if (!this.#parts.gates.allows(instance) && !isStopped) return;
     if (this.#given.missingSecrets(instance).length > 0) return;
     const failed = this.#failed.get(name);
     const nowMs = this.#parts.context.clock.monotonicMs();
@@ -125,10 +121,9 @@ export class Reloads {
   async #reload(instance: WithFiles, container: Observed): Promise<void> {
     const { context, situations, onChange } = this.#parts;
     const { instance: name } = instance;
-    const signal = this.#parts.context.timers.stopped;
     try {
       situations.wait(name, { code: 'rollout', text: 'is reloading its files' });
-      const reported = await this.#change(instance, container, signal);
+      const reported = await this.#change(instance, container);
       if (reported !== null && this.#changes.length < changesMax) this.#changes.push(reported);
       this.#failed.delete(name);
     } catch (error) {
@@ -137,7 +132,8 @@ export class Reloads {
       this.#running.delete(name);
       situations.settle(name, null);
       onChange();
-      if (!signal.aborted) context.requestReconcile(`finished updating the files of ${name}`);
+      if (!context.timers.stopped.aborted)
+        context.requestReconcile(`finished updating the files of ${name}`);
     }
   }
 
@@ -145,11 +141,7 @@ export class Reloads {
    * Writes a container's new configuration files and reloads it. Returns a description of the change for users, or null
    * if it was canceled.
    */
-  async #change(
-    instance: WithFiles,
-    container: Observed,
-    signal: AbortSignal,
-  ): Promise<string | null> {
+  async #change(instance: WithFiles, container: Observed): Promise<string | null> {
     const { containerName, revision } = instance;
     const { files, hash } = instance.files;
     const { tries } = this.#parts;
@@ -162,12 +154,9 @@ export class Reloads {
     const isReported = needsReload(instance.files, before);
     const was = await this.#checkBefore(instance, container);
     if (before !== null) await this.#given.note(instance, { ...before, isTrying: true });
-    await this.#given.write(
-      instance,
-      files,
-      before?.isTrying === true ? [] : (before?.files ?? []),
-    );
-    const outcome = await this.#try(instance, { container, was, isTold: isReported }, signal);
+    const written = before?.isTrying === true ? [] : (before?.files ?? []);
+    await this.#given.write(instance, files, written);
+    const outcome = await this.#try(instance, { container, was, isTold: isReported });
     if (outcome === 'unwanted') return null;
     if (outcome === 'serves' || before === null || before.hash === hash) {
       await this.#given.note(instance, { files, hash, revision });
@@ -176,12 +165,9 @@ export class Reloads {
     }
     await this.#given.write(instance, before.files, files);
     await tries.refuse(instance, outcome.refusal);
-    if (isReported) await this.#notify(instance, container.id, signal);
-    await this.#given.note(instance, {
-      files: before.files,
-      hash: before.hash,
-      revision: before.revision,
-    });
+    if (isReported) await this.#notify(instance, container.id);
+    const { isTrying: _isTrying, ...loaded } = before;
+    await this.#given.note(instance, loaded);
     return `restored the previous files of ${containerName} because it was not ready with the new ones (${outcome.refusal})`;
   }
 
@@ -199,7 +185,6 @@ export class Reloads {
   async #notify(
     { files }: WithFiles,
     id: string,
-    signal: AbortSignal,
     isReported = true,
   ): Promise<{ readonly startedAt: string | null; readonly fault: string | null }> {
     const { engine } = this.#parts;
@@ -207,17 +192,16 @@ export class Reloads {
     if (state === undefined || !state.Running || state.Restarting)
       return { startedAt: null, fault: null };
     const container = { id, pid: state.Pid };
-    const fault = isReported ? await triggerReload(engine, container, files.reload, signal) : null;
+    const fault = isReported ? await triggerReload(engine, container, files.reload) : null;
     return { startedAt: state.StartedAt, fault };
   }
 
   async #try(
     instance: WithFiles,
     { container, was, isTold: isReported }: { container: Observed; was: Before; isTold: boolean },
-    signal: AbortSignal,
   ): Promise<Outcome> {
     const { engine, context } = this.#parts;
-    const { startedAt, fault } = await this.#notify(instance, container.id, signal, isReported);
+    const { startedAt, fault } = await this.#notify(instance, container.id, isReported);
     if (fault !== null) return { refusal: fault };
     if (startedAt === null || instance.replacement === undefined) return 'serves';
     const nowMs = (): number => context.clock.monotonicMs();
@@ -229,7 +213,7 @@ export class Reloads {
       trial.judge({ ...last, restarts: 0 }, nowMs());
     // This loop ends at the latest when the readiness timeout and the monitoring period have both passed.
     for (;;) {
-      signal.throwIfAborted();
+      context.timers.stopped.throwIfAborted();
       const now = this.#wanted.get(instance.instance);
       const isWanted = now?.spec === instance.spec && now.files?.hash === instance.files.hash;
       if (!isWanted || !now.isEnabled || !this.#parts.gates.allows(instance)) return 'unwanted';
@@ -243,7 +227,7 @@ export class Reloads {
       // Ignore restarts from before the reload, which were not caused by the new files.
       const verdict = trial.judge({ ...look, restarts: 0 }, nowMs());
       if (verdict === 'serves' || typeof verdict === 'object') return verdict;
-      await context.timers.pause(pollMs, signal);
+      await context.timers.pause(pollMs, context.timers.stopped);
     }
   }
 }
@@ -268,9 +252,8 @@ async function triggerReload(
   engine: Engine,
   container: { readonly id: string; readonly pid: number },
   reload: ContainerFiles['reload'],
-  signal: AbortSignal,
 ): Promise<string | null> {
-  if (typeof reload !== 'string') return await runCommand(engine, container.id, reload, signal);
+  if (typeof reload !== 'string') return await runCommand(engine, container.id, reload);
   // Signal the process directly if possible. Docker treats any signal that it sends as a manual stop, and then no
   // longer restarts the container automatically (moby#41302).
   if (await isProcessOf(container)) process.kill(container.pid, `SIG${reload}`);

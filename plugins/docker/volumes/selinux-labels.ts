@@ -79,7 +79,8 @@ export class SelinuxLabels {
     }
     // chcon labels the top directory last, so its label shows that everything below it is done.
     const args = ['-R', '-t', 'container_file_t', '-l', 's0', '--', real];
-    const { code, stderr } = await this.#run('chcon', args, { timeoutMs: labelMsMax });
+    const limits = { timeoutMs: labelMsMax, charsMax: 1 << 20 };
+    const { code, stderr } = await this.#run('chcon', args, limits);
     if (code !== 0) this.#log.warn('docker.not-labelled', { path, reason: stderr.trim() });
     else this.#log.info('docker.labelled', { path, former: label });
   }

@@ -12,10 +12,9 @@
 import { chmod, chown, mkdir, mkdtemp, opendir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative } from 'node:path';
 import { replicatedName, missingDirectoryMessage } from '../../../crdt/storage-path.ts';
-import type { DesiredMount, DesiredStorage, PluginContext, DesiredInstance } from '../../api.ts';
+import type { DesiredMount, DesiredStorage, DesiredInstance } from '../../api.ts';
 import { deployWritableFile } from './writable-files.ts';
 import { unpack, type DeployedFiles } from './deployed-files.ts';
-import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
 import { ImageUsers } from '../images/image-users.ts';
@@ -26,6 +25,8 @@ import type { MountSource } from './mount-source.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { findUnsafeLink } from '../containers/host-resources.ts';
 import { mustRunTool } from '../../shared/tools.ts';
+import { unlessAbsent } from '../state-files.ts';
+import type { EngineParts } from '../engine/engine.ts';
 
 /** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
@@ -43,9 +44,7 @@ export interface Origin {
   readonly user: string | undefined;
 }
 
-interface Parts {
-  readonly engine: Engine;
-  readonly context: PluginContext;
+interface Parts extends EngineParts {
   readonly carried: DeployedFiles;
   readonly volumes: Pick<Volumes, 'declaredBy' | 'directoryOf'>;
 }
@@ -132,7 +131,7 @@ export class StorageParts implements MountSource {
     if (isBrought === true && typeof begin === 'object') {
       await this.#makeParents(storage, dirname(source));
       const from = await this.#parts.carried.contentOf(begin.blob);
-      return await deployWritableFile({ from, to: source, log: this.#parts.context.log });
+      return await deployWritableFile(from, source, this.#parts.context.log);
     }
     // Files deployed with the service are copied only if the directory does not exist yet. Files from the image are
     // copied whenever it is empty, as with Docker volumes.
@@ -209,16 +208,6 @@ export class StorageParts implements MountSource {
   }
 }
 
-async function exists(path: string): Promise<boolean> {
-  return await stat(path).then(
-    () => true,
-    (error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return false;
-      throw error;
-    },
-  );
-}
-
 /**
  * Moves content into an existing empty directory instead of replacing it, because another container may already have it
  * mounted.
@@ -249,4 +238,8 @@ async function isEmpty(directory: string): Promise<boolean> {
     if (code === 'ENOTDIR') return false;
     throw error;
   }
+}
+
+async function exists(path: string): Promise<boolean> {
+  return (await unlessAbsent(stat(path))) !== null;
 }

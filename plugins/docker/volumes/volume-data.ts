@@ -109,13 +109,11 @@ export class VolumeData {
   }
 
   /** Fingerprints a directory. Returns null if it has more than `filesMax` files or cannot be read. */
-  async #contentOf(directory: string, filesMax: number): Promise<Content | null> {
-    try {
-      return await contentOf(directory, filesMax);
-    } catch (error) {
+  #contentOf(directory: string, filesMax: number): Promise<Content | null> {
+    return contentOf(directory, filesMax).catch((error: unknown) => {
       this.#log.debug('docker.volume-not-read', { directory, reason: reasonOf(error) });
       return null;
-    }
+    });
   }
 }
 

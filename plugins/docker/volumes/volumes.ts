@@ -89,16 +89,19 @@ export class Volumes {
   }
 
   /** Calls `onChange` when a volume that had no data gets some. */
-  async watchData(onChange: () => void): Promise<void> {
+  watchData(onChange: () => void, pauseMs = dataScanMsMin): void {
     const { clock, log, timers } = this.#context;
-    const startedMs = clock.monotonicMs();
-    try {
-      if (await this.#hasNewData()) onChange();
-    } catch (error) {
-      log.debug('docker.volumes-not-looked', { reason: reasonOf(error) });
-    }
-    const pauseMs = Math.max(dataScanMsMin, (clock.monotonicMs() - startedMs) * dataScanFactor);
-    timers.after(pauseMs, () => void this.watchData(onChange));
+    const scan = async (): Promise<void> => {
+      const startedMs = clock.monotonicMs();
+      try {
+        if (await this.#hasNewData()) onChange();
+      } catch (error) {
+        log.debug('docker.volumes-not-looked', { reason: reasonOf(error) });
+      }
+      const tookMs = clock.monotonicMs() - startedMs;
+      this.watchData(onChange, Math.max(dataScanMsMin, tookMs * dataScanFactor));
+    };
+    timers.after(pauseMs, () => void scan());
   }
 
   async #hasNewData(): Promise<boolean> {
@@ -115,9 +118,7 @@ export class Volumes {
     return isChanged;
   }
 
-  async #withData<T extends { readonly name: string }>(
-    volume: T,
-  ): Promise<T & { hasData: boolean }> {
+  async #withData<T extends Adopted>(volume: T): Promise<T & { hasData: boolean }> {
     const directory = this.#directories.get(volume.name);
     const hasData = directory === undefined || (await this.#data.holdsData(volume.name, directory));
     return { ...volume, hasData };
@@ -182,10 +183,7 @@ export class Volumes {
     return declared;
   }
 
-  async #mountsOf(
-    instance: Pick<DesiredInstance, 'service' | 'serviceId' | 'instance'>,
-    paths: readonly string[],
-  ): Promise<MountSettings[]> {
+  async #mountsOf(instance: DesiredInstance, paths: readonly string[]): Promise<MountSettings[]> {
     return await Promise.all(
       paths.map(async (path) => ({
         Type: 'volume' as const,
@@ -261,9 +259,8 @@ export class Volumes {
   }
 
   async #nameOf(instance: string, path: string): Promise<string> {
-    const adopted = this.#file.now.adopted.find(
-      (one) => one.instance === instance && one.path === path,
-    );
+    const all = this.#file.now.adopted;
+    const adopted = all.find((one) => one.instance === instance && one.path === path);
     // Check that the anonymous volume from an older container still exists, because `docker volume prune` may have
     // removed it.
     return adopted !== undefined && (await this.#inspect(adopted.name)) !== null
@@ -286,9 +283,7 @@ export class Volumes {
       [...there, ...ours].map(({ Name, Mountpoint }) => [Name, Mountpoint]),
     );
     const named = ours.flatMap(({ Name: name, Labels: labels }) => {
-      const [service, instance, path] = [label.service, label.instance, label.path].map(
-        (key) => labels[key],
-      );
+      const { [label.service]: service, [label.instance]: instance, [label.path]: path } = labels;
       return service === undefined || instance === undefined || path === undefined
         ? []
         : [{ name, service, instance, path }];

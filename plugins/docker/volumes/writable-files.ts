@@ -3,60 +3,38 @@
  * storage, and is only replaced when the service provides different content. The last deployed version is saved next to
  * it, so that after a failover the new host can also tell whether the deployed content has changed.
  */
-import { randomBytes } from 'node:crypto';
-import { chmod, chown, lstat, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { chmod, chown, lstat, readFile, rename } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
+import { type Writable, writeByRename } from '../../shared/managed-file.ts';
+import { unlessAbsent } from '../state-files.ts';
 
-interface Permissions {
-  readonly uid: number;
-  readonly gid: number;
-  readonly mode: number;
-}
-
-interface Found extends Permissions {
-  readonly size: number;
-}
+type Permissions = Pick<Writable, 'uid' | 'gid' | 'mode'>;
 
 /** Installs or updates the file right before a container starts. Safe to repeat after a crash. */
-export async function deployWritableFile({
-  from,
-  to,
-  log,
-}: {
-  readonly from: string;
-  readonly to: string;
-  readonly log: PluginContext['log'];
-}): Promise<void> {
+export async function deployWritableFile(
+  from: string,
+  to: string,
+  log: PluginContext['log'],
+): Promise<void> {
   const brought = siblingPath(to, 'brought');
   const [next, last, own] = [await statFile(from), await statFile(brought), await statFile(to)];
   if (next === null) throw new Error(`${from} is missing`);
-  const place = async (path: string, permissions: Permissions = next): Promise<void> => {
-    const temp = siblingPath(path, randomBytes(4).toString('hex'));
-    try {
-      await writeFile(temp, await readFile(from), { mode: 0o600, flush: true });
-      await setPermissions(temp, permissions);
-      await rename(temp, path);
-    } finally {
-      await rm(temp, { force: true });
-    }
-  };
-  const setPermissions = async (path: string, { uid, gid, mode }: Permissions): Promise<void> => {
-    try {
-      await chown(path, uid, gid);
-    } catch (error) {
-      // Some file systems do not support ownership.
-      log.warn('docker.owner-not-set', { directory: path, reason: reasonOf(error) });
-    }
-    await chmod(path, mode);
-  };
+  // Some file systems do not support ownership.
+  const onOwnerError = (error: unknown): void =>
+    log.warn('docker.owner-not-set', { directory: to, reason: reasonOf(error) });
+  const place = async (path: string, permissions: Permissions = next): Promise<void> =>
+    await writeByRename(path, { ...permissions, bytes: await readFile(from), onOwnerError });
   const isOld = last !== null && (await isSame(from, brought));
   const isGiven = last !== null && hasSamePermissions(next, last);
   // Keep the existing file if nothing new was deployed. A file with no deployment record was put there manually and is
   // kept too.
   if (own !== null && (isOld || last === null || (await isSame(from, to)))) {
-    if (last !== null && !isGiven) await setPermissions(to, next);
+    if (last !== null && !isGiven) {
+      await chown(to, next.uid, next.gid).catch(onOwnerError);
+      await chmod(to, next.mode);
+    }
     if (!isOld || !isGiven) await place(brought);
     return;
   }
@@ -79,16 +57,12 @@ function siblingPath(path: string, purpose: string): string {
 }
 
 /** Returns a file's owner, mode and size, or null if it does not exist. */
-async function statFile(path: string): Promise<Found | null> {
-  try {
-    const found = await lstat(path);
-    if (!found.isFile()) throw new Error(`${path} exists but is not a regular file`);
-    const { uid, gid, mode, size } = found;
-    return { uid, gid, mode: mode & 0o7777, size };
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
+async function statFile(path: string): Promise<(Permissions & { size: number }) | null> {
+  const found = await unlessAbsent(lstat(path));
+  if (found === null) return null;
+  if (!found.isFile()) throw new Error(`${path} exists but is not a regular file`);
+  const { uid, gid, mode, size } = found;
+  return { uid, gid, mode: mode & 0o7777, size };
 }
 
 /**

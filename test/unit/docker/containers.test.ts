@@ -155,7 +155,7 @@ function rig(
         peerAddresses: () => Promise.resolve(new Map()),
       },
     },
-    lastEnds: { willEnd: quiet },
+    lastEnds: { intended: { add: quiet } },
     past: {
       keep: (...of: unknown[]) => Promise.resolve(kept.push([...of, list.length, ...stops])),
     },

@@ -98,7 +98,6 @@ test('reports an exit code with its signal, and an out-of-memory kill with the l
 });
 
 const event = (action: string, exitCode?: string) => ({
-  type: 'container',
   action,
   id: 'c',
   labels: exitCode === undefined ? {} : { exitCode },
@@ -192,7 +191,7 @@ describe('an exit caused by Trellis', () => {
     const own = ownEnds(() => wallMs);
     const ends = endsWith(own);
     ends.onEvent(event('die', '1'), now);
-    expect([ends.willEnd('c'), ends.willEnd('c')]).toEqual([true, false]);
+    expect([ends.intended.add('c'), ends.intended.add('c')]).toEqual([true, false]);
     wallMs = 20_000;
     ends.onEvent(event('die', '137'), now);
     ends.saw('c', killed(20_050));
@@ -297,27 +296,33 @@ describe('an exit caused by Trellis', () => {
   });
 });
 
-const factsOf = (known: Partial<InstanceFactSources>): InstanceFact[] =>
+interface Known extends Partial<InstanceFactSources> {
+  situationOf?: InstanceFactSources['situations']['of'];
+  lastEndOf?: LastExits['of'];
+  isOnTrial?: () => boolean;
+}
+
+const factsOf = (known: Known): InstanceFact[] =>
   instanceFacts({
-    view: { instances: [], routes: [] } as unknown as DesiredView,
+    view: { instances: [], routes: [] },
     seen: [],
     engineFault: null,
-    situationOf: () => null,
+    situations: { of: known.situationOf ?? (() => null) },
     isBusy: () => false,
-    descriptionOf: () => null,
-    refusalOf: () => null,
+    descriptions: { of: () => null },
+    given: { isDue: () => false, takenBy: () => null, missingSecrets: () => [] },
+    tries: { refusalOf: () => null },
     isLeaving: () => false,
-    isStarting: () => false,
-    isOnTrial: () => false,
-    probeOf: () => null,
-    idlePortOf: () => null,
-    lastEndOf: () => null,
+    arrivals: { isStarting: () => false },
+    inPlace: { isStarting: known.isOnTrial ?? (() => false) },
+    prober: { of: () => null },
+    listeners: { faultOf: () => null },
+    lastEnds: { of: known.lastEndOf ?? (() => null), count: () => 0 },
     endOf: () => null,
-    endsOf: () => 0,
     imageOf: () => null,
     addressOf: () => '172.16.0.1',
     ...known,
-  });
+  } as unknown as InstanceFactSources);
 
 test('keeps reporting the image name of a container that is being replaced', () => {
   const desired = {

@@ -17,6 +17,6 @@ test('lists the exposed ports of a local image, and none for a missing image', a
   const context = { stateDir: '/nowhere' };
   const parts = { engine, context, config: defaultDockerConfig, registry: {}, repository: 'x' };
   const images = imagesOf(parts as unknown as Parameters<typeof imagesOf>[0]);
-  expect(await images.local.ports('hub:1')).toEqual(['53/udp', '8123/tcp']);
-  expect(await images.local.ports('hub:2')).toEqual([]);
+  expect((await images.local.hints('hub:1'))?.ports).toEqual(['53/udp', '8123/tcp']);
+  expect(await images.local.hints('hub:2')).toBeNull();
 });

@@ -234,8 +234,8 @@ test('keeps a limited amount of logs from previous containers, and removes them 
   const many = Array.from({ length: 2 * keptLinesMax }, (_, i) => String(i));
   const past = pastOf({ a: ['first'], b: ['second'], big, many }, warned);
   const labels = { 'trellis.instance': 'site-0', exitCode: '3' };
-  past.onEvent({ type: 'container', action: 'start', id: 'a', labels, at: at(1) });
-  past.onEvent({ type: 'container', action: 'die', id: 'a', labels, at: at(2) });
+  past.onEvent({ action: 'start', id: 'a', labels, at: at(1) });
+  past.onEvent({ action: 'die', id: 'a', labels, at: at(2) });
   await past.keep('site-0', 'a');
   await past.keep('site-0', 'b');
   // The engine failed to remove the container, so its logs are saved a second time.

@@ -31,7 +31,7 @@ async function deploy(text: string, mode = 0o600): Promise<string> {
   const from = join(dir, 'content');
   writeFileSync(from, text);
   chmodSync(from, mode);
-  await deployWritableFile({ from, to, log });
+  await deployWritableFile(from, to, log);
   return `${readFileSync(to, 'utf8')} ${(statSync(to).mode & 0o777).toString(8)}`;
 }
 const readBackup = (): string =>
