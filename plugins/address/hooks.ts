@@ -1,5 +1,5 @@
 /** Reports addresses without exactly one holder, and makes addresses take part in `apply`. */
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { addressRows, holderProblem } from './status.ts';
@@ -23,7 +23,7 @@ export default defineHooks({
       ],
     },
   ],
-  validate: (context, { roles }, fileName) => {
+  validate: async (context, { roles }, fileName) => {
     const node = nodeOf(context);
     const before = node.envView().roles;
     // Judge only the addresses that change, so that an existing conflict does not block other files.
@@ -32,14 +32,8 @@ export default defineHooks({
     const found = addressConflicts(node, [...kept, ...changed]).find(({ role }) =>
       changed.some(({ name }) => name === role),
     );
-    if (found === undefined) return Promise.resolve();
-    const reason = `${fileName}: roles.${found.role}.address: ${found.reason}`;
-    return Promise.reject(new ClusterError('INVALID', { reason }));
+    if (found !== undefined)
+      throw invalid(`${fileName}: roles.${found.role}.address: ${found.reason}`);
   },
-  waitUntilReady: (context, { roles }, timeoutMs) =>
-    waitForHolders(
-      context,
-      roles.map(({ name }) => name),
-      timeoutMs,
-    ),
+  waitUntilReady: (context, { roles }, timeoutMs) => waitForHolders(context, roles, timeoutMs),
 });

@@ -2,7 +2,7 @@
 import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
 import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
@@ -51,12 +51,12 @@ async function set(
     '--hook': hook === undefined ? null : addressHookFault(hook),
   };
   for (const [what, fault] of Object.entries(faults))
-    if (fault !== null) throw new ClusterError('INVALID', { reason: `${what} ${fault}` });
+    if (fault !== null) throw invalid(`${what} ${fault}`);
   const others = [...node.envView().roles.values()].filter((one) => one !== role);
   const conflict = addressConflicts(node, [...others, { name, address }]).find(
     (one) => one.role === name,
   );
-  if (conflict !== undefined) throw new ClusterError('INVALID', { reason: conflict.reason });
+  if (conflict !== undefined) throw invalid(conflict.reason);
   const puts =
     role === undefined
       ? newRolePuts(objectIds(context, node)('role', name), {
@@ -72,7 +72,7 @@ async function set(
     message: `set the address of role ${name} to ${address}`,
     puts,
   });
-  if (given.wait && !given.dryRun) await waitForHolders(context, [name], given.timeoutMs);
+  if (given.wait && !given.dryRun) await waitForHolders(context, [{ name }], given.timeoutMs);
   return answer;
 }
 
@@ -80,8 +80,8 @@ async function set(
 function editable(node: NodeApi, name: string): Role | undefined {
   const role = node.envView().roles.get(name);
   if (role === undefined || role.source === commandSource) return role;
-  throw new ClusterError('CONFLICT', {
-    reason: `role ${name} belongs to ${role.source}`,
-    todo: 'change its `address` in that file, and run `trellis apply`',
-  });
+  refuse(
+    `role ${name} belongs to ${role.source}`,
+    'change its `address` in that file, and run `trellis apply`',
+  );
 }

@@ -25,21 +25,21 @@ export function addressConflicts(
     if (owner !== undefined)
       return { role, reason: `${address} is already an address of ${owner}` };
     owners.set(address, `role ${role}`);
-    return index < addressesMax
-      ? []
-      : { role, reason: `at most ${addressesMax} roles can have an address` };
+    if (index < addressesMax) return [];
+    return { role, reason: `at most ${addressesMax} roles can have an address` };
   });
 }
 
 /** Waits until exactly one host holds the address of each of these roles. Throws TIMED_OUT. */
 export async function waitForHolders(
   context: OperationContext,
-  roles: readonly string[],
+  roles: readonly Pick<Role, 'name'>[],
   timeoutMs: number,
 ): Promise<void> {
+  const names = roles.map(({ name }) => name);
   const pending = () =>
     addressRows(nodeOf(context)).find(
-      (row) => roles.includes(row.role) && row.hosts.length > 0 && holderProblem(row) !== null,
+      (row) => names.includes(row.role) && row.hosts.length > 0 && holderProblem(row) !== null,
     );
   if (pending() === undefined) return;
   await until(context, {

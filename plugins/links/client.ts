@@ -1,6 +1,6 @@
 /** Finds a host of a linked cluster, verifies its identity, and sends it signed requests. */
 import { openAs } from '../../crdt/records.ts';
-import { asClusterError, ClusterError } from '../../daemon/errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
 import { memberOf, sessionOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostTools } from '../../daemon/operations/tools.ts';
@@ -29,10 +29,10 @@ export function usableLink(context: OperationContext, name: string): OutgoingLin
   if (!context.may('operator', node.env))
     throw new ClusterError('FORBIDDEN', { operator, action: `use link ${name}` });
   if (isBefore(node.chain(), node.homeEnv, name))
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} comes after ${node.homeEnv} in the chain`,
-      todo: `run the command on a host in ${name}`,
-    });
+    refuse(
+      `${name} comes after ${node.homeEnv} in the chain`,
+      `run the command on a host in ${name}`,
+    );
   return link;
 }
 

@@ -1,7 +1,7 @@
 /** Runs commands in a linked cluster, under a login that an operator of that cluster has made through this host. */
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
-import { asClusterError, ClusterError } from '../../daemon/errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { sessionOf, nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
@@ -45,10 +45,7 @@ export function forwardOperation(tools: LinkTools): Operation {
       const link = usableLink(context, name);
       const action = localActions[`${group}/${command}`];
       if (action !== undefined)
-        throw new ClusterError('CONFLICT', {
-          reason: `cannot ${action} through a link`,
-          todo: `run the command on a host in ${name}`,
-        });
+        refuse(`cannot ${action} through a link`, `run the command on a host in ${name}`);
       const key = JSON.stringify([sessionOf(context, `using link ${name}`).id, link]);
       const isLogin = loginCalls.has(`${group}/${command}`);
       const login = isLogin ? undefined : logins.get(key);
@@ -86,10 +83,10 @@ function blobsToSend(
   { from, text }: Readonly<Record<string, unknown>>,
 ): readonly string[] {
   if (from === node.env)
-    throw new ClusterError('CONFLICT', {
-      reason: `${link} is a separate cluster, and cannot read from ${node.env}`,
-      todo: `publish the change, and run \`trellis change show NAME --format yaml | trellis promote -f - --env ${link} --yes\``,
-    });
+    refuse(
+      `${link} is a separate cluster, and cannot read from ${node.env}`,
+      `publish the change, and run \`trellis change show NAME --format yaml | trellis promote -f - --env ${link} --yes\``,
+    );
   return typeof text === 'string'
     ? [...publishedBlobs(node)].filter((hash) => text.includes(hash))
     : [];

@@ -1,13 +1,13 @@
 /** Implements `link add`, `allow`, `ls` and `rm`. */
 import { isIPv6 } from 'node:net';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { refuse, invalid } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { editDocument, tryDocument } from '../../daemon/operations/edit-document.ts';
 import { handle } from '../../daemon/operations/handle.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import type { LinkChanged } from './answers.ts';
+import type { LinkChanged, OutgoingLink } from './answers.ts';
 import { findEndpoint } from './client.ts';
 import commands from './commands.ts';
 import {
@@ -74,15 +74,10 @@ export function parseAddress(text: string): string {
   const host = isIPv6(text) ? `[${text}]` : text;
   const address = /:\d+$/.test(host) ? host : `${host}:8443`;
   if (/^[\w.:[\]-]+$/.test(address) && URL.canParse(`https://${address}`)) return address;
-  throw new ClusterError('INVALID', {
-    reason: `invalid address ${JSON.stringify(text)}: expected HOST or HOST:PORT`,
-  });
+  throw invalid(`invalid address ${JSON.stringify(text)}: expected HOST or HOST:PORT`);
 }
 
-interface Named {
-  readonly name: string;
-  readonly cluster: string;
-}
+type Named = Pick<OutgoingLink, 'name' | 'cluster'>;
 
 /** Checks a new link against the existing ones in the same and in the opposite direction. */
 function checkNew(

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import type { Hash } from '../../crdt/ids.ts';
 import { addressGroup } from '../../daemon/address-group.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { handle } from '../../daemon/operations/handle.ts';
@@ -44,7 +44,7 @@ export function serveOperations(tools: LinkTools, published: Published): readonl
     const isNamed = request !== null && namedRefusals.waitMs('', nowMs) === 0;
     if (isNamed) namedRefusals.take('', nowMs);
     audit(context, tools, isNamed ? request : null, 'LINK_REFUSED');
-    throw refusal ?? new ClusterError('INVALID', { reason: 'the request has no valid signature' });
+    throw refusal ?? invalid('the request has no valid signature');
   }
 
   return [

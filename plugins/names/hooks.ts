@@ -26,14 +26,8 @@ export default defineHooks({
       return [];
     const check = async (): Promise<CheckResult> => {
       const pid = await pidAt(from.address!);
-      const words = [
-        `--net=/proc/${pid}/ns/net`,
-        process.execPath,
-        '-e',
-        client,
-        advertise,
-        `${apiPort}`,
-      ];
+      const command = [process.execPath, '-e', client, advertise, `${apiPort}`];
+      const words = [`--net=/proc/${pid}/ns/net`, ...command];
       const code = pid === undefined ? null : (await runTool('nsenter', words)).code;
       if (code === 0) return good(`${from.instance} reaches ${advertise}`);
       return code === unreachable

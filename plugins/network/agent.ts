@@ -99,7 +99,6 @@ export class TunnelAgent {
   async stop(): Promise<void> {
     this.#unsubscribe?.();
     this.#unsubscribe = null;
-    this.#timer?.cancel();
     await this.#running;
   }
 

@@ -1,7 +1,8 @@
 /** Completes a push. The tag is written last, so it never names an image that is incomplete or has only one copy. */
+import type commands from './commands.ts';
 import { imageNameError, imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, invalid } from '../../daemon/errors.ts';
 import { regularMembers } from '../../daemon/exclusive/members.ts';
 import { replicaHostsOf } from '../../daemon/member/blob-replicas.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -16,20 +17,17 @@ import { convertImage } from '../../daemon/operations/images/convert-image.ts';
 import type { Uploads } from './uploads.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { callOf } from '../../daemon/operations/call.ts';
+import type { ParamsOf } from '../../daemon/operations/handle.ts';
 
 const tagsKept = 10;
 
 export async function tagImage(
   context: OperationContext,
   uploads: Uploads,
-  {
-    image,
-    digest,
-    dryRun,
-  }: { readonly image: string; readonly digest: string; readonly dryRun: boolean },
+  { image, digest, dryRun }: ParamsOf<(typeof commands)['image tag']>,
 ): Promise<ImageRow> {
   const fault = imageNameError(image);
-  if (fault !== null) throw new ClusterError('INVALID', { reason: `${image} ${fault}` });
+  if (fault !== null) throw invalid(`${image} ${fault}`);
   const node = nodeOf(context);
   const architectures = regularMembers(node).map(({ processors }) => processors?.[0]);
   const converted = await convertImage(context.blobs, uploads, digest, architectures);

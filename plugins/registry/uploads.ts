@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createHash, randomUUID, type Hash } from 'node:crypto';
 import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, invalid } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { LatestFile } from '../../daemon/store/latest-file.ts';
 import type { PluginKey } from '../api.ts';
@@ -64,7 +64,7 @@ export class Uploads {
     const [id, input] = [randomUUID(), new PassThrough({ highWaterMark: 256 << 10 })];
     const stored = storeUnpacked(blobs, input).catch((error: unknown) => {
       if (error instanceof ClusterError) throw error;
-      throw new ClusterError('INVALID', { reason: `cannot unpack the layer: ${reasonOf(error)}` });
+      throw invalid(`cannot unpack the layer: ${reasonOf(error)}`);
     });
     void Promise.allSettled([stored]).then(() => input.destroy());
     const stopChecking = timers.every(abandonedMs, () => this.stop(idleMsMax));
@@ -94,7 +94,7 @@ export class Uploads {
     const actual = `sha256:${sum.copy().digest('hex')}`;
     if (actual !== digest) {
       input.destroy();
-      throw new ClusterError('INVALID', { reason: `the data has digest ${actual}, not ${digest}` });
+      throw invalid(`the data has digest ${actual}, not ${digest}`);
     }
     input.end();
     this.remember(digest, { hash: (await stored).hash, sizeBytes });

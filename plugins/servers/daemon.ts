@@ -2,7 +2,7 @@ import { handle } from '../../daemon/operations/handle.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';
-import { serversPlugin } from './host/plugin.ts';
+import { RunningServers } from './host/plugin.ts';
 import { serverRows } from './status.ts';
 
 export default definePlugin({
@@ -10,7 +10,7 @@ export default definePlugin({
     handle(commands['server ls'], (context, given) => serverRows(nodeOf(context, given))),
   ],
   host: ({ runDir }) => ({
-    plugin: serversPlugin(runDir),
+    plugin: { name: 'servers', start: async (context) => new RunningServers(context, runDir) },
     opens: ['site'],
     privateFields: ['servers'],
     ignoredFields: ['instances', 'routes', 'keep', 'leaving'],

@@ -39,10 +39,11 @@ function desiredServers(context: RenderContext, all: readonly ServerSettings[]):
   const uses = all.map(
     (one) => [one.kind, serverAddresses(one, committed.inputs.roles, hosts)] as const,
   );
+  const zone = `${view.env}.internal`;
   const records = [
-    ...hosts.map(({ name, address }) => ({ name: `${name}.host`, address: address ?? '' })),
+    ...hosts.map(({ name, address }) => ({ name: `${name}.host.${zone}`, address: address ?? '' })),
     ...uses.flatMap(([kind, addresses]) =>
-      addresses.map((address) => ({ name: `${kind}.server`, address })),
+      addresses.map((address) => ({ name: `${kind}.server.${zone}`, address })),
     ),
   ];
   return {
@@ -52,10 +53,7 @@ function desiredServers(context: RenderContext, all: readonly ServerSettings[]):
       ({ kind, upstream, local }) => kind === 'dns' && upstream.length + local.length === 0,
     ),
     isDnsPending: all.some((one) => one.kind === 'dns' && isPending(context, one)),
-    records: records.map(({ name, address }) => ({
-      name: `${name}.${view.env}.internal`,
-      address,
-    })),
+    records,
     version: JSON.stringify(all),
   };
 }

@@ -1,6 +1,6 @@
 /** The keys of `trellis env set` for DNS, time and mail. */
 import { readHostAddress } from '../../crdt/addresses/host-address.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import {
   assertRole,
@@ -54,33 +54,24 @@ function setting(kind: ServerKind, key: Key): EnvSetting {
       return answer;
     },
     show: ({ servers }) => {
-      const {
-        role = null,
-        local = [],
-        upstream = [],
-      } = servers?.find((one) => one.kind === kind) ?? {};
-      const values = {
-        role: [role],
-        local,
-        upstream: upstream.map((one) => formatUpstream(kind, one)),
-      };
-      return values[key].join(' ') || undefined;
+      const server = servers?.find((one) => one.kind === kind);
+      const upstream = server?.upstream.map((one) => formatUpstream(kind, one));
+      return { role: [server?.role], local: server?.local, upstream }[key]?.join(' ') || undefined;
     },
   };
 }
 
 function validate(node: NodeApi, kind: ServerKind, key: Key, items: readonly string[]): void {
-  const invalid = (rule: string): ClusterError =>
-    new ClusterError('INVALID', { reason: `${kind}.${key} takes ${rule}` });
+  const takes = (rule: string): ClusterError => invalid(`${kind}.${key} takes ${rule}`);
   if (items.length > (key === 'role' ? 1 : serversMax))
-    throw invalid(key === 'role' ? 'one role, or off' : `at most ${serversMax} servers`);
+    throw takes(key === 'role' ? 'one role, or off' : `at most ${serversMax} servers`);
   for (const item of items) {
     const got = `or off; got ${JSON.stringify(item)}`;
     if (key === 'role') assertRole(node, item);
     else if (key === 'local' && readHostAddress(item) === null)
-      throw invalid(`IP addresses other than loopback, ${got}`);
+      throw takes(`IP addresses other than loopback, ${got}`);
     else if (parseUpstream(kind, item) === null)
-      throw invalid(
+      throw takes(
         `${kind === 'dns' ? '' : 'host names or '}IP addresses other than loopback, each with an optional :PORT, ${got}`,
       );
   }

@@ -8,14 +8,10 @@ import { refuseUnintendedApiSite, validateSites } from './operations/site-valida
 import { waitForSites } from './operations/wait-for-sites.ts';
 import { balancerRole } from './schema/resolve.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
-import {
-  settingPointer,
-  siteSettingKeys,
-  siteSettings,
-  type SiteSettingKey,
-} from './schema/site-settings.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { siteSettingKeys, siteSettings, type SiteSettingKey } from './schema/site-settings.ts';
+import { invalid, refuse } from '../../daemon/errors.ts';
 import { editAndPlan, isPlanStale } from '../../daemon/operations/planning/planning.ts';
+import { settingPointer } from '../../crdt/plugin-schema.ts';
 
 export default defineHooks({
   settings: Object.fromEntries(siteSettingKeys.map((key) => [key, envSetting(key)])),
@@ -26,20 +22,12 @@ export default defineHooks({
   adjustFile: withoutTakenPorts,
   beforeEdit: refuseUnintendedApiSite,
   validate: validateSites,
-  waitUntilReady: (context, { sites = [] }, timeoutMs) => {
-    const names = sites.map(({ name }) => name);
-    return waitForSites(context, names, timeoutMs);
-  },
+  waitUntilReady: (context, { sites = [] }, timeoutMs) => waitForSites(context, sites, timeoutMs),
   waitUntilReachable: (context, services, timeoutMs) => {
     const own = [...nodeOf(context).envView().sites.values()].filter(({ service }) =>
       services.includes(service),
     );
-    return waitForSites(
-      context,
-      own.map(({ name }) => name),
-      timeoutMs,
-      { isServiceOnly: true },
-    );
+    return waitForSites(context, own, timeoutMs, { isServiceOnly: true });
   },
   waitAfterUndo: async (context, before, timeoutMs) => {
     if (before.sites.size > 0 || nodeOf(context).envView().sites.size > 0)
@@ -60,10 +48,10 @@ function envSetting(key: SiteSettingKey): EnvSetting {
       const put = siteSettingPut(key, words);
       // The name is not repeated, because it may be a value that was typed in the wrong place.
       if (key === 'acme.dnsSecret' && put.value !== null && !node.envView().secrets.has(words[0]!))
-        throw new ClusterError('CONFLICT', {
-          reason: 'acme.dnsSecret must name an existing secret',
-          todo: 'store its KEY=value lines with `trellis secret put NAME FILE` first',
-        });
+        refuse(
+          'acme.dnsSecret must name an existing secret',
+          'store its KEY=value lines with `trellis secret put NAME FILE` first',
+        );
       const edit = { message, puts: [put] };
       // The setting takes effect without a new plan. If other changes are waiting, a plan would apply them too.
       const answer = await editAndPlan(context, { ...options, noPlan: isPlanStale(node) }, edit);
@@ -85,5 +73,5 @@ function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut 
   const value = isOff ? null : siteSettings[key].read(words);
   if (value !== null || isOff) return { object: 'settings', pointer: settingPointer(key), value };
   const reason = `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(reason);
 }

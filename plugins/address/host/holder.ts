@@ -45,11 +45,8 @@ export class Holder {
       rival === 'senior' && (isHeld || this.isBlocked) && this.#duplicateAgeMs() < blockedMs;
     this.#duplicateMs = isDuplicate ? (this.#duplicateMs ?? clock.monotonicMs()) : null;
     const pidFiles = needs.map((unit) => `${unit}/${unitPrograms[unit]}.pid\n`).join('');
-    await writeIfChanged(
-      join(stateDir, `${address}.yield`),
-      isDrained || this.isBlocked ? '1\n' : '0\n',
-      0o600,
-    );
+    const flag = isDrained || this.isBlocked ? '1\n' : '0\n';
+    await writeIfChanged(join(stateDir, `${address}.yield`), flag, 0o600);
     await writeIfChanged(join(stateDir, `${address}.needs`), pidFiles, 0o600);
   }
 

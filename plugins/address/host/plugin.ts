@@ -153,11 +153,8 @@ export class RunningAddresses implements RunningPlugin {
     setFloatingAddresses(this.#recorded);
     const { stateDir } = this.#dirs;
     await writeIfChanged(join(stateDir, 'helper.sh'), helperScript, 0o600);
-    await writeIfChanged(
-      join(stateDir, 'addresses'),
-      this.#recorded.map((one) => `${one}\n`).join(''),
-      0o600,
-    );
+    const lines = this.#recorded.map((one) => `${one}\n`).join('');
+    await writeIfChanged(join(stateDir, 'addresses'), lines, 0o600);
     try {
       const state = await (instances.length === 0
         ? this.#release()

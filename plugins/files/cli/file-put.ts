@@ -3,7 +3,7 @@
  * separately first.
  */
 import { namedBytesMax, packed, readNamed } from '../../../daemon/compose/named-files.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import { plainText } from '../../../daemon/cli/plain-text.ts';
 import { show, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
@@ -14,7 +14,7 @@ export async function run(run: Run): Promise<number> {
   const bytes = name === '-' ? await run.terminal.readInput(namedBytesMax) : readNamed(name);
   const content = packed(bytes, exact === true);
   if (params['as'] === 'template' && content.fault !== null)
-    throw new ClusterError('INVALID', { reason: `template ${name}: ${content.fault}` });
+    throw invalid(`template ${name}: ${content.fault}`);
   if (content.note !== null)
     run.terminal.note(
       plainText(`note: ${name} ${content.note}; use --exact to store it unmodified`),

@@ -4,7 +4,7 @@
  */
 import { effectiveValue, type ConfigValue } from '../../../crdt/files/model.ts';
 import { ownPointer } from '../../../crdt/kinds/value.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { usersOf } from '../../../daemon/plan/files/planned-files.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
@@ -39,10 +39,10 @@ export const configOperations: readonly Operation[] = [
   handle(commands['config unset'], (context, given) => {
     const { own, ...value } = findValue(nodeOf(context, given), given.name);
     if (own !== undefined && effectiveValue(value) === undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `${value.name} is required and has no default`,
-        todo: `set a different value with \`trellis config set ${value.name} VALUE\``,
-      });
+      refuse(
+        `${value.name} is required and has no default`,
+        `set a different value with \`trellis config set ${value.name} VALUE\``,
+      );
     const puts = own === undefined ? [] : [{ object: value.id, pointer: ownPointer, value: null }];
     const message = `unset value ${value.name}`;
     return editValueOrFile(context, given, { message, puts, of: { values: [value] } });
@@ -52,10 +52,10 @@ export const configOperations: readonly Operation[] = [
 function findValue(node: NodeApi, name: string): ConfigValue {
   const value = node.envView().values.get(name);
   if (node.envView().secrets.get(name)?.isConfig === true)
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} is a secret, so its value is never shown`,
-      todo: `set it with \`trellis secret put ${name}\``,
-    });
+    refuse(
+      `${name} is a secret, so its value is never shown`,
+      `set it with \`trellis secret put ${name}\``,
+    );
   if (value !== undefined) return value;
   throw new ClusterError('NOT_FOUND', { kind: 'declared value', name, list: 'trellis config ls' });
 }

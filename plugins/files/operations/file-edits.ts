@@ -1,7 +1,7 @@
 /** Writes a change to a configuration value or file, and updates the services that use it. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import { newFileErrors, usersIn } from '../../../daemon/operations/desired/file-edits.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -23,7 +23,7 @@ export async function editValueOrFile(
   const node = nodeOf(context, given);
   const after = viewAfter(node, edit.puts);
   const reason = newFileErrors(node, after);
-  if (reason !== '') throw new ClusterError('INVALID', { reason });
+  if (reason !== '') throw invalid(reason);
   const services = usersIn(node, edit.of).flatMap((name) => after.services.get(name) ?? []);
   const change = { services, message: edit.message, also: edit.puts };
   const answer = await changeServices(context, given, change, () => []);

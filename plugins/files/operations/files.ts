@@ -8,7 +8,7 @@ import { resolveName, knownNames } from '../../../crdt/files/references.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { inlineError } from '../../../crdt/kinds/file-body.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { contentOf } from '../../../daemon/plan/files/file-content.ts';
 import { ValueResolver } from '../../../daemon/plan/files/resolve-values.ts';
@@ -101,10 +101,7 @@ function detailsOf(
       ? { fault: given.lack }
       : contentOf(file, given, { env: node.env, name: hostName, meta, ...lists });
   if ('fault' in content)
-    throw new ClusterError('CONFLICT', {
-      reason: content.fault,
-      todo: `run \`trellis file show ${name}\` to check its content`,
-    });
+    refuse(content.fault, `run \`trellis file show ${name}\` to check its content`);
   return { ...details, filled: { host: hostName, text: null, blob: null, ...content } };
 }
 

@@ -4,7 +4,7 @@
  */
 import { mustRun, run, type Machine } from './machine.ts';
 import { addressOf } from './networks.ts';
-import type { Attempt } from './verdict.ts';
+import type { Attempt, Port } from './verdict.ts';
 import { bracketed, type HostAddress } from '../../../crdt/addresses/host-address.ts';
 
 export interface Connection extends Attempt {
@@ -25,7 +25,7 @@ export const closedMax = 100;
  */
 export async function connectionsOf(
   machine: Machine,
-  ports: readonly Pick<Attempt, 'protocol' | 'port'>[] | null,
+  ports: readonly Port[] | null,
 ): Promise<readonly Connection[]> {
   const filters =
     ports === null || ports.length > portsMax
@@ -66,12 +66,8 @@ export async function closeConnection(machine: Machine, connection: Attempt): Pr
   // Kill the socket as well as the conntrack entry. Otherwise the local process could send a packet first, which would
   // make the kernel track and accept the connection again. If `ss` is missing, the connection is only cut by the
   // client's next packet.
-  const socket = [
-    'dst',
-    bracketed(source as HostAddress),
-    'src',
-    `${bracketed(destination as HostAddress)}:${port}`,
-  ];
+  const [from, to] = [bracketed(source as HostAddress), bracketed(destination as HostAddress)];
+  const socket = ['dst', from, 'src', `${to}:${port}`];
   if (protocol === 'tcp') await run(machine, ['ss', '-K', '-H', '-t', '-n', ...socket]);
   const which = ['--orig-src', source, '--orig-dst', destination, '--orig-port-dst', String(port)];
   // Ignore exit code 1, which means that the connection has already closed.

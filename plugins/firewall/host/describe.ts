@@ -4,9 +4,9 @@ import { reasonOf } from '../../shared/reason.ts';
 import { connectionsOf } from './connections.ts';
 import type { ActiveRules, Parts } from './reconciler.ts';
 import { listenersOf, sshPortsOf } from './listeners.ts';
-import { policyOf, type HostState } from './policy.ts';
+import { policyOf } from './policy.ts';
 import { countsOf, droppingChains } from './counters.ts';
-import { blockedCallerRows, rowsOf, wouldRefuseRows, type ReportInput } from './report.ts';
+import { blockedCallerRows, rowsOf, type ReportInput, refusedRows } from './report.ts';
 import type { FirewallReport } from './report-types.ts';
 import { filterOf } from './verdict.ts';
 import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
@@ -19,8 +19,8 @@ export async function describeActive(
   active: ActiveRules | null,
 ): Promise<Listed> {
   const { machine, state, table } = parts;
-  const around = active?.around ?? (await surroundingsOf(parts, desired));
   const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const around = active?.around ?? { ...parts.lookout.known(desired), sshPorts };
   const policy = active?.policy ?? policyOf(desired, around);
   const isTried = active?.trial != null && active.trial.leftMs() > 0;
   const found: ReportInput = {
@@ -48,7 +48,8 @@ export async function describeActive(
  */
 export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;
-  const around = await surroundingsOf(parts, desired);
+  const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const around = { ...parts.lookout.known(desired), sshPorts };
   const policy = policyOf(desired, around);
   const listeners = await listenersOf(machine);
   const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
@@ -58,18 +59,8 @@ export async function describePreview(parts: Parts, desired: DesiredFirewall): P
   const found = { desired, policy, around, wall, isClosing, taken, listeners, opened, counts: {} };
   const admits = filterOf(policy, wall, around.interfaces);
   const seen = isClosing ? await connectionsOf(machine, null) : [];
-  const refused = wouldRefuseRows(
-    found,
-    seen.filter((one) => !admits(one)),
-  );
-  return { rows: rowsOf(found), refused, others: [], sshPorts: around.sshPorts };
-}
-
-async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<HostState> {
-  return {
-    ...parts.lookout.known(desired),
-    sshPorts: await orNone(parts, sshPortsOf(parts.machine)),
-  };
+  const blocked = seen.filter((one) => !admits(one));
+  return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };
 }
 
 /** Falls back to an empty list, so that a report still shows everything else when a tool is missing. */

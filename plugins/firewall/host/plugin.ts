@@ -83,7 +83,6 @@ export class RunningFirewall implements RunningPlugin {
    * waiting.
    */
   readonly #inTurn = oneAtATime();
-  #isStopped = false;
   #isBusy = false;
   #retries = 0;
   /** The nftables tables that this machine created under previous host IDs. */
@@ -98,7 +97,7 @@ export class RunningFirewall implements RunningPlugin {
   reconcile(view: DesiredView): Promise<ReconcileOutcome> {
     return this.#serialized(async () => {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
-      if (this.#isStopped) return outcome;
+      if (this.#parts.context.timers.stopped.aborted) return outcome;
       // Do not build rules right after the daemon starts: until the other hosts have reported their addresses, the
       // rules would block them.
       if (view.isEarly === true && this.#reconciler.activeRules === null) return this.#whileEarly();
@@ -106,10 +105,7 @@ export class RunningFirewall implements RunningPlugin {
       if (!this.#parts.machine.hasRight)
         return { changes: [], failures: unprivilegedFailures(view.firewall) };
       if (view.firewall !== undefined) this.#mark = this.#parts.lookout.mark(view.firewall);
-      const step = async (
-        item: keyof typeof consequences,
-        work: Promise<readonly string[]>,
-      ): Promise<ItemFailure | null> => {
+      const step = async (item: keyof typeof consequences, work: Promise<readonly string[]>) => {
         try {
           outcome.changes.push(...(await work));
           return null;
@@ -165,7 +161,8 @@ export class RunningFirewall implements RunningPlugin {
   keep(): Promise<Kept> {
     return this.#serialized(async () => {
       const { trials, context } = this.#parts;
-      if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
+      if (context.timers.stopped.aborted || (trials.running === null && !trials.hasLapsed))
+        return 'nothing';
       if (await this.#reconciler.isEverySessionCut()) {
         const reason =
           'cannot confirm the new rules because every SSH session on this host uses a port that they close';
@@ -195,7 +192,6 @@ export class RunningFirewall implements RunningPlugin {
 
   /** Stops the plugin. The nftables table stays loaded, and unconfirmed rules expire on their own. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
     await this.#serialized(() => Promise.resolve(this.#parts.table.stop()));
   }
 

@@ -137,23 +137,18 @@ export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
     bridges: [bridge, ...(around.sharedBridges ?? []).filter(isContainerBridge).toSorted()],
     strangeBridges: strangeBridgesOf(around),
     serviceAddresses: ipv4Of(desired.serviceAddresses),
+    // A member must not be able to allow a whole network by reporting it as its address.
     groups: desired.groups.map((hosts) =>
       distinctNetworks(
-        hosts.flatMap((host) => around.memberAddresses[host] ?? []).filter(isSingleAddress),
+        hosts
+          .flatMap((host) => around.memberAddresses[host] ?? [])
+          .filter((one) => !one.includes('/')),
       ),
     ),
     rules,
     tunnel: desired.tunnel,
     ...(desired.inside === undefined ? { callees: null } : calleesOf(desired.inside, around)),
   };
-}
-
-/**
- * Whether the text is a single address. A member must not be able to allow a whole network by reporting it as its
- * address.
- */
-function isSingleAddress(text: string): boolean {
-  return !text.includes('/');
 }
 
 function rulesOf(desired: DesiredFirewall, own: ReadonlySet<string>): readonly Rule[] {

@@ -11,9 +11,9 @@ import { listenersOf } from './listeners.ts';
 import type { HostInspector } from './host-inspector.ts';
 import type { Machine } from './machine.ts';
 import { closesAnything, policyOf, type Policy, type HostState } from './policy.ts';
-import { tableOf } from './table-text.ts';
+import { tableOf, type Table } from './table-text.ts';
 import type { LockoutRisk, Trial, Trials } from './trial.ts';
-import { changedPorts, filterOf, type Attempt } from './verdict.ts';
+import { changedPorts, filterOf, type Port } from './verdict.ts';
 import { isNarrower, unmanagedListeners, buildAllowlist, type Allowlist } from './allowlist.ts';
 import type { Witness } from './witness.ts';
 import { blocksMore, outgoingChains } from './outgoing.ts';
@@ -48,7 +48,7 @@ export class FirewallReconciler {
   /** True if a table may exist in the kernel, possibly left by an earlier daemon. */
   #mayHaveTable: boolean;
   /** The ports whose existing connections still have to be checked against the new rules, or null for all ports. */
-  #unswept: readonly Pick<Attempt, 'protocol' | 'port'>[] | null = [];
+  #unswept: readonly Port[] | null = [];
   /** How many rounds of closing forbidden connections have run since the table was last loaded. */
   #sweeps = 0;
 
@@ -138,16 +138,12 @@ export class FirewallReconciler {
     const isSame = world === this.#keys.world && walls === this.#keys.walls;
     if (before !== null && isSame && table.isTrusted) return [];
     const exceptions = desired.outgoing?.exceptions ?? [];
-    const atBoot = tableOf(policy, kept, null, outgoingChains(exceptions, around, outgoing));
-    const now =
-      trial === null
-        ? atBoot
-        : tableOf(
-            policy,
-            kept,
-            trial.wall,
-            outgoingChains(exceptions, around, outgoing, trial.outgoing),
-          );
+    const tableWith = (tried: Trial | null): Table => {
+      const chains = outgoingChains(exceptions, around, outgoing, tried?.outgoing);
+      return tableOf(policy, kept, tried?.wall, chains);
+    };
+    const atBoot = tableWith(null);
+    const now = trial === null ? atBoot : tableWith(trial);
     this.#mayHaveTable = true;
     const loaded = await table.keep({ table: now, atBoot, trial }).catch((error: unknown) => {
       // The new rules never became active, so discard their confirmation period. The next attempt starts a new one.

@@ -4,12 +4,11 @@
  */
 import { portRangeText, hasPort } from '../schema/settings.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
-import type { Connection } from './connections.ts';
 import type { Opening } from './files.ts';
 import type { Callee, Policy, Rule, HostState } from './policy.ts';
 import type { Counted, Counts } from './counters.ts';
 import type { FirewallRow, RefusedRow } from './report-types.ts';
-import { filterOf } from './verdict.ts';
+import { filterOf, type Attempt } from './verdict.ts';
 import { unmanagedListeners, rangeOf } from './allowlist.ts';
 import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
@@ -93,16 +92,10 @@ function allowlistRow(entry: AllowlistEntry, { desired, taken, policy }: ReportI
   if (declared === undefined)
     return { kind: 'taken-over', port, from, askedBy: `taken over: ${programOf(listener)}` };
   const isOnePort = entry.protocol === 'tcp' && entry.first === entry.last;
+  const row = { kind: 'allowed', port, from, askedBy: declared.askedBy } as const;
   if (isOnePort && policy.neverClosed.includes(entry.first))
-    return {
-      kind: 'allowed',
-      port,
-      from: everybody,
-      askedBy: `${declared.askedBy}, has no effect`,
-    };
-  const askedBy =
-    declared.from === false ? `${declared.askedBy}, not confirmed yet` : declared.askedBy;
-  return { kind: 'allowed', port, from, askedBy };
+    return { ...row, from: everybody, askedBy: `${row.askedBy}, has no effect` };
+  return declared.from === false ? { ...row, askedBy: `${row.askedBy}, not confirmed yet` } : row;
 }
 
 function listenerRows({ listeners, policy, wall, desired }: ReportInput): readonly FirewallRow[] {
@@ -112,14 +105,10 @@ function listenerRows({ listeners, policy, wall, desired }: ReportInput): readon
       const port = portRangeText(rangeOf(one));
       const declared = desired.hostPorts.find((word) => portRangeText(word) === port);
       const askedBy = `not managed by Trellis: ${programOf(one)}`;
-      return wall === null
-        ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` }
-        : {
-            kind: 'closed',
-            port,
-            from: [],
-            askedBy: `${askedBy}, ${declared?.askedBy ?? 'not allowed'}`,
-          };
+      if (wall === null)
+        return { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` };
+      const why = declared?.askedBy ?? 'not allowed';
+      return { kind: 'closed', port, from: [], askedBy: `${askedBy}, ${why}` };
     });
 }
 
@@ -180,29 +169,20 @@ export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
   const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
     const [source = '', destination = ''] = addresses;
     const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
-    const isAdmitted = admits({ protocol, source, destination, port: Number.parseInt(port) });
-    return isAdmitted ? [] : [{ port, source, destination, tries }];
+    const attempt = { protocol, source, destination, port: Number.parseInt(port), tries } as const;
+    return admits(attempt) ? [] : [attempt];
   });
   return refusedRows(found, held);
 }
 
-/** Lists the existing `connections` that the policy would block. */
-export function wouldRefuseRows(
-  found: ReportInput,
-  connections: readonly Connection[],
-): readonly RefusedRow[] {
-  return refusedRows(
-    found,
-    connections.map((one) => ({ ...one, port: `${one.port}/${one.protocol}` })),
-  );
-}
-
-function refusedRows(
+/** Groups blocked connections by their source and destination. */
+export function refusedRows(
   { desired, policy, around }: ReportInput,
-  all: readonly { port: string; source: string; destination: string; tries?: number }[],
+  all: readonly (Attempt & { readonly tries?: number })[],
 ): readonly RefusedRow[] {
   const rows = new Map<string, RefusedRow>();
-  for (const { port, source, destination, tries } of all) {
+  for (const { protocol, port: number, source, destination, tries } of all) {
+    const port = `${number}/${protocol}`;
     const instance = around.containers.find(({ address }) => address === source)?.instance;
     const member = desired.members.find(({ host }) =>
       around.memberAddresses[host]?.includes(source),
@@ -213,11 +193,7 @@ function refusedRows(
       (port === `${one.port}/${one.protocol}` && one.addresses.includes(destination));
     const to = policy.callees?.find(isMeant)?.name ?? port;
     const before = rows.get(`${from} ${to}`)?.tries ?? 0;
-    rows.set(`${from} ${to}`, {
-      from,
-      to,
-      ...(tries === undefined ? {} : { tries: before + tries }),
-    });
+    rows.set(`${from} ${to}`, { from, to, ...(tries !== undefined && { tries: before + tries }) });
     if (rows.size >= refusedRowsMax) break;
   }
   return [...rows.values()];

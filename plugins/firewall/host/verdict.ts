@@ -14,6 +14,7 @@ export interface Attempt {
   readonly port: number;
 }
 
+export type Port = Pick<Attempt, 'protocol' | 'port'>;
 export type ConnectionFilter = (attempt: Attempt) => boolean;
 
 /**
@@ -86,27 +87,24 @@ function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): Co
 }
 
 /** Returns the ports on which `after` may block a client that `before` accepted. */
-export function changedPorts(
-  before: Policy,
-  after: Policy,
-): readonly Pick<Attempt, 'protocol' | 'port'>[] {
+export function changedPorts(before: Policy, after: Policy): readonly Port[] {
   const groups = new Map<string, number>();
-  const linesOf = (policy: Policy): Map<string, Pick<Attempt, 'protocol' | 'port'>> => {
+  const linesOf = (policy: Policy): Map<string, Port> => {
     const places = policy.groups.map((networks) => {
       const place = groups.get(networks.join()) ?? groups.size;
       groups.set(networks.join(), place);
       return place;
     });
-    const lines = new Map<string, Pick<Attempt, 'protocol' | 'port'>>();
+    const lines = new Map<string, Port>();
     for (const rule of policy.rules) {
       const from = rule.from && `${places[rule.from.group]} ${rule.from.networks.join()}`;
       lines.set(`${ruleKey(rule)} ${from}`, rule);
     }
-    for (const { protocol, number, port, addresses, callers } of policy.callees ?? [])
-      for (const one of number === null ? [port] : [port, number])
-        lines.set(`${protocol} ${one} ${addresses.join()} < ${callers.join()}`, {
+    for (const { protocol, number, port: inner, addresses, callers } of policy.callees ?? [])
+      for (const port of number === null ? [inner] : [inner, number])
+        lines.set(`${protocol} ${port} ${addresses.join()} < ${callers.join()}`, {
           protocol,
-          port: one,
+          port,
         });
     return lines;
   };

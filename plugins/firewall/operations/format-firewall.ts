@@ -34,21 +34,13 @@ export function formatPurpose({ kind, askedBy }: FirewallRow): string {
  * Formats a rule's counters, such as '12,031 allowed; 17 refused, last from 198.51.100.9'. Returns '' if nothing was
  * counted.
  */
-export function formatCounters({
-  letIn = 0,
-  refused = 0,
-  lastVisitor,
-  lastRefused,
-}: FirewallRow): string {
-  const part = (count: number, what: string, last: string | undefined): string[] =>
-    count === 0
-      ? []
-      : [
-          `${count.toLocaleString('en-US')} ${what}${last === undefined ? '' : `, last from ${last}`}`,
-        ];
-  return [...part(letIn, 'allowed', lastVisitor), ...part(refused, 'refused', lastRefused)].join(
-    '; ',
-  );
+export function formatCounters(row: FirewallRow): string {
+  const part = (what: string, count = 0, last?: string): string[] => {
+    const from = last === undefined ? '' : `, last from ${last}`;
+    return count === 0 ? [] : [`${count.toLocaleString('en-US')} ${what}${from}`];
+  };
+  const allowed = part('allowed', row.letIn, row.lastVisitor);
+  return [...allowed, ...part('refused', row.refused, row.lastRefused)].join('; ');
 }
 
 export function formatBlocked({ from, to, tries }: RefusedRow): string {

@@ -55,14 +55,10 @@ export async function setHostPort(
       `an environment can have at most ${portSettingsMax} port rules; use a port range, or a role instead of individual hosts`,
     );
   const value = from !== null && (from.length === 0 || networksOf(from));
-  const puts = [
-    ...overruled.map((one): LeafPut => ({
-      object: 'settings',
-      pointer: portPointer(one.scope, range),
-      value: null,
-    })),
-    { object: 'settings', pointer: portPointer(scope, range), value } as const,
-  ];
+  const put = (where: string, leaf: LeafPut['value']): LeafPut => {
+    return { object: 'settings', pointer: portPointer(where, range), value: leaf };
+  };
+  const puts = [...overruled.map((one) => put(one.scope, null)), put(scope, value)];
   const who = typeof value === 'boolean' ? '' : ` from ${value.join(', ')}`;
   const message = `firewall: ${text} is ${from === null ? 'closed' : `allowed${who}`} on ${words}`;
   const obstacles = value === true ? [] : staysOpen(node, range, ports, neverClosed);

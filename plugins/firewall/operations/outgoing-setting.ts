@@ -2,7 +2,7 @@
 import { networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import {
   assertRole,
@@ -27,24 +27,15 @@ function setting(key: Key): EnvSetting {
       const node = nodeOf(context, options);
       const value = settingItems(words).map((item) => parse(node, key, item));
       if (value.length > outgoingNetworksMax)
-        throw new ClusterError('INVALID', {
-          reason: `outgoing.${key} takes at most ${outgoingNetworksMax} values`,
-        });
+        throw invalid(`outgoing.${key} takes at most ${outgoingNetworksMax} values`);
       const isDenying = key === 'deny' && value.length > 0;
       if (isDenying && node.envView().firewall?.policy === 'off')
-        throw new ClusterError('CONFLICT', {
-          reason: 'the firewall is off',
-          todo: 'run `trellis env set firewall own` first',
-        });
+        refuse('the firewall is off', 'run `trellis env set firewall own` first');
       const message = `environment ${node.env}: outgoing.${key} ${words.join(' ')}`.slice(0, 500);
       // Unlike null, an empty list needs the same permission as any other value.
       const puts = [{ object: 'settings' as const, pointer: `/outgoing/${key}`, value }];
-      return editSettings(
-        context,
-        options,
-        { message, puts },
-        isDenying ? consequences(node, value) : [],
-      );
+      const warnings = isDenying ? consequences(node, value) : [];
+      return editSettings(context, options, { message, puts }, warnings);
     },
     show: ({ outgoing }) => (outgoing?.[key] ?? []).join(' ') || undefined,
   };
@@ -59,9 +50,7 @@ function parse(node: NodeApi, key: Key, item: string): string {
   }[key];
   if (typeof value === 'string') return value;
   const expected = key === 'deny' ? 'dns, mail, all or off' : networkHint;
-  throw new ClusterError('INVALID', {
-    reason: `outgoing.${key} takes ${expected}; got ${JSON.stringify(item)}`,
-  });
+  throw invalid(`outgoing.${key} takes ${expected}; got ${JSON.stringify(item)}`);
 }
 
 function consequences(node: NodeApi, deny: readonly string[]): readonly string[] {
@@ -70,36 +59,29 @@ function consequences(node: NodeApi, deny: readonly string[]): readonly string[]
   const lacks = (kind: string): boolean => (isAll || deny.includes(kind)) && !hasServer(view, kind);
   const named = (what: string, names: readonly string[]): string[] =>
     names.length === 0 ? [] : [`${what} ${firstOf([...new Set(names)])}`];
+  const nameOf = ({ name }: { readonly name: string }): string => name;
   const broken = [
     ...(lacks('dns') ? ['DNS lookups'] : []),
     ...(lacks('time') ? ['time synchronization'] : []),
     ...(lacks('mail') ? ['sending mail'] : []),
   ];
-  if (isAll)
+  if (isAll) {
+    const images = [...view.services.values()].filter(isContainer).map(({ image }) => image);
+    const pulled = images.filter((image) => !view.images.has(image));
+    const channels = [...view.channels.values()].filter(({ type }) => type !== 'mail');
+    const checks = [...view.checks.values()].filter(
+      ({ url, enabled }) => url !== undefined && enabled !== false,
+    );
+    const hasOrders = orderingBalancers(node.planInputs()).size > 0;
     broken.push(
-      ...named(
-        'pulling',
-        [...view.services.values()]
-          .filter(isContainer)
-          .map(({ image }) => image)
-          .filter((image) => !view.images.has(image)),
-      ),
-      ...(orderingBalancers(node.planInputs()).size > 0
-        ? ['ordering and renewing certificates']
-        : []),
+      ...named('pulling', pulled),
+      ...(hasOrders ? ['ordering and renewing certificates'] : []),
       ...named('backups to', [...view.repositories.keys()]),
-      ...named(
-        'notifications to',
-        [...view.channels.values()].flatMap(({ name, type }) => (type === 'mail' ? [] : name)),
-      ),
-      ...named(
-        'the URL checks',
-        [...view.checks.values()]
-          .filter(({ url, enabled }) => url !== undefined && enabled !== false)
-          .map(({ name }) => name),
-      ),
+      ...named('notifications to', channels.map(nameOf)),
+      ...named('the URL checks', checks.map(nameOf)),
       'installing packages',
     );
+  }
   return [
     ...broken.map(
       (what) =>

@@ -13,7 +13,7 @@ import {
 } from '../schema/settings.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf, invalid, refuse } from '../../../daemon/errors.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { runOn } from '../../../daemon/operations/find-host.ts';
@@ -50,9 +50,9 @@ export async function setFirewall(
   const policy = firewallPolicies.find((one) => words.includes(one));
   const hosts = counted.find((one) => words.includes(one));
   if ([policy, hosts].filter((one) => one !== undefined).length !== words.length)
-    throw new ClusterError('INVALID', {
-      reason: `firewall takes a policy (own, declared, closed or off), a host selection (potential or actual), or both; got ${JSON.stringify(words.join(' '))}`,
-    });
+    throw invalid(
+      `firewall takes a policy (own, declared, closed or off), a host selection (potential or actual), or both; got ${JSON.stringify(words.join(' '))}`,
+    );
   const put = (pointer: string, word: string | undefined, usual: string): LeafPut[] =>
     word === undefined
       ? []
@@ -61,23 +61,12 @@ export async function setFirewall(
     ...put(policyPointer, policy, firewallDefaults.policy),
     ...put(countedHostsPointer, hosts, firewallDefaults.hosts),
   ];
-  const view = node.envView();
-  if (policy === 'off' && (view.outgoing?.deny.length ?? 0) > 0)
-    throw new ClusterError('CONFLICT', {
-      reason: 'the firewall restricts outgoing traffic',
-      todo: 'run `trellis env set outgoing.deny off` first',
-    });
-  const isNew = policy !== undefined && policy !== (view.firewall ?? firewallDefaults).policy;
-  const { warnings, unaffected = [] }: Preview =
-    (view.needs ?? firstLevel) < firewallLevel
-      ? {
-          warnings: [
-            `the firewall is enabled only after \`trellis env set level ${firewallLevel}\``,
-          ],
-        }
-      : isNew
-        ? await consequencesOf(context, policy)
-        : { warnings: [] };
+  if (policy === 'off' && (node.envView().outgoing?.deny.length ?? 0) > 0)
+    refuse(
+      'the firewall restricts outgoing traffic',
+      'run `trellis env set outgoing.deny off` first',
+    );
+  const { warnings, unaffected = [] } = await consequencesOf(context, policy);
   const message = `environment ${node.env}: firewall ${words.join(' ')}`;
   const answer = await editSettings(context, options, { message, puts }, warnings);
   if (options.dryRun !== true || unaffected.length === 0) return answer;
@@ -91,9 +80,17 @@ export function shownFirewall({ firewall = firewallDefaults }: EnvView): string 
   return words === firewallDefaults.policy ? undefined : words;
 }
 
-async function consequencesOf(context: OperationContext, policy: FirewallPolicy): Promise<Preview> {
+async function consequencesOf(
+  context: OperationContext,
+  policy?: FirewallPolicy,
+): Promise<Preview> {
   const node = nodeOf(context);
-  if (policy === 'own') return { warnings: [] };
+  const { needs = firstLevel, firewall = firewallDefaults } = node.envView();
+  const raise = `trellis env set level ${firewallLevel}`;
+  if (needs < firewallLevel)
+    return { warnings: [`the firewall is enabled only after \`${raise}\``] };
+  if (policy === undefined || policy === firewall.policy || policy === 'own')
+    return { warnings: [] };
   if (policy === 'off')
     return {
       warnings: [

@@ -35,15 +35,16 @@ export function portRules(
     ...numberRules(world, others, groupOf),
   ];
   const tunnel = tunnelOf(world, groupOf);
-  return { rules, ...tunnel, groups: [...groups.values()].map(({ hosts }) => hosts) };
+  const all = [...groups.values()].map(({ hosts }) => hosts);
+  return { rules, ...(tunnel && { tunnel }), groups: all };
 }
 
 function tunnelOf(
   world: FirewallInputs,
   groupOf: (hosts: readonly HostId[]) => number,
-): Pick<DesiredFirewall, 'tunnel'> {
+): DesiredFirewall['tunnel'] {
   const { tunnel, self, settings, otherPorts = [] } = world;
-  if (tunnel === undefined) return {};
+  if (tunnel === undefined) return undefined;
   const hostsOf = hostsOfServices(world);
   const aliases = (['declared', 'closed'].includes(settings.policy) ? otherPorts : [])
     .filter(({ service }) => hostsOf(service).includes(self))
@@ -51,21 +52,11 @@ function tunnelOf(
       const callers = callersOf(world.inputs).get(service) ?? [];
       return [aliasOf(tunnel.address, address), groupOf(callers.flatMap(hostsOf))] as const;
     });
-  const { address, stage } = tunnel;
-  return {
-    tunnel: {
-      link: tunnelInterfaceOf(self),
-      address,
-      isRequired: stage === 'on',
-      aliases: Object.fromEntries(aliases),
-    },
-  };
+  const [link, isRequired] = [tunnelInterfaceOf(self), tunnel.stage === 'on'];
+  return { link, address: tunnel.address, isRequired, aliases: Object.fromEntries(aliases) };
 }
 
-interface OthersPorts {
-  hasNumber(port: NumberedPort): boolean;
-  hasFixed(port: NumberedPort): boolean;
-}
+type OthersPorts = Record<'hasNumber' | 'hasFixed', (port: NumberedPort) => boolean>;
 
 /**
  * Finds ports that a process not managed by Trellis is using on this host, according to the status that the host last

@@ -51,13 +51,8 @@ export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewa
   const outgoing = outgoingOf(around);
   if (outgoing === undefined) return { firewall };
   // Any operator can turn the firewall off, which must not lift an admin's restrictions.
-  return {
-    firewall: {
-      ...firewall,
-      outgoing,
-      policy: firewall.policy === 'off' ? 'own' : firewall.policy,
-    },
-  };
+  const policy = firewall.policy === 'off' ? 'own' : firewall.policy;
+  return { firewall: { ...firewall, outgoing, policy } };
 }
 
 export function firewallOf(world: FirewallInputs): DesiredFirewall {

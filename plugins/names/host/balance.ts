@@ -100,14 +100,12 @@ export function probability(left: number): string {
  * Builds the `leads` status field, which has a fingerprint of the target containers of each load-balanced port.
  * When one changes, load balancers drop their idle connections to the old containers. See `crdt/facts/names-fact.ts`.
  */
-export function leadsOf({ routes, balanced = [] }: Pick<DesiredView, 'routes' | 'balanced'>): {
-  readonly leads?: Readonly<Record<string, string>>;
-} {
+export function leadsOf({ routes, balanced }: DesiredView): Readonly<Record<string, string>> {
   const wanted = new Set(balanced);
   const leads = routes.flatMap(({ service, ports }) =>
     ports
       .filter((port) => wanted.has(`${service}/${port.name}`) && inboundOf(port).length > 0)
       .map((port) => [`${service}/${port.name}`, hash32(inboundOf(port).join()).toString(36)]),
   );
-  return leads.length === 0 ? {} : { leads: Object.fromEntries(leads) as Record<string, string> };
+  return Object.fromEntries(leads) as Record<string, string>;
 }

@@ -91,12 +91,12 @@ export async function pidAt(address: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** Returns one PID for each network namespace that has visible processes. */
+/** Returns one PID for each network namespace that has visible processes. Processes may exit during the scan. */
 async function onePidPerNetwork(): Promise<readonly string[]> {
   const found = new Map<string, string>();
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;
-    const network = await readlink(`/proc/${pid}/ns/net`).catch(emptyOnError);
+    const network = await readlink(`/proc/${pid}/ns/net`).catch(() => '');
     if (network !== '' && !found.has(network)) found.set(network, pid);
   }
   return [...found.values()];
@@ -104,12 +104,7 @@ async function onePidPerNetwork(): Promise<readonly string[]> {
 
 /** Reads the routing trie of a process's network namespace, which has each address at the end of a line. */
 function addressesOf(pid: string): Promise<string> {
-  return readFile(`/proc/${pid}/net/fib_trie`, 'utf8').catch(emptyOnError);
-}
-
-/** Ignores read errors. Processes may exit during the scan or be inaccessible, and are then not treated as clients. */
-function emptyOnError(): string {
-  return '';
+  return readFile(`/proc/${pid}/net/fib_trie`, 'utf8').catch(() => '');
 }
 
 /**

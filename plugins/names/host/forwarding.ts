@@ -22,14 +22,13 @@ import { applyRules, purgeRules, readTables, type Tables } from './iptables.ts';
 import { byAddress } from './service-address-rules.ts';
 import {
   restoreRoutesName,
-  restoreRules,
   restoreRulesName,
   restoreScript,
   restoreScriptName,
 } from './restore-script.ts';
 import { refreshNameServers } from './name-servers.ts';
 import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
-import { chainsOf, renderRules, type Chains } from './rules.ts';
+import { chainsOf, renderRules, type Chains, restoreText } from './rules.ts';
 import {
   isChosen,
   keyOf,
@@ -172,16 +171,8 @@ export class Forwarding {
     // boot.
     const bridges = inputs.bridges.map((bridge) => ({ ...bridge, isLetOut: true }));
     const nameServers = { ...inputs.nameServers, former: [] };
-    const atBoot = {
-      ...inputs,
-      routes,
-      otherPorts,
-      open,
-      bridges,
-      nameServers,
-      projectBridges: [],
-    };
-    const rules = renderRules(atBoot);
+    const atBoot = { ...inputs, routes, otherPorts, open, bridges, nameServers };
+    const rules = renderRules({ ...atBoot, projectBridges: [] });
     const script = restoreScript({
       rules,
       program: this.#parts.iptables,
@@ -190,8 +181,10 @@ export class Forwarding {
     });
     const { stateDir } = this.#parts.context;
     const addresses = routeLines([...byAddress(routes, otherPorts).keys()], inputs.virtualAddress);
+    // Jumps into the chains are left out; the script adds each one only if it is missing.
+    const chains = restoreText(rules, { nat: [], filter: [] });
     await writeIfChanged(join(stateDir, restoreRoutesName), addresses, 0o600);
-    await writeIfChanged(join(stateDir, restoreRulesName), restoreRules(rules), 0o600);
+    await writeIfChanged(join(stateDir, restoreRulesName), chains, 0o600);
     await writeIfChanged(join(stateDir, restoreScriptName), script, 0o755);
   }
 }

@@ -103,21 +103,14 @@ export async function setHairpin(
       const file = `${dir}/${port}/hairpin_mode`;
       const mode = await readFile(file, 'utf8').catch(ifMissing(''));
       if (mode.trim() !== '0') continue;
-      if (await turnOn(file, port, signal)) changed.push(port);
+      const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
+      // The command fails if the container has stopped in the meantime and its port is gone.
+      const byCommand = async () =>
+        (await runTool('bridge', words, signal && { signal })).code === 0;
+      if (await writeFile(file, '1').then(() => true, byCommand)) changed.push(port);
     }
   }
   return changed;
-}
-
-async function turnOn(file: string, port: string, signal?: AbortSignal): Promise<boolean> {
-  try {
-    await writeFile(file, '1');
-    return true;
-  } catch {
-    const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
-    // This fails if the container has stopped in the meantime and its port is gone.
-    return (await runTool('bridge', words, signal && { signal })).code === 0;
-  }
 }
 
 /** Returns the ports, such as 'tcp/20001', that other programs listen on at `advertise` or on all addresses. */

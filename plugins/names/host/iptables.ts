@@ -35,16 +35,18 @@ export async function applyRules(
   const desired = hashOf(rules.nat, rules.filter);
   const edits = jumpEdits(rules.jumps, tables);
   const isSame =
-    edits.nat.length === 0 &&
-    edits.filter.length === 0 &&
+    edits.nat.length + edits.filter.length === 0 &&
     last?.desired === desired &&
     last.printed === hashOfSavedRules(rules.chains, tables);
   if (isSame) return { applied: last, hasChanged: false };
   const needed = [rules.chains.nat, rules.chains.post, ...rules.more];
-  const write = (now: Tables): Promise<Tables> => {
+  const write = async (now: Tables): Promise<Tables> => {
     const previous = ownChains(rules.chains, now.nat).filter((chain) => !needed.includes(chain));
     const text = restoreText(rules, jumpEdits(rules.jumps, now), previous);
-    return restoreAndRead(program, text, signal);
+    // One shell runs both commands, because spawning processes is expensive.
+    const script = '"$0-restore" --noflush -w "$1" && exec "$0-save"';
+    const options = { input: text, name: `${program}-restore`, ...(signal && { signal }) };
+    return parseTables(await mustRunTool('sh', ['-c', script, program, lockWaitSeconds], options));
   };
   const after = await editTables(program, write, tables, signal);
   return { applied: { desired, printed: hashOfSavedRules(rules.chains, after) }, hasChanged: true };
@@ -187,18 +189,6 @@ function forwardEdits(rules: readonly string[], to: string): string[] {
   const before = ours >= 0 && ours < user ? 1 : 0;
   const place = first.length > 0 ? 2 : user + 2 - before;
   return [...first, ...removal, `-I FORWARD ${place} -j ${to}`];
-}
-
-/** Runs iptables-restore and iptables-save in one shell, because spawning processes is expensive. */
-async function restoreAndRead(
-  program: string,
-  text: string,
-  signal?: AbortSignal,
-): Promise<Tables> {
-  const script = '"$0-restore" --noflush -w "$1" && exec "$0-save"';
-  const args = ['-c', script, program, lockWaitSeconds];
-  const options = { input: text, name: `${program}-restore`, ...(signal && { signal }) };
-  return parseTables(await mustRunTool('sh', args, options));
 }
 
 function hashOfSavedRules(chains: Chains, { nat, filter }: Tables): string {

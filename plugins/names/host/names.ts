@@ -166,11 +166,8 @@ export class RunningNames implements RunningPlugin {
     await run.step('hosts-file', () => this.#keepHostsBlock(run, renderHostsBlock(view)));
     // Clear connections only if the new rules are active. Otherwise the next packet would reach the old target again.
     if (kept !== null) {
-      const entryPoints = entryPointsOf(view, {
-        routes,
-        own: addressesIn(interfaces),
-        open: kept.open,
-      });
+      const own = addressesIn(interfaces);
+      const entryPoints = entryPointsOf(view, { routes, own, open: kept.open });
       await run.step('udp-flows', () => this.#forgetFlows(entryPoints, view, found, signal));
       await run.step('connections', () => this.#closeStaleConnections(entryPoints, view, signal));
       await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
@@ -179,7 +176,7 @@ export class RunningNames implements RunningPlugin {
     this.#parts.context.publish(namesTopic, {
       virtualAddress: view.virtualAddress,
       ports: routes.length,
-      ...this.#leads,
+      ...(Object.keys(this.#leads).length > 0 && { leads: this.#leads }),
       taken: [...taken].filter((key) => routes.some((route) => keyOf(route) === key)).toSorted(),
       listening: fixedListeners(listening),
       faults: run.failures.slice(0, failuresMax).map(publishedFault),
@@ -260,11 +257,8 @@ export class RunningNames implements RunningPlugin {
     if (path === null) return;
     const text = (await readShared(path)) ?? '';
     if (text.length > hostsFileCharsMax) {
-      throw new PluginError(
-        'COMMAND_FAILED',
-        { command: path, reason: 'the file is too large' },
-        `${path} is too large to update`,
-      );
+      const details = { command: path, reason: 'the file is too large' };
+      throw new PluginError('COMMAND_FAILED', details, `${path} is too large to update`);
     }
     const wanted = replaceHostsBlock(text, host, block);
     if (wanted === text) return;

@@ -4,20 +4,12 @@
  * are only used for services that do not run here, because this host may be isolated. No side effects.
  */
 import { keepDomainLine } from '../../shared/selinux.ts';
-import { restoreText, type RuleSet } from './rules.ts';
+import type { RuleSet } from './rules.ts';
 
 export const restoreScriptName = 'restore.sh';
 export const restoreRulesName = 'restore.rules';
 /** The file with the service addresses, in `ip -batch` format. */
 export const restoreRoutesName = 'restore.routes';
-
-/**
- * Returns the chains and rules that the boot script loads. Jumps into these chains are left out; the script adds each
- * one only if it is missing.
- */
-export function restoreRules(rules: RuleSet): string {
-  return restoreText(rules, { nat: [], filter: [] });
-}
 
 /** Generates the POSIX shell script. It may run any number of times, before or after the engine starts. */
 export function restoreScript(parts: {

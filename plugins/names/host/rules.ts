@@ -156,18 +156,10 @@ function nameServerRules(
   bridges: readonly Bridge[],
   { nameServers: { now, former } }: RuleInputs,
 ): string[] {
-  const targets = samePort(now, false);
-  return bridges.flatMap(({ subnet }) =>
-    former.flatMap((server) =>
-      ['udp', 'tcp'].flatMap((protocol) =>
-        spread(
-          chain,
-          [`-s ${subnet} -d ${server}/32 -p ${protocol} -m ${protocol} --dport 53`],
-          targets,
-        ),
-      ),
-    ),
-  );
+  const queries = ['udp', 'tcp'].map((protocol) => `-p ${protocol} -m ${protocol} --dport 53`);
+  return bridges
+    .flatMap(({ subnet }) => former.map((server) => `-s ${subnet} -d ${server}/32`))
+    .flatMap((ends) => queries.flatMap((one) => spread(chain, [ends, one], samePort(now, false))));
 }
 
 function egressRules(chain: string, { name, isLetOut }: Bridge): string[] {

@@ -151,14 +151,8 @@ export class Device {
     for (const { key, allowed } of peers.toSorted((a, b) => growth(b) - growth(a))) {
       if (!resets.has(key) && live.get(key)?.allowed === allowed) continue;
       const endpoint = resets.get(key);
-      words.push(
-        'peer',
-        key,
-        'persistent-keepalive',
-        `${keepaliveSeconds}`,
-        'allowed-ips',
-        allowed,
-      );
+      words.push('peer', key, 'persistent-keepalive', `${keepaliveSeconds}`);
+      words.push('allowed-ips', allowed);
       if (endpoint !== undefined) words.push('endpoint', endpoint);
     }
     if (words.length > 0) await mustRunTool('wg', ['set', this.#name, ...words]);

@@ -3,7 +3,7 @@ import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/pub
 import { freeNumber, isInRange } from '../../../crdt/addresses/numbers.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { autoPort } from '../../../crdt/kinds/ports.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { membersOf } from '../mesh.ts';
 import { formatPortRange } from '../schema.ts';
@@ -26,24 +26,20 @@ export function allocatePorts(file: DesiredFile, node: NodeApi): DesiredFile {
       [host.address ?? [], host.fact?.addresses ?? []].flat().some((one) => !isPrivateAddress(one)),
   );
   const allocate = (service: string, port: string): number => {
-    const refusal = (cause: string, todo: string): ClusterError =>
-      new ClusterError('CONFLICT', {
-        reason: `port ${port} of service ${service} has \`host: auto\`, but ${cause}`,
-        todo,
-      });
+    const but = `port ${port} of service ${service} has \`host: auto\`, but`;
     if (portRange === undefined)
-      throw refusal('there is no port range', 'run `trellis env set ports.range 30000-30999`');
+      refuse(`${but} there is no port range`, 'run `trellis env set ports.range 30000-30999`');
     const current = services.get(service)?.ports.find(({ name }) => name === port)?.host;
     if (isInRange(portRange, current)) return current;
     if (!hasPublicAddress)
-      throw refusal(
-        'no host has a public address',
+      refuse(
+        `${but} no host has a public address`,
         'run `trellis host set HOST public-address=ADDRESS`',
       );
     const number = freeNumber(`${service}/${port}`, taken, portRange);
     if (number === null)
-      throw refusal(
-        `all of ${formatPortRange(portRange)} is in use`,
+      refuse(
+        `${but} all of ${formatPortRange(portRange)} is in use`,
         'widen it with `trellis env set ports.range`',
       );
     taken.add(number);

@@ -83,7 +83,7 @@ async function setRange(
     throw invalid(
       'network.range must be a private IPv4 network from /16 to /24, such as 10.215.0.0/16',
     );
-  await refuseOverlap(context, node, range);
+  await refuseOverlap(context, range);
   const isInUse =
     range !== rangeOf(node) && membersOf(node).some(({ tunnel }) => tunnel.state === 'up');
   const warnings = isInUse
@@ -92,18 +92,12 @@ async function setRange(
   return { ...(await write(context, options, 'network.range', range)), warnings };
 }
 
-async function refuseOverlap(
-  context: OperationContext,
-  node: NodeApi,
-  range: string,
-): Promise<void> {
-  const online = membersOf(node).filter(({ liveness }) => liveness !== 'dead');
+async function refuseOverlap(context: OperationContext, range: string): Promise<void> {
+  const members = membersOf(nodeOf(context));
+  const online = members.filter(({ liveness }) => liveness !== 'dead');
   // A host that cannot be asked checks its own routes before it takes an address.
   const { answers } = await askHosts(context, online, callOf('network/routes', {}), 10_000);
-  const published = membersOf(node).map(({ name, fact }) => ({
-    host: name,
-    routes: fact?.addresses ?? [],
-  }));
+  const published = members.map((one) => ({ host: one.name, routes: one.fact?.addresses ?? [] }));
   const conflict = rangeConflict(range, [...answers, ...published]);
   if (conflict !== null) throw new ClusterError('CONFLICT', conflict);
 }
@@ -125,7 +119,7 @@ async function setEncryption(
     return await set(target, options.dryRun);
   let answer = await set(target, true);
   const warnings = consequences(members, target);
-  if (target === 'on') await refuseOverlap(context, node, rangeOf(node));
+  if (target === 'on') await refuseOverlap(context, rangeOf(node));
   if (options.dryRun === true) return { ...answer, warnings };
   const order = target === 'on' ? encryptionStages : encryptionStages.toReversed();
   for (const stage of order.slice(Math.max(1, order.indexOf(current)))) {

@@ -115,18 +115,11 @@ export function networkStatus(node: NodeApi): NetworkAnswer {
 export function networkProblems(node: NodeApi): readonly Symptom[] {
   const members = sortedMembers(node);
   const online = members.filter(isOnline);
-  const problems = online.flatMap(({ name, tunnel: { problem } }): Symptom[] =>
-    problem === null
-      ? []
-      : [
-          {
-            subject: `tunnel of ${name}`,
-            text: `${name} has no tunnel: ${problem.text}`,
-            todo: problem.todo,
-            holdMs: 5_000,
-          },
-        ],
-  );
+  const problems = online.flatMap(({ name, tunnel: { problem } }): Symptom[] => {
+    if (problem === null) return [];
+    const text = `${name} has no tunnel: ${problem.text}`;
+    return [{ subject: `tunnel of ${name}`, text, todo: problem.todo, holdMs: 5_000 }];
+  });
   const up = new Set(online.flatMap(({ name, tunnel }) => (tunnel.state === 'up' ? name : [])));
   const pairs = unusualPairs(members).filter(({ from, to }) => up.has(from) && up.has(to));
   const named = (some: readonly HostPair[]): string =>

@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import type {
   DesiredView,
   ItemFailure,
-  Plugin,
   PluginContext,
   ReconcileOutcome,
   RunningPlugin,
@@ -26,11 +25,7 @@ import type { FactOf } from '../../../crdt/facts/topic.ts';
 
 type View = Pick<DesiredView, 'env' | 'hostName' | 'servers' | 'siteNames' | 'isEarly'>;
 
-export function serversPlugin(runDir: string): Plugin {
-  return { name: serversTopic, start: async (context) => new RunningServers(context, runDir) };
-}
-
-class RunningServers implements RunningPlugin {
+export class RunningServers implements RunningPlugin {
   readonly #context: PluginContext;
   readonly #programs: ReadonlyMap<ServerKind, ManagedProgram>;
   /** A file that exists while this host may have servers or drop-ins. */

@@ -24,10 +24,8 @@ export function certificateProblems(
   return [...statuses].flatMap((status) => {
     const reporter = status.need?.hosts.find((host) => context.isAlive(host));
     if (reporter !== context.self) return [];
-    const words = (isOrdered(status.id) ? describeOrderProblem : describeUploadProblem)(
-      status,
-      context,
-    );
+    const describe = isOrdered(status.id) ? describeOrderProblem : describeUploadProblem;
+    const words = describe(status, context);
     return words === null
       ? []
       : [{ subject: `certificate ${certificateName(status.id)}`, ...words }];

@@ -5,19 +5,18 @@
  */
 import { balancerTopic, type BalancerFact } from '../schema/balancer-fact.ts';
 import { attemptsMax, type OrderAttempt } from '../schema/certificates-fact.ts';
-import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { certificateName, isOrdered } from '../schema/certificate-id.ts';
 import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
 import type { Hold, WithLease } from '../../../daemon/exclusive/hold.ts';
 import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { Clock, Log } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/ports.ts';
 import { newAccount } from './account.ts';
-import type { CertificateSync } from './sync.ts';
+import type { CertificateSync, SyncParts } from './sync.ts';
 import type { DomainCheck, checkDomain } from './domain-check.ts';
 import { readCertificate, covers } from './pem.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
@@ -30,23 +29,18 @@ import {
 } from './schedule.ts';
 import { matchesSettings, originOf, reportsOf, certificateStatuses, termsOf } from './status.ts';
 import type { NodeOfSites, CertificateStatus } from './status.ts';
-import { claimOf, shortFingerprint, type CertificateStore } from './store.ts';
+import { claimOf, shortFingerprint } from './store.ts';
 import { formatUtcMinute } from './alerts.ts';
 import type { SecretSource } from '../../secrets-api.ts';
 import { hookVariables, type DnsHook } from './dns-hook.ts';
-import type { Timers } from '../../timers.ts';
 
-interface Parts {
+interface Parts extends Omit<SyncParts, 'streams'> {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
-  readonly self: HostId;
-  readonly store: CertificateStore;
   readonly copies: Pick<CertificateSync, 'take'>;
   readonly withLease: WithLease;
   readonly look: typeof checkDomain;
   readonly secrets: Pick<SecretSource, 'credential'>;
   readonly clock: Pick<Clock, 'wallMs' | 'monotonicMs'>;
-  readonly timers: Timers;
-  readonly log: Log;
   /** Called when the stored certificates or the order attempts change. */
   readonly onChange: () => void;
 }
@@ -119,10 +113,7 @@ export class Orders {
     const status = certificateStatuses(this.#parts.node).get(id)!;
     const { last } = status;
     if (last?.state === 'limited' && last.nextMs > this.#parts.clock.wallMs())
-      throw new ClusterError('CONFLICT', {
-        reason: last.reason,
-        todo: `wait until ${formatUtcMinute(last.nextMs)}`,
-      });
+      refuse(last.reason, `wait until ${formatUtcMinute(last.nextMs)}`);
     this.#ensureAccount();
     const failed = await this.#order(status, await this.#checkDomain(status), signal);
     if (failed === null) return;
@@ -247,18 +238,18 @@ export class Orders {
     return { path, ...given };
   }
 
-  #checkDomain(status: CertificateStatus): Promise<DomainCheck> {
+  async #checkDomain(status: CertificateStatus): Promise<DomainCheck> {
     const domain = certificateName(status.id);
-    if (this.#hookFor(status) !== null) return Promise.resolve({ obstacle: null, doubt: null });
+    if (this.#hookFor(status) !== null) return { obstacle: null, doubt: null };
     if (isWildcard(domain))
-      return Promise.resolve({
+      return {
         obstacle:
           'a wildcard certificate requires a DNS hook, set with `trellis env set acme.dnsHook`',
         doubt: null,
-      });
+      };
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
     const hasProxy = this.#settings.trust !== undefined;
-    return this.#parts.look(domain, { thumbprint, hasProxy }, this.#parts.timers);
+    return await this.#parts.look(domain, { thumbprint, hasProxy }, this.#parts.timers);
   }
 
   /** Orders one certificate. Returns the reason for a failure, or null if there is a new certificate. */
@@ -356,13 +347,8 @@ export class Orders {
       notBeforeMs > atMs
         ? Math.min(notBeforeMs, atMs + retryAfterMsMax)
         : atMs + Math.round(pauseMs);
-    const settings = this.#settings;
-    const about = {
-      id,
-      after: best?.print ?? '',
-      origin: originOf(settings),
-      terms: termsOf(node.envView()),
-    };
+    const [origin, terms] = [originOf(this.#settings), termsOf(node.envView())];
+    const about = { id, after: best?.print ?? '', origin, terms };
     this.#attempts.set(id, { ...about, ...outcome, failures, sinceMs, atMs, nextMs });
     this.#saveAttempts();
     const text = `could not obtain a certificate for ${certificateName(id)}: ${outcome.reason}`;

@@ -114,10 +114,8 @@ export function certificateStatuses(node: NodeOfSites): ReadonlyMap<string, Cert
       const [last = null] = (tries.get(id) ?? [])
         .filter((one) => isCurrentAttempt(one, best, view))
         .toSorted((a, b) => b.atMs - a.atMs);
-      return [
-        id,
-        { id, need, best: suggested ?? best, holders: same.map(({ host }) => host), last },
-      ];
+      const holders = same.map(({ host }) => host);
+      return [id, { id, need, best: suggested ?? best, holders, last }];
     }),
   );
 }

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { heldMax, orderAttempts } from '../schema/certificates-fact.ts';
 import type { Claim, OrderAttempt } from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import { writeSecretFile } from '../../../daemon/trust/secret-file.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
@@ -73,9 +73,8 @@ export class CertificateStore {
     this.#dir = dir;
     this.#account = accountFromText(readTextOrEmpty(this.#accountPath()));
     const names = existsSync(dir) ? readdirSync(dir) : [];
-    for (const path of names
-      .filter((name) => /^(acme|own)\..*\.pem$/.test(name))
-      .map((name) => join(dir, name))) {
+    for (const name of names.filter((one) => /^(acme|own)\..*\.pem$/.test(one))) {
+      const path = join(dir, name);
       const read = parseStoredCertificate(readTextOrEmpty(path));
       if ('fault' in read) this.damaged.set(path, read.fault);
       else this.#held.set(read.id, read);
@@ -101,10 +100,10 @@ export class CertificateStore {
   /** Stores a certificate. Throws DISK_FULL, or CONFLICT if the host's certificate limit has been reached. */
   put(certificate: HeldCertificate): void {
     if (!this.#held.has(certificate.id) && this.#held.size >= heldMax)
-      throw new ClusterError('CONFLICT', {
-        reason: `this host has reached the limit of ${heldMax} certificates`,
-        todo: 'move some sites to other load balancers with `lb`, or use a wildcard certificate',
-      });
+      refuse(
+        `this host has reached the limit of ${heldMax} certificates`,
+        'move some sites to other load balancers with `lb`, or use a wildcard certificate',
+      );
     writeSecretFile(this.pathOf(certificate.id), serializeCertificate(certificate));
     this.damaged.delete(this.pathOf(certificate.id));
     this.#held.set(certificate.id, certificate);

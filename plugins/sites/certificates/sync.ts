@@ -15,7 +15,7 @@ import { accountFromText, claimOf, parseStoredCertificate, shortFingerprint } fr
 import type { CertificateStore } from './store.ts';
 import type { Timers } from '../../timers.ts';
 
-interface Parts {
+export interface SyncParts {
   readonly node: NodeOfSites;
   readonly self: HostId;
   readonly streams: KeyStreams;
@@ -33,13 +33,13 @@ const uploadMsMax = 10_000;
 const unnamedMsMax = 3_600_000;
 
 export class CertificateSync {
-  readonly #parts: Parts;
+  readonly #parts: SyncParts;
   /** When each uploaded certificate was first found to be missing from the configuration. */
   readonly #unnamedSinceMs = new Map<string, number>();
   readonly #uploadedMs = new Map<string, number>();
   #round = 0;
 
-  constructor(parts: Parts) {
+  constructor(parts: SyncParts) {
     this.#parts = parts;
   }
 
@@ -56,11 +56,7 @@ export class CertificateSync {
       if (host !== undefined) asked.set(host, [...(asked.get(host) ?? []), id]);
     };
     const own = [...statuses.values()].filter(({ need }) => need?.hosts.includes(self) === true);
-    if (own.some(({ id }) => isOrdered(id)))
-      ask(
-        this.#betterAccounts().map(({ host }) => host),
-        accountId,
-      );
+    if (own.some(({ id }) => isOrdered(id))) ask(this.#betterAccounts(), accountId);
     for (const { id, best, holders } of own)
       if (best !== null && best.print !== shortFingerprint(store.held.get(id)?.fingerprint ?? ''))
         ask(holders, id);
@@ -91,16 +87,16 @@ export class CertificateSync {
    * Finds hosts whose ACME account should replace this host's. Any host could forge an account, so hosts other than
    * load balancers are considered only if no load balancer has an account.
    */
-  #betterAccounts(): readonly Report[] {
+  #betterAccounts(): readonly HostView[] {
     const { node, store } = this.#parts;
     const all = reportsOf(node).filter(
       ({ host, fact }) => host.liveness !== 'dead' && fact.account !== null,
     );
     const ordering = orderingHosts(node.committedPlan()?.inputs);
     const ofBalancers = all.filter(({ host }) => ordering.has(host.id));
-    return (ofBalancers.length > 0 ? ofBalancers : all).filter(({ fact }) =>
-      isBetterAccount(fact.account!, store.account),
-    );
+    return (ofBalancers.length > 0 ? ofBalancers : all)
+      .filter(({ fact }) => isBetterAccount(fact.account!, store.account))
+      .map(({ host }) => host);
   }
 
   /**
@@ -121,7 +117,8 @@ export class CertificateSync {
         : status === undefined && this.#isUnnamedFor(held.id, nowMs) > unnamedMsMax;
       const isNewer =
         isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
-      if ((isPassedOn && !isNewer && !this.#isFresh(held.id, nowMs)) || isOver) store.drop(held.id);
+      const isFresh = nowMs - (this.#uploadedMs.get(held.id) ?? 0) < uploadMsMax;
+      if ((isPassedOn && !isNewer && !isFresh) || isOver) store.drop(held.id);
     }
     const ordering = orderingHosts(node.committedPlan()?.inputs);
     const hasAccount = ({ host, fact }: Report): boolean =>
@@ -138,9 +135,5 @@ export class CertificateSync {
   /** Records an upload, so that the new certificate is kept while the configuration still refers to the previous one. */
   noteUpload(id: string, nowMs: number): void {
     this.#uploadedMs.set(id, nowMs);
-  }
-
-  #isFresh(id: string, nowMs: number): boolean {
-    return nowMs - (this.#uploadedMs.get(id) ?? 0) < uploadMsMax;
   }
 }

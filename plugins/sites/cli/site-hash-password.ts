@@ -2,7 +2,7 @@
  * Implements `trellis site hash-password`. The password comes from a prompt or standard input, so it never appears on
  * the command line.
  */
-import { ClusterError } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import { show, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import type { Terminal } from '../../../daemon/cli/terminal.ts';
@@ -17,5 +17,5 @@ async function readPassword(terminal: Terminal): Promise<string> {
   if (!terminal.isInTty) return (await terminal.readInput()).toString().replace(/\r?\n$/, '');
   const password = await terminal.askSecret('Password: ');
   if ((await terminal.askSecret('Repeat the password: ')) === password) return password;
-  throw new ClusterError('INVALID', { reason: 'the passwords do not match' });
+  throw invalid('the passwords do not match');
 }

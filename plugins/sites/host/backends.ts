@@ -151,10 +151,8 @@ function entryLines(
   { isTcp, hasCookie }: { readonly isTcp: boolean; readonly hasCookie: boolean },
 ): string[] {
   const ending = pool.isExclusive ? ' on-marked-down shutdown-sessions' : '';
-  const common = [
-    serverAddress(candidate, pool.number),
-    `track ${checkerOf(pool.key)}/${serverOf(candidate)}`,
-  ].join(' ');
+  const checker = `${checkerOf(pool.key)}/${serverOf(candidate)}`;
+  const common = `${serverAddress(candidate, pool.number)} track ${checker}`;
   // The backup server entry gets no sticky-session cookie. With one, haproxy would keep sending returning clients to a
   // host whose regular entries are disabled.
   const chosen = `${common}${ending} weight ${weightOf(candidate)}${hasCookie ? ` cookie ${candidate.host.slice(0, 8)}` : ''}`;

@@ -4,6 +4,7 @@
  */
 import { listenerOn } from '../../shared/port-owner.ts';
 import { isStartedWith } from './adopted-haproxy.ts';
+import type { BalancerFact } from '../schema/balancer-fact.ts';
 
 export interface ManagedHaproxy {
   /** The ports on which the Trellis haproxy reports that it listens. */
@@ -21,12 +22,13 @@ export interface ManagedHaproxy {
 export async function takenPorts(
   wanted: readonly number[],
   { ports, runDir, adopted }: ManagedHaproxy,
-): Promise<ReadonlyMap<number, string>> {
-  const taken = new Map<number, string>();
-  for (const port of wanted.filter((one) => !ports.includes(one))) {
+): Promise<BalancerFact['taken']> {
+  const taken: { port: number; by: string }[] = [];
+  for (const port of new Set(wanted).difference(new Set(ports))) {
     const listener = await listenerOn(port);
     if (listener === null || listener.words.some((word) => word.startsWith(`${runDir}/`))) continue;
-    if (adopted === null || !isStartedWith(listener.words, adopted)) taken.set(port, listener.name);
+    if (adopted === null || !isStartedWith(listener.words, adopted))
+      taken.push({ port, by: listener.name });
   }
   return taken;
 }

@@ -17,7 +17,6 @@ import { PluginError, type PluginKey } from '../../api.ts';
 import type {
   DesiredView,
   ItemFailure,
-  Plugin,
   PluginContext,
   ReconcileOutcome,
   RunningPlugin,
@@ -52,16 +51,6 @@ interface BalancerPorts {
 }
 
 export const balancerKey: PluginKey<RunningBalancer> = balancerTopic;
-
-export function balancerPlugin(ports: BalancerPorts): Plugin {
-  return {
-    name: balancerKey,
-    start: async (context) => {
-      await mkdir(context.stateDir, { recursive: true, mode: 0o700 });
-      return new RunningBalancer(context, ports);
-    },
-  };
-}
 
 const watchMs = 2_000;
 /**
@@ -181,14 +170,14 @@ export class RunningBalancer implements RunningPlugin {
     const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
     this.#pid = running?.pid;
     const certificates = this.#ports.certificates.stamp;
-    const wish = await this.#buildInput(balancer, program, new Set(taken.keys()));
+    const wish = await this.#buildInput(balancer, program, new Set(taken.map(({ port }) => port)));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
     const config = 'text' in read ? read.text : (wish.lastGood ?? '');
     for (const directory of socketDirectories(config)) await mkdir(directory, { recursive: true });
     await this.#process.prepare(chrootedLogSocket(config));
     const { draft, changes, waitMs } = await this.#applier.carry(running, wish, signal);
     const failures = [
-      ...[...taken].map(([port, by]) =>
+      ...taken.map(({ port, by }) =>
         failure(`port ${port}`, describePortConflict(port, by, hostName)),
       ),
       ...refusalFailures(draft, adopted),
@@ -217,7 +206,7 @@ export class RunningBalancer implements RunningPlugin {
       adopted: adopted ?? '',
       plan: balancer.plan,
       certificates,
-      taken: [...taken].map(([port, by]) => ({ port, by })).slice(0, balancerListMax),
+      taken: taken.slice(0, balancerListMax),
       leftOut: [...(adopted === null ? [] : [adopted]), ...balancer.sites.map(({ name }) => name)]
         .map((site) => ({ site, reason: draft.refusals.get(site) ?? '' }))
         .filter(({ reason }) => reason !== '')
@@ -242,11 +231,7 @@ export class RunningBalancer implements RunningPlugin {
     return { ...checks, failing };
   }
 
-  #taken(
-    wanted: readonly number[],
-    running: Running | null,
-    adopted: string | null,
-  ): Promise<ReadonlyMap<number, string>> {
+  #taken(wanted: readonly number[], running: Running | null, adopted: string | null) {
     const { ports } = parseFingerprint(running?.description ?? '');
     return takenPorts(wanted, { ports, runDir: this.#ports.runDir, adopted });
   }
@@ -324,7 +309,7 @@ export class RunningBalancer implements RunningPlugin {
       this.#applier.isSwapDue ||
       running?.pid !== this.#pid ||
       (await this.#stampOf(wanted)) !== this.#stamp ||
-      (await this.#taken(held, running, wanted.adopted)).size < held.length;
+      (await this.#taken(held, running, wanted.adopted)).length < held.length;
     if (isOther)
       return this.#context.requestReconcile("the load balancer's process, files or ports changed");
     await this.#process.limitLog();
@@ -351,10 +336,7 @@ export class RunningBalancer implements RunningPlugin {
   ): Promise<{ readonly isInstalled: boolean; readonly taken: BalancerFact['taken'] }> {
     const running = await this.#control.running();
     const taken = await this.#taken(ports, running, this.#wanted?.adopted ?? null);
-    return {
-      isInstalled: programStamp('haproxy') !== null,
-      taken: [...taken].map(([port, by]) => ({ port, by })),
-    };
+    return { isInstalled: programStamp('haproxy') !== null, taken };
   }
 
   tryOut(trial: Trial): Promise<BalancerTrial> {

@@ -50,11 +50,6 @@ const spec: UnitSpec = {
   serviceLines: ['Type=notify', 'ExecReload=/bin/kill -USR2 $MAINPID', 'RestartSec=200ms'],
 };
 
-/** Generates a drop-in that mounts /dev/log into the chroot, as haproxy.service does on Debian and Ubuntu. */
-function logDropInText(socket: string): string {
-  return `[Service]\nBindReadOnlyPaths=-/dev/log:${socket}\n`;
-}
-
 export class BalancerProcess extends Unit {
   #isSelinuxDone = false;
 
@@ -70,8 +65,10 @@ export class BalancerProcess extends Unit {
     if (!this.#isSelinuxDone && existsSync(selinuxSwitch)) await allowInSelinux(this.dirs);
     this.#isSelinuxDone = true;
     if (!this.isSystemd || (logSocket === null && !existsSync(logDropIn))) return;
+    // Mounts /dev/log into the chroot, as haproxy.service does on Debian and Ubuntu.
+    const text = `[Service]\nBindReadOnlyPaths=-/dev/log:${logSocket}\n`;
     if (logSocket === null) await rm(logDropIn);
-    else if (!(await writeIfChanged(logDropIn, logDropInText(logSocket), 0o644))) return;
+    else if (!(await writeIfChanged(logDropIn, text, 0o644))) return;
     await mustRunTool('systemctl', ['daemon-reload']);
   }
 

@@ -7,7 +7,7 @@ import { domainsOf, listenPorts, type ResolvedSite } from '../schema/resolve.ts'
 import { letsEncrypt } from '../schema/site-settings.ts';
 import { describePortConflict } from '../host/listeners.ts';
 import { certificateStatuses } from '../certificates/status.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
@@ -41,26 +41,18 @@ export async function addSteps(
   const { one, balancers, made, plan, names } = adding;
   const { name, service } = one.site;
   if (balancers.length === 0)
-    throw new ClusterError('CONFLICT', {
-      reason: `no host has role ${one.role}, so no load balancer would serve ${name}`,
-      todo: `assign the role with \`trellis role add ${one.role} --host HOST\``,
-    });
-  const starting = (plan?.steps ?? []).filter(
-    (step) => step.service === service && step.effect === 'add',
-  );
+    refuse(
+      `no host has role ${one.role}, so no load balancer would serve ${name}`,
+      `assign the role with \`trellis role add ${one.role} --host HOST\``,
+    );
+  const starting = (plan?.steps ?? [])
+    .filter((planned) => planned.service === service && planned.effect === 'add')
+    .map(({ host }) => host);
   const others = (plan?.services ?? []).filter(
     (line) => line.name !== `site ${name}` && (made === null || line.name !== service),
   );
   return [
-    ...(made === null
-      ? []
-      : [
-          {
-            who: who(starting.map(({ host }) => host)),
-            what: `run ${service}`,
-            why: made.placeWords,
-          },
-        ]),
+    ...(made === null ? [] : [step(starting, `run ${service}`, made.placeWords)]),
     ...adding.takeover.map(({ host }) => ({
       who: who(balancers.map((balancer) => balancer.name)),
       what: `take over port ${host} from ${service}`,
@@ -68,11 +60,7 @@ export async function addSteps(
     })),
     ...(await balancerSteps(context, adding)),
     ...certificateSteps(nodeOf(context), adding),
-    ...others.map((line) => ({
-      who: 'also',
-      what: `${line.name}: ${line.what}`,
-      why: line.how,
-    })),
+    ...others.map((line) => ({ who: 'also', what: `${line.name}: ${line.what}`, why: line.how })),
     ...names
       .filter(({ isRight }) => !isRight)
       .map((dns) => ({ who: 'you', what: formatDnsStatus(dns), why: '' })),
@@ -98,10 +86,8 @@ async function balancerSteps(
   );
   const [first] = taken;
   if (first !== undefined && probes.every((look) => look.taken.length > 0) && unheard.length === 0)
-    throw new ClusterError('CONFLICT', {
-      reason: `${first.host}: ${first.reason}`,
-      todo: first.todo,
-    });
+    refuse(`${first.host}: ${first.reason}`, first.todo);
+  const hosts = balancers.map(({ name }) => name);
   const lacking = probes.filter(({ isInstalled }) => !isInstalled).map(({ host }) => host);
   const line = plan?.services?.find(({ name }) => name === `site ${one.site.name}`);
   const isNew =
@@ -114,16 +100,8 @@ async function balancerSteps(
   return [
     ...(lacking.length === 0
       ? []
-      : [{ who: who(lacking), what: 'install haproxy', why: "from the distribution's packages" }]),
-    ...(line === undefined
-      ? []
-      : [
-          {
-            who: who(balancers.map(({ name }) => name)),
-            what,
-            why: isNew ? `role ${one.role}` : line.how,
-          },
-        ]),
+      : [step(lacking, 'install haproxy', "from the distribution's packages")]),
+    ...(line === undefined ? [] : [step(hosts, what, isNew ? `role ${one.role}` : line.how)]),
     ...openingSteps(probes),
     ...taken.map(({ host, reason, todo }) => ({ who: host, what: reason, why: todo })),
     ...unheard.map(({ host, reason }) => ({
@@ -156,13 +134,12 @@ function certificateSteps(node: NodeApi, { one, balancers }: Adding): readonly S
   const orderer = balancers.find(({ liveness }) => liveness === 'alive') ?? balancers[0];
   const what =
     domains.length === 1 ? 'order a certificate' : `order ${domains.length} certificates`;
-  return [
-    {
-      who: orderer?.name ?? '',
-      what,
-      why: `${authority}; by continuing, you accept its terms of service`,
-    },
-  ];
+  const why = `${authority}; by continuing, you accept its terms of service`;
+  return [{ who: orderer?.name ?? '', what, why }];
+}
+
+function step(hosts: readonly string[], what: string, why: string): Step {
+  return { who: who(hosts), what, why };
 }
 
 function who(hosts: readonly string[]): string {

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
-import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { apply } from '../../../daemon/operations/desired/run-apply.ts';
@@ -24,7 +24,7 @@ import { until } from '../../../daemon/operations/until.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
 import { namesInDns } from './dns-records.ts';
-import { newService, serviceNameFor, type NewService } from './new-service.ts';
+import { newService, serviceNameFor, type NewService, usage } from './new-service.ts';
 import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStatuses, siteName } from './site-rows.ts';
@@ -73,20 +73,14 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
     const flags = { noPlan: false, noPush: false, pull: false, now: false, extraPuts };
     const shown = await apply(context, { ...file, ...flags, dryRun: true, wait: false, timeoutMs });
     const names = await namesInDns(node, one, balancers);
-    const steps = await addSteps(context, {
-      one,
-      balancers,
-      made,
-      plan: shown.plan,
-      names,
-      takeover,
-    });
+    const adding = { one, balancers, made, plan: shown.plan, names, takeover };
+    const steps = await addSteps(context, adding);
     const wait = given.noWait || takeover.length > 0 ? { wait: false } : { wait: true, watchMs: 0 };
     const done = dryRun
       ? shown
       : await apply(context, { ...file, ...flags, dryRun, seenPlan, timeoutMs, ...wait });
     if (!dryRun && !given.noWait && takeover.length > 0)
-      await waitForSites(context, [name], timeoutMs, { isPatient: true });
+      await waitForSites(context, [{ name }], timeoutMs, { isPatient: true });
     return {
       hash: done.hash,
       changed: done.changed,
@@ -133,10 +127,10 @@ async function generateFile(
     );
   const known = view.services.get(service);
   if (known !== undefined && image !== undefined && known.image !== image)
-    throw new ClusterError('CONFLICT', {
-      reason: `service ${service} already exists with image ${known.image}`,
-      todo: `change its image with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
-    });
+    refuse(
+      `service ${service} already exists with image ${known.image}`,
+      `change its image with \`trellis service update ${service} --image ${image}\`, or name a new service with --service`,
+    );
   const made =
     known === undefined && image !== undefined
       ? await newService(context, { ...given, image })
@@ -194,10 +188,8 @@ async function inputsWith(
   file: Parameters<typeof compare>[1],
 ): Promise<PlanInputs> {
   const node = nodeOf(context);
-  const [wanted, was] = [
-    await parse(context, node, file),
-    await parseOriginalText(context, node, file),
-  ];
+  const wanted = await parse(context, node, file);
+  const was = await parseOriginalText(context, node, file);
   return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
 }
 
@@ -227,10 +219,6 @@ async function rowAfter(
       }),
   });
   return row();
-}
-
-function usage(reason: string): ClusterError {
-  return new ClusterError('USAGE', { reason, command: 'site add' });
 }
 
 /**

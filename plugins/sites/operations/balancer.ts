@@ -11,7 +11,7 @@ import { isSiteName } from '../../../crdt/addresses/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { defaultConfigFile } from '../host/adopted-haproxy.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { desiredSite } from '../plan/render-balancer.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
@@ -28,6 +28,7 @@ import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.t
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
+import type { HostView } from '../../../crdt/model.ts';
 
 const path = z
   .string()
@@ -199,10 +200,10 @@ async function configuration(
   if (asked.id !== node.self.host) return await runOn(context, asked, callOf('lb/config', {}));
   const found = await tools.plugin(balancerKey).configuration();
   if (found !== null) return { host: asked.name, ...found };
-  throw new ClusterError('CONFLICT', {
-    reason: `${asked.name} is not a load balancer`,
-    todo: 'use --host to select one of the hosts listed by `trellis lb show`',
-  });
+  refuse(
+    `${asked.name} is not a load balancer`,
+    'use --host to select one of the hosts listed by `trellis lb show`',
+  );
 }
 
 /**
@@ -265,10 +266,7 @@ async function adopt(context: OperationContext, given: AdoptGiven): Promise<Edit
   return answer;
 }
 
-function unadoptActions(
-  node: NodeApi,
-  { id, name }: { readonly id: string; readonly name: string },
-): readonly string[] {
+function unadoptActions(node: NodeApi, { id, name }: HostView): readonly string[] {
   const then =
     sitesOn(node, id).length > 0
       ? "Trellis's haproxy keeps its ports for the remaining sites"
@@ -282,7 +280,7 @@ function unadoptActions(
  */
 async function adoptActions(
   context: OperationContext,
-  on: Parameters<typeof runOn>[1],
+  on: HostView,
   file: string,
 ): Promise<{ readonly actions: readonly string[]; readonly warnings: readonly string[] }> {
   const trial = await runOn(context, on, callOf('lb/try', { adopted: file }));
@@ -290,10 +288,10 @@ async function adoptActions(
     trial.refusals.map((one) => one.reason).join('; ') ||
     (trial.isTried ? '' : 'haproxy is not installed');
   if (reason !== '')
-    throw new ClusterError('CONFLICT', {
-      reason: `${file} on ${on.name} cannot be adopted: ${reason}`,
-      todo: 'nothing was changed; fix the problem or specify another file',
-    });
+    refuse(
+      `${file} on ${on.name} cannot be adopted: ${reason}`,
+      'nothing was changed; fix the problem or specify another file',
+    );
   const warnings = (trial.withoutIpv6 ?? []).map(
     (port) =>
       `${file} listens on port ${port} for IPv4 only, so the sites on ${on.name} will too; for IPv6, add a line such as \`bind :::${port} v6only\``,

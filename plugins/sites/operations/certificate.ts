@@ -7,7 +7,7 @@ import { certificatePointer } from '../schema/site-settings.ts';
 import { covers, readCertificate, type SiteCertificate } from '../certificates/pem.ts';
 import { needsOf } from '../certificates/status.ts';
 import { formatUtcMinute } from '../certificates/alerts.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
 import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
@@ -92,12 +92,7 @@ async function put(
     throw invalid(
       `certificate ${name} is used for ${listed(lost)}, but the new one covers only ${listed(read.names)}`,
     );
-  const edit = {
-    message: `put certificate ${name}`,
-    puts: [
-      { object: 'settings' as const, pointer: certificatePointer(name), value: read.fingerprint },
-    ],
-  };
+  const edit = settingEdit(name, read.fingerprint);
   tryDocument(context, edit);
   const params = { name, chain: given.chain, key: given.key };
   if (isHome(node)) tools.plugin(certificatesKey).upload(name, read);
@@ -110,6 +105,11 @@ async function put(
       ]
     : [];
   return { ...receipt, warnings, certificate };
+}
+
+function settingEdit(name: string, value: string | null) {
+  const puts = [{ object: 'settings' as const, pointer: certificatePointer(name), value }];
+  return { message: `${value === null ? 'remove' : 'put'} certificate ${name}`, puts };
 }
 
 function usable(text: string, nowMs: number): SiteCertificate {
@@ -146,25 +146,20 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
   const { name } = given;
   const { sites, siteSettings } = node.envView();
   if (needsOf(node.committedPlan()?.inputs).has(certificateId('acme', name)))
-    throw new ClusterError('CONFLICT', {
-      reason: `the certificate for ${name} is ordered automatically for a site`,
-      todo: 'set `tls: off` on the site, or remove the site',
-    });
+    refuse(
+      `the certificate for ${name} is ordered automatically for a site`,
+      'set `tls: off` on the site, or remove the site',
+    );
   if (!Object.hasOwn(siteSettings?.certificates ?? {}, name))
     throw new ClusterError('NOT_FOUND', { kind: 'certificate', name, list: 'trellis cert ls' });
   const users = [...sites.values()].filter(({ tls }) => tls === name).map((site) => site.name);
   if (users.length > 0)
-    throw new ClusterError('CONFLICT', {
-      reason: `certificate ${name} is used by ${listed(users)}`,
-      todo: 'assign another certificate to those sites first',
-    });
-  const puts = [{ object: 'settings' as const, pointer: certificatePointer(name), value: null }];
+    refuse(
+      `certificate ${name} is used by ${listed(users)}`,
+      'assign another certificate to those sites first',
+    );
   const actions = [`remove certificate ${name}; hosts delete its key after one hour`];
-  return editAndPlan(
-    context,
-    { ...given, actions, noPlan: true },
-    { message: `remove certificate ${name}`, puts },
-  );
+  return editAndPlan(context, { ...given, actions, noPlan: true }, settingEdit(name, null));
 }
 
 /** Renews a certificate on one of the domain's load balancers, so that the private key is generated where it is used. */
@@ -192,9 +187,6 @@ async function renew(
     .hosts()
     .find((host) => need.hosts.includes(host.id) && host.liveness === 'alive');
   if (balancer === undefined)
-    throw new ClusterError('CONFLICT', {
-      reason: `no load balancer for ${name} is online`,
-      todo: 'run `trellis lb show` for details',
-    });
+    refuse(`no load balancer for ${name} is online`, 'run `trellis lb show` for details');
   return await runOn(context, balancer, callOf('cert/renew', { name, timeoutMs: given.timeoutMs }));
 }

@@ -13,21 +13,14 @@ import { isPrivateAddress, publicAddressesOf } from '../../../crdt/addresses/pub
 
 export async function namesInDns(
   node: NodeApi,
-  one: Pick<ResolvedSite, 'place' | 'site' | 'role'>,
+  one: ResolvedSite,
   balancers: readonly HostView[],
 ): Promise<readonly NameInDns[]> {
   const floating = node.envView().roles.get(one.role)?.address;
   const records: readonly DnsRecordRow[] =
     floating === undefined
       ? balancers.flatMap((host) => recordsOf(node, host))
-      : [
-          {
-            type: floating.includes(':') ? 'AAAA' : 'A',
-            value: floating,
-            host: `role ${one.role}`,
-            isPrivate: isPrivateAddress(floating),
-          },
-        ];
+      : [recordOf(floating, `role ${one.role}`)];
   const own = new Set([
     ...records.map(({ value }) => value),
     ...balancers.flatMap((host) => addressesOfHost(node, host)),
@@ -62,12 +55,10 @@ function recordsOf(node: NodeApi, host: HostView): readonly DnsRecordRow[] {
   );
   const a = v4!.find((address) => !isPrivateAddress(address)) ?? v4![0];
   const aaaa = v6!.find((address) => !isPrivateAddress(address));
-  return [
-    ...(a === undefined
-      ? []
-      : [{ type: 'A' as const, value: a, host: host.name, isPrivate: isPrivateAddress(a) }]),
-    ...(aaaa === undefined
-      ? []
-      : [{ type: 'AAAA' as const, value: aaaa, host: host.name, isPrivate: false }]),
-  ];
+  return [a, aaaa].flatMap((value) => (value === undefined ? [] : recordOf(value, host.name)));
+}
+
+function recordOf(value: string, host: string): DnsRecordRow {
+  const type = value.includes(':') ? 'AAAA' : 'A';
+  return { type, value, host, isPrivate: isPrivateAddress(value) };
 }

@@ -97,10 +97,7 @@ function portOf(
     port !== undefined
       ? `${port} is not a number`
       : `${image} exposes ${tcp.length === 0 ? 'no ports' : `ports ${tcp.join(', ')}`}`;
-  throw new ClusterError('USAGE', {
-    reason: `${has}: use --port to specify the port that the container listens on`,
-    command: 'site add',
-  });
+  throw usage(`${has}: use --port to specify the port that the container listens on`);
 }
 
 function roleOf(node: NodeApi, preferred: string | undefined): string {
@@ -115,7 +112,7 @@ function roleOf(node: NodeApi, preferred: string | undefined): string {
     all.length === 0
       ? 'no host has a role: assign one with `trellis role add web`'
       : `use --role to choose the hosts that run the service: ${all.join(', ')}`;
-  throw new ClusterError('USAGE', { reason, command: 'site add' });
+  throw usage(reason);
 }
 
 /**
@@ -140,8 +137,9 @@ export function serviceNameFor(site: string, isTaken: (name: string) => boolean)
         ].map(dashed);
   const name = names.find((one) => labelPattern.test(one) && /^[a-z]/.test(one) && !isTaken(one));
   if (name !== undefined) return name;
-  throw new ClusterError('USAGE', {
-    reason: "use --service to name the site's new service",
-    command: 'site add',
-  });
+  throw usage("use --service to name the site's new service");
+}
+
+export function usage(reason: string): ClusterError {
+  return new ClusterError('USAGE', { reason, command: 'site add' });
 }

@@ -12,7 +12,7 @@ import { poolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 
 export interface BalancerReport {
   readonly host: HostView;
@@ -177,9 +177,7 @@ function urlOf({ place, site }: ResolvedSite, certificate: CertificateRow | null
 export function siteName(typed: string): string {
   const read = readSiteName(typed);
   if ('name' in read) return read.name;
-  throw new ClusterError('INVALID', {
-    reason: `a site name ${read.fault}; got ${JSON.stringify(typed.slice(0, 100))}`,
-  });
+  throw invalid(`a site name ${read.fault}; got ${JSON.stringify(typed.slice(0, 100))}`);
 }
 
 /** Finds a site by its name or an alias. Throws INVALID or NOT_FOUND. */

@@ -6,7 +6,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { covers } from '../certificates/pem.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { shownNamesMax } from '../certificates/store.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { portClashes } from '../plan/site-warnings.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
@@ -56,10 +56,10 @@ export function refuseUnintendedApiSite(context: OperationContext, edit: Edit): 
   if (service === undefined || !writes(service.id, '/deleted')) return edit;
   for (const site of sites.values())
     if (site.service === apiService && !writes(site.id, '/deleted', '/service'))
-      throw new ClusterError('CONFLICT', {
-        reason: `site ${site.name} requires service ${apiService}`,
-        todo: `remove the site with \`trellis site rm '${site.name}'\``,
-      });
+      refuse(
+        `site ${site.name} requires service ${apiService}`,
+        `remove the site with \`trellis site rm '${site.name}'\``,
+      );
   return edit;
 }
 

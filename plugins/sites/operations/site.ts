@@ -5,7 +5,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { refuse } from '../../../daemon/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
@@ -97,27 +97,19 @@ async function remove(
   const node = nodeOf(context, given);
   const { id, name, source, service } = findSite([...node.envView().sites.values()], given.site);
   if (name !== siteName(given.site))
-    throw new ClusterError('CONFLICT', {
-      reason: `${siteName(given.site)} is an alias of site ${name}`,
-      todo: `remove the aliases with \`trellis site add ${name} --alias none\`, or specify the site's main name`,
-    });
+    refuse(
+      `${siteName(given.site)} is an alias of site ${name}`,
+      `remove the aliases with \`trellis site add ${name} --alias none\`, or specify the site's main name`,
+    );
   const puts: LeafPut[] = [
     { object: id, pointer: '/deleted', value: true },
     { object: 'names', pointer: pointerOf('site', name), value: null },
   ];
   const actions = [`remove site ${name}; service ${service} keeps running`];
-  const answer = await editAndPlan(
-    context,
-    { ...given, actions },
-    { message: `remove site ${name}`, puts },
-  );
+  const edit = { message: `remove site ${name}`, puts };
+  const answer = await editAndPlan(context, { ...given, actions }, edit);
   if (given.wait && given.dryRun !== true) await waitForBalancers(context, given.timeoutMs);
   if (source === commandSource) return answer;
-  return {
-    ...answer,
-    warnings: [
-      ...(answer.warnings ?? []),
-      `the site is still defined in ${source} and will be recreated the next time you apply ${source}`,
-    ],
-  };
+  const warning = `the site is still defined in ${source} and will be recreated the next time you apply ${source}`;
+  return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
 }

@@ -20,7 +20,7 @@ const reportedMax = 50;
  */
 export async function waitForSites(
   context: OperationContext,
-  names: readonly string[],
+  sites: readonly { readonly name: string }[],
   timeoutMs: number,
   /**
    * Set `isPatient` to keep waiting even if a load balancer reports an error, as it does until another service has
@@ -28,6 +28,7 @@ export async function waitForSites(
    */
   { isPatient = false, isServiceOnly = false } = {},
 ): Promise<void> {
+  const names = sites.map(({ name }) => name);
   if (names.length === 0) return;
   const node = nodeOf(context);
   const { clock } = context;

@@ -17,7 +17,7 @@ import {
   timeoutMsOf,
   type ResolvedSite,
 } from '../schema/resolve.ts';
-import type { DesiredView, RoutePort, DesiredInstance, SiteRequest, SiteName } from '../../api.ts';
+import type { DesiredView, RoutePort, SiteRequest, SiteName } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
 import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
@@ -47,7 +47,10 @@ export function renderBalancer(
   const own = all.filter(({ role }) => roles.includes(role));
   const requests = siteRequests(all);
   const everywhere = {
-    instances: around.view.instances.map((instance) => withSiteRequests(instance, requests)),
+    // Health checks get their site's headers, because many frameworks reject other host names.
+    instances: around.view.instances.map((one) =>
+      requests.has(one.service) ? { ...one, siteRequests: requests.get(one.service)! } : one,
+    ),
     siteNames: siteNames(all, around),
     balanced: [...new Set(all.flatMap((one) => portKey(one) ?? []))],
   };
@@ -206,14 +209,6 @@ export function siteRequests(sites: readonly ResolvedSite[]): SiteRequests {
     requests.set(site.service, byPort);
   }
   return requests;
-}
-
-/**
- * Adds a site's headers to the health checks of its backend port, because many frameworks reject other host names.
- */
-function withSiteRequests(instance: DesiredInstance, all: SiteRequests): DesiredInstance {
-  const own = all.get(instance.service);
-  return own === undefined ? instance : { ...instance, siteRequests: own };
 }
 
 /**

@@ -18,11 +18,10 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
     if (balancersOf(one, inputs.hosts).length === 0)
       return [`site ${site.name} is not served because no host has the role ${role}`];
     if (fault !== null) return [`site ${site.name} has no backend: ${fault}`];
-    return isStickyIneffective(one, inputs.hosts)
-      ? [
-          `site ${site.name} uses sticky sessions, which work per host, but a host runs several instances of ${site.service}: set \`count: { perHost: 1 }\` on the service`,
-        ]
-      : [];
+    if (!isStickyIneffective(one, inputs.hosts)) return [];
+    return [
+      `site ${site.name} uses sticky sessions, which work per host, but a host runs several instances of ${site.service}: set \`count: { perHost: 1 }\` on the service`,
+    ];
   });
   return [...own, ...resolveSites(inputs).flatMap(shortDrain), ...portClashes(inputs)];
 }
@@ -94,10 +93,7 @@ type Sites = ReadonlyMap<string, ResolvedSite>;
  */
 export function siteSideEffects(before: PlanInputs | null, after: PlanInputs): readonly string[] {
   const [was, is] = [sitesOf(before), sitesOf(after)];
-  return [
-    ...(before === null ? [] : hostsLeft({ before, was }, { after, is })),
-    ...opened(was, is),
-  ];
+  return [...(before === null ? [] : hostsLeft(before, after)), ...opened(was, is)];
 }
 
 function sitesOf(inputs: PlanInputs | null): Sites {
@@ -108,12 +104,10 @@ function sitesOf(inputs: PlanInputs | null): Sites {
  * Warns about hosts that stop serving a site although its `lb` setting is unchanged. For example, the first host with
  * the role lb takes sites over from all other hosts.
  */
-function hostsLeft(
-  { before, was }: { readonly before: PlanInputs; readonly was: Sites },
-  { after, is }: { readonly after: PlanInputs; readonly is: Sites },
-): readonly string[] {
+function hostsLeft(before: PlanInputs, after: PlanInputs): readonly string[] {
+  const was = sitesOf(before);
   const moves = new Map<string, string[]>();
-  for (const [name, one] of is) {
+  for (const [name, one] of sitesOf(after)) {
     const previous = was.get(name);
     if (previous === undefined || previous.site.lb !== one.site.lb) continue;
     const now = balancersOf(one, after.hosts).map((host) => host.name);

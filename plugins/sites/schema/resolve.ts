@@ -7,6 +7,7 @@ import { siteTimeoutMsDefault, type Site } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -45,20 +46,13 @@ export function balancerRoles(host: RoleHolder | undefined): readonly string[] {
   return host === undefined || isRented(host) ? [] : host.roles;
 }
 
-const known = new WeakMap<SiteInputs, readonly ResolvedSite[]>();
-
 /**
  * Fills in the defaults of all sites and sorts them by name. Sites on one domain share load balancers and a
  * certificate, which are taken from the first site that specifies them.
  */
-export function resolveSites(world: SiteInputs): readonly ResolvedSite[] {
-  if (world.sites === undefined || world.sites.length === 0) return [];
-  const resolved = known.get(world) ?? resolveAll(world.sites, world);
-  known.set(world, resolved);
-  return resolved;
-}
-
-function resolveAll(sites: readonly Site[], world: SiteInputs): readonly ResolvedSite[] {
+export const resolveSites = memoized((world: SiteInputs): readonly ResolvedSite[] => {
+  const { sites = [] } = world;
+  if (sites.length === 0) return [];
   const services = new Map(world.services.map((service) => [service.name, service]));
   const images = new Map(world.images?.map((image) => [image.reference, image]));
   const hasBalancers = world.hosts.some((host) => balancerRoles(host).includes(balancerRole));
@@ -72,9 +66,9 @@ function resolveAll(sites: readonly Site[], world: SiteInputs): readonly Resolve
       service === null
         ? `there is no service named ${site.service}`
         : portOfSite(site, service, images.get(service.image));
-    const ownRole = siblings.map((one) => services.get(one.service)?.role).find(isSet);
+    const ownRole = siblings.flatMap((one) => services.get(one.service)?.role ?? [])[0];
     const role =
-      siblings.map(({ lb }) => lb).find(isSet) ??
+      siblings.find(({ lb }) => lb !== undefined)?.lb ??
       (hasBalancers ? balancerRole : (ownRole ?? balancerRole));
     const tls = place.kind === 'tcp' ? 'off' : tlsOf(site, siblings);
     if (service === null && site.service === apiService)
@@ -83,7 +77,7 @@ function resolveAll(sites: readonly Site[], world: SiteInputs): readonly Resolve
       ? { site, place, service, port: null, fault: port, role, tls }
       : { site, place, service, port, fault: null, role, tls };
   });
-}
+});
 
 /** The API's default is an hour, because a push is answered only after a second host has copied the image. */
 export function timeoutMsOf({ site, isApi }: ResolvedSite): number {
@@ -95,10 +89,6 @@ function tlsOf(site: Site, siblings: readonly Site[]): string {
   const whole = siblings.find(({ name }) => !name.includes('/'));
   const named = siblings.map(({ tls }) => tls).find((tls) => tls !== undefined && tls !== 'off');
   return site.tls === undefined && whole?.tls === 'off' ? 'off' : (named ?? 'acme');
-}
-
-function isSet(text: string | undefined): text is string {
-  return text !== undefined;
 }
 
 export function domainKey(name: string): string {
@@ -137,20 +127,14 @@ export function portOfSite(
 }
 
 /** Returns the domains of a site that need a certificate. */
-export function domainsOf({
-  place,
-  site,
-}: Pick<ResolvedSite, 'place' | 'site'>): readonly string[] {
+export function domainsOf({ place, site }: ResolvedSite): readonly string[] {
   return place.kind === 'tcp' ? [] : [place.domain, ...(site.aliases ?? [])];
 }
 
 /** Returns the ports that load balancers listen on for a site. */
-export function listenPorts({
-  place,
-  tls,
-}: Pick<ResolvedSite, 'place' | 'tls'>): readonly number[] {
-  if (place.kind === 'tcp') return [place.port];
-  return tls === 'off' ? [80] : [80, 443];
+export function listenPorts(site: Pick<ResolvedSite, 'place' | 'tls'>): readonly number[] {
+  if (site.place.kind === 'tcp') return [site.place.port];
+  return site.tls === 'off' ? [80] : [80, 443];
 }
 
 /**
