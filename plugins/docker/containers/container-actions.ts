@@ -9,15 +9,14 @@ import { isLeftoverTaskError } from '../engine/errors.ts';
 import type { Exclusive } from '../exclusive/exclusive.ts';
 import type { InPlaceReplacement } from '../rollout/in-place.ts';
 import { joinedIds, listedId } from './joined-containers.ts';
-import { terminateProcesses } from './orphaned-processes.ts';
-import { listContainers, nameOf } from '../engine/list-containers.ts';
 import { namesOwner } from '../network/instance-hosts.ts';
 import type { Replacement } from '../rollout/replacement.ts';
 import { cgroupParentOf, createOptions } from './spec.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
 import { assertSecretValues } from './secret-values.ts';
 import { problemOf } from '../../../crdt/facts/instance-reason.ts';
-import { callContainer } from '../engine/calls.ts';
+import { callContainer, listContainers, nameOf } from '../engine/calls.ts';
+import { terminateProcesses } from '../exclusive/gate-processes.ts';
 
 interface Parts extends ReconcilerParts {
   readonly replacement: Replacement;

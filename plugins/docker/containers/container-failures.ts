@@ -4,10 +4,10 @@ import { type Foreign, type Stray, type Observed, type Wanted, indexByName } fro
 import { permanentCodes, reasonOf, conflict, failureReason } from '../engine/errors.ts';
 import { label } from '../labels.ts';
 import { unmanagedContainerError } from './lifecycle.ts';
-import { nameOf } from '../engine/list-containers.ts';
 import type { Batch } from './tasks.ts';
 import { unpublished } from '../network/published.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
+import { nameOf } from '../engine/calls.ts';
 
 type Parts = Pick<ReconcilerParts, 'context' | 'network' | 'hosts' | 'situations'>;
 

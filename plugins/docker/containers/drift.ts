@@ -13,10 +13,9 @@ import type { Observed } from './diff.ts';
 import type { EngineEvent } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { label, addressIn } from '../labels.ts';
-import { nameOf } from '../engine/list-containers.ts';
 import type { SharedNetwork } from './namespaces.ts';
 import { resourceLimits } from './spec.ts';
-import { inspectContainer } from '../engine/calls.ts';
+import { inspectContainer, nameOf } from '../engine/calls.ts';
 import { needsRestart } from './container-failures.ts';
 import type { BaseParts } from '../parts.ts';
 

@@ -10,7 +10,6 @@ import { parseStartFailure } from '../status/exit-reasons.ts';
 import { isAddressTaken, isMissing, reasonOf, takenPortIn, statusIn } from '../engine/errors.ts';
 import { explainMissing, missingResourceError, missingDevice } from './host-resources.ts';
 import { isOurs, label } from '../labels.ts';
-import { nameOf, toObserved } from '../engine/list-containers.ts';
 import { replacementRoleOf } from '../network/address-keys.ts';
 import { fixedPortsOf } from '../network/published.ts';
 import { Limiter } from '../queues.ts';
@@ -19,6 +18,8 @@ import {
   inspectExisting,
   removeContainer,
   callContainer,
+  nameOf,
+  toObserved,
 } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
 import { withSecretValues } from './secret-values.ts';

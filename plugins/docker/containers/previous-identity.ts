@@ -18,10 +18,10 @@ import { isInContainer } from '../../shared/container.ts';
 import type { Engine } from '../engine/engine.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { type Self, isOurs, isOwnName, label, type Labels } from '../labels.ts';
-import { killGate } from './orphaned-processes.ts';
 import { Limiter } from '../queues.ts';
 import { queryContainers, removeContainer, callContainer } from '../engine/calls.ts';
 import { listNetworks, removeNetwork } from '../network/bridges.ts';
+import { killGate } from '../exclusive/gate-processes.ts';
 
 const endsMax = 16;
 /** The longest grace period that a process gets before it is killed. */

@@ -3,8 +3,8 @@ import { stopStages } from '../../../crdt/containers/stop-order.ts';
 import type { DesiredInstance } from '../../api.ts';
 import { type Action, type Observed, isActive, writesToSame } from './diff.ts';
 import type { Engine } from '../engine/engine.ts';
-import { listContainers, nameOf } from '../engine/list-containers.ts';
 import { conflict } from '../engine/errors.ts';
+import { listContainers, nameOf } from '../engine/calls.ts';
 
 /** Returns the actions that stop a container while a container that depends on it still has to stop. */
 export function prematureStops(actions: readonly Action[]): ReadonlySet<Action> {

@@ -4,14 +4,13 @@
  */
 import { stopStages } from '../../../crdt/containers/stop-order.ts';
 import { type Observed, isActive } from '../containers/diff.ts';
-import { inspectContainer } from '../engine/calls.ts';
+import { inspectContainer, listContainers } from '../engine/calls.ts';
 import { isUnreachable, reasonOf, unreachable } from '../engine/errors.ts';
 import { terminateGate } from './gate-processes.ts';
 import { isOurs, label } from '../labels.ts';
 import { type Known, instancesOf } from './lease-readiness.ts';
 import type { Restarts } from './restarts.ts';
 import type { Tasks } from '../containers/tasks.ts';
-import { listContainers } from '../engine/list-containers.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 
 interface Parts extends Omit<ReconcilerParts, 'seen'>, Pick<Known, 'view' | 'seen'> {

@@ -4,11 +4,9 @@ import { PluginError } from '../../api.ts';
 import type { ContainerRuntime, ExecSession, LogOptions } from '../../container-runtime.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, unlessMissing } from '../engine/errors.ts';
-import type { LogPiece } from './output-lines.ts';
-import { separateRuns } from './run-ends.ts';
-import { sendSignal } from '../exclusive/gate-processes.ts';
+import { type LogPiece, separateRuns } from './output-lines.ts';
+import { sendSignal, cgroupsOf } from '../exclusive/gate-processes.ts';
 import type { Exec } from 'dockerode';
-import { cgroupsOf } from '../containers/orphaned-processes.ts';
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 

@@ -4,8 +4,8 @@
  * next. The engine stores the addresses with the containers, so no file is needed.
  */
 import type { Observed } from '../containers/diff.ts';
-import { nameOf } from '../engine/list-containers.ts';
 import { formatAddress, overlaps, parseAddress, type Subnet } from './subnets.ts';
+import { nameOf } from '../engine/calls.ts';
 
 export class StaticAddresses {
   /** For each network, the name of the container that has or last had each address. */

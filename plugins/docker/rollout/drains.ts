@@ -7,9 +7,9 @@ import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Observed } from '../containers/diff.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { label } from '../labels.ts';
-import { nameOf } from '../engine/list-containers.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
 import type { DesiredView } from '../../api.ts';
+import { nameOf } from '../engine/calls.ts';
 
 const leastMs = 2_000;
 const rulesMsMax = 60_000;

@@ -10,11 +10,11 @@ import { PluginError, type DesiredInstance } from '../../api.ts';
 import type { Observed } from '../containers/diff.ts';
 import { reasonOf, unlessMissing } from '../engine/errors.ts';
 import { isOurs, label, addressIn } from '../labels.ts';
-import { listContainers, nameOf } from '../engine/list-containers.ts';
 import { nextNameOf, oldNameOf, roleOf, servingNameOf } from '../network/address-keys.ts';
 import { portsOf } from './container-readiness.ts';
 import { runTrial, type Outcome } from './trial.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import { listContainers, nameOf } from '../engine/calls.ts';
 
 const stateMessages = {
   starting: 'is starting its new container',

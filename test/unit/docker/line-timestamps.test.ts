@@ -1,8 +1,7 @@
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
 import { oneTimestampPerLine } from '../../../plugins/docker/logs/line-timestamps.ts';
-import type { LogPiece } from '../../../plugins/docker/logs/output-lines.ts';
-import { separateRuns } from '../../../plugins/docker/logs/run-ends.ts';
+import { type LogPiece, separateRuns } from '../../../plugins/docker/logs/output-lines.ts';
 
 const first = '2026-01-02T03:04:05.000000001Z ';
 const second = '2026-01-02T03:04:05.000000002Z ';

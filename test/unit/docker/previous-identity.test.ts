@@ -13,13 +13,13 @@ import type { ItemFailure, PluginContext } from '../../../plugins/api.ts';
 import type { Engine } from '../../../plugins/docker/engine/engine.ts';
 import { PreviousIdentity } from '../../../plugins/docker/containers/previous-identity.ts';
 import { containerNameOf, label, type Self } from '../../../plugins/docker/labels.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 import {
   terminateProcesses,
   gatesOf,
   processesOf,
-} from '../../../plugins/docker/containers/orphaned-processes.ts';
-import { Timers } from '../../../plugins/timers.ts';
-import { systemClock } from '../../../daemon/clock.ts';
+} from '../../../plugins/docker/exclusive/gate-processes.ts';
 
 const memberOf = (cluster: string, host: string): Self => ({
   clusterId: cluster.repeat(32) as ClusterId,
