@@ -20,8 +20,8 @@ export async function describeActive(
 ): Promise<Listed> {
   const { machine, state, table } = parts;
   const sshPorts = await orNone(parts, sshPortsOf(machine));
-  const around = active?.around ?? { ...parts.lookout.known(desired), sshPorts };
-  const policy = active?.policy ?? policyOf(desired, around);
+  const local = active?.local ?? { ...parts.inspector.known(desired), sshPorts };
+  const policy = active?.policy ?? policyOf(desired, local);
   const isTried = active?.trial != null && active.trial.leftMs() > 0;
   const found: ReportInput = {
     desired: active?.desired ?? desired,
@@ -30,8 +30,8 @@ export async function describeActive(
       ...policy,
       neverClosed: [...new Set([...policy.neverClosed, ...(active?.kept == null ? sshPorts : [])])],
     },
-    around: { ...around, sshPorts: [...around.sshPorts, ...sshPorts] },
-    wall: (isTried ? active.trial?.wall : active?.kept) ?? null,
+    local: { ...local, sshPorts: [...local.sshPorts, ...sshPorts] },
+    allowlist: (isTried ? active.trial?.allowlist : active?.kept) ?? null,
     isClosing: active !== null,
     taken: state.now.taken ?? [],
     listeners: await orNone(parts, listenersOf(machine)),
@@ -49,15 +49,25 @@ export async function describeActive(
 export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;
   const sshPorts = await orNone(parts, sshPortsOf(machine));
-  const around = { ...parts.lookout.known(desired), sshPorts };
-  const policy = policyOf(desired, around);
+  const local = { ...parts.inspector.known(desired), sshPorts };
+  const policy = policyOf(desired, local);
   const listeners = await listenersOf(machine);
   const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
-  const wall = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
+  const allowlist = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
   const isClosing = desired.policy !== 'off';
   const { opened } = state.now;
-  const found = { desired, policy, around, wall, isClosing, taken, listeners, opened, counts: {} };
-  const admits = filterOf(policy, wall, around.interfaces);
+  const found = {
+    desired,
+    policy,
+    local,
+    allowlist,
+    isClosing,
+    taken,
+    listeners,
+    opened,
+    counts: {},
+  };
+  const admits = filterOf(policy, allowlist, local.interfaces);
   const seen = isClosing ? await connectionsOf(machine, null) : [];
   const blocked = seen.filter((one) => !admits(one));
   return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };

@@ -58,7 +58,7 @@ export class HostInspector {
   }
 
   /** Forces the SSH ports to be detected again on the next check. */
-  doubt(): void {
+  forgetSshPorts(): void {
     this.#ssh = { mark: '', markedMs: -Infinity, askedMs: -Infinity };
   }
 

@@ -30,16 +30,16 @@ export function blocksMore(
 /** `tried` applies instead of `kept` until the elements of the `trial` set time out. */
 export function outgoingChains(
   exceptions: readonly Destination[],
-  around: HostState,
+  local: HostState,
   kept: OutgoingLimits | undefined,
   tried?: OutgoingLimits,
 ): Readonly<Record<string, readonly string[]>> {
   if (kept === undefined && tried === undefined) return {};
   const members = [
-    ...Object.values(around.memberAddresses).flat(),
-    ...(around.clusterAddresses ?? []),
+    ...Object.values(local.memberAddresses).flat(),
+    ...(local.clusterAddresses ?? []),
   ];
-  const attached = around.interfaces
+  const attached = local.interfaces
     .filter(({ name }) => !isContainerBridge(name))
     .flatMap(({ addresses }) => addresses);
   const base = (hook: string): string[] => [
@@ -67,7 +67,7 @@ export function outgoingChains(
       ...exceptions.filter(({ isShared }) => isShared === true).flatMap(exceptionRules),
       // Service names and published ports lead to containers. Queries to former DNS servers are translated too, but leave.
       'ct status dnat meta l4proto { tcp, udp } th dport != 53 accept',
-      ...strangeBridgesOf(around).map((name) => `oifname "${name}" goto out_external`),
+      ...strangeBridgesOf(local).map((name) => `oifname "${name}" goto out_external`),
       ...['tr-*', 'br-*', 'docker0', 'trellis-*'].map((name) => `oifname "${name}" accept`),
       'goto out_external',
     ],

@@ -60,7 +60,7 @@ export function firewallPlugin(
         machine,
         state,
         table: new KernelTable(context, machine),
-        lookout: new HostInspector(context, machine, ports, state),
+        inspector: new HostInspector(context, machine, ports, state),
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
@@ -104,7 +104,7 @@ export class RunningFirewall implements RunningPlugin {
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
         return { changes: [], failures: unprivilegedFailures(view.firewall) };
-      if (view.firewall !== undefined) this.#mark = this.#parts.lookout.mark(view.firewall);
+      if (view.firewall !== undefined) this.#mark = this.#parts.inspector.mark(view.firewall);
       const step = async (item: keyof typeof consequences, work: Promise<readonly string[]>) => {
         try {
           outcome.changes.push(...(await work));
@@ -231,13 +231,13 @@ export class RunningFirewall implements RunningPlugin {
   }
 
   #tick(): void {
-    const { context, lookout, trials, witness } = this.#parts;
+    const { context, inspector, trials, witness } = this.#parts;
     witness.answer();
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
       context.requestReconcile('trying again to load the firewall rules');
     if (this.#desired === undefined || this.#reconciler.activeRules === null) return;
-    const mark = lookout.mark(this.#desired);
+    const mark = inspector.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
       context.requestReconcile(
         'cluster members or containers changed, or new firewall rules are waiting for confirmation',
@@ -289,9 +289,9 @@ export class RunningFirewall implements RunningPlugin {
    * confirmed automatically once another host connects are not reported.
    */
   #trialFailures(): readonly ItemFailure[] {
-    const { running, hasLapsed, doubt } = this.#parts.trials;
+    const { running, hasLapsed, risk } = this.#parts.trials;
     if (hasLapsed) {
-      const why = doubt === null ? '' : `: ${doubt.reason}`;
+      const why = risk === null ? '' : `: ${risk.reason}`;
       const remedy = blocksMore(this.#desired?.outgoing?.limits, this.#parts.state.now.outgoing)
         ? 'allow the networks that this host needs with `trellis env set outgoing.allow`'
         : 'allow the port with `trellis firewall allow PORT`';
@@ -299,9 +299,9 @@ export class RunningFirewall implements RunningPlugin {
       const reason = `new firewall rules were reverted because they were not confirmed${why}`;
       return [conflict('firewall-trial', reason, todo)];
     }
-    if (running === null || doubt?.mayPass !== false) return [];
+    if (running === null || risk?.mayPass !== false) return [];
     const todo = 'log in again, and run `trellis firewall keep` in the new session';
-    const reason = `new firewall rules will be reverted unless they are confirmed: ${doubt.reason}`;
+    const reason = `new firewall rules will be reverted unless they are confirmed: ${risk.reason}`;
     return [conflict('firewall-trial', reason, todo)];
   }
 

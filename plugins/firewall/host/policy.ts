@@ -113,41 +113,37 @@ export function ownAddresses(interfaces: readonly Interface[]): ReadonlySet<stri
   );
 }
 
-export function strangeBridgesOf(around: HostState): readonly string[] {
-  return around.interfaces
+export function strangeBridgesOf(local: HostState): readonly string[] {
+  return local.interfaces
     .map(({ name }) => name.split(':')[0] ?? name)
     .filter((name) => /^(br|tr)-/.test(name) && !isContainerBridge(name))
     .filter((name) => interfaceName.test(name))
     .toSorted();
 }
 
-export function policyOf(desired: DesiredFirewall, around: HostState): Policy {
-  const rules = rulesOf(desired, ownAddresses(around.interfaces));
+export function policyOf(desired: DesiredFirewall, local: HostState): Policy {
+  const rules = rulesOf(desired, ownAddresses(local.interfaces));
   const claimed = new Set(rules.filter((one) => one.protocol === 'tcp').map(({ port }) => port));
-  const usual = [...usualPorts, ...(around.sshPorts.length === 0 ? [usualSshPort] : [])];
-  const open = [
-    ...around.ownPorts,
-    ...around.sshPorts,
-    ...usual.filter((one) => !claimed.has(one)),
-  ];
-  const bridge = isContainerBridge(around.bridge) ? around.bridge : 'docker0';
+  const usual = [...usualPorts, ...(local.sshPorts.length === 0 ? [usualSshPort] : [])];
+  const open = [...local.ownPorts, ...local.sshPorts, ...usual.filter((one) => !claimed.has(one))];
+  const bridge = isContainerBridge(local.bridge) ? local.bridge : 'docker0';
   return {
     neverClosed: [...new Set(open.filter(isPort))].toSorted((a, b) => a - b),
     bridge,
-    bridges: [bridge, ...(around.sharedBridges ?? []).filter(isContainerBridge).toSorted()],
-    strangeBridges: strangeBridgesOf(around),
+    bridges: [bridge, ...(local.sharedBridges ?? []).filter(isContainerBridge).toSorted()],
+    strangeBridges: strangeBridgesOf(local),
     serviceAddresses: ipv4Of(desired.serviceAddresses),
     // A member must not be able to allow a whole network by reporting it as its address.
     groups: desired.groups.map((hosts) =>
       distinctNetworks(
         hosts
-          .flatMap((host) => around.memberAddresses[host] ?? [])
+          .flatMap((host) => local.memberAddresses[host] ?? [])
           .filter((one) => !one.includes('/')),
       ),
     ),
     rules,
     tunnel: desired.tunnel,
-    ...(desired.inside === undefined ? { callees: null } : calleesOf(desired.inside, around)),
+    ...(desired.inside === undefined ? { callees: null } : calleesOf(desired.inside, local)),
   };
 }
 
@@ -187,9 +183,9 @@ export function ruleKey({ protocol, port, at }: Pick<Rule, 'protocol' | 'port' |
 
 function calleesOf(
   { instances, callees, otherPorts = {} }: DesiredInside,
-  around: HostState,
+  local: HostState,
 ): Pick<Policy, 'callees' | 'otherPorts'> {
-  const byService = Map.groupBy(around.containers, ({ instance }) =>
+  const byService = Map.groupBy(local.containers, ({ instance }) =>
     Object.hasOwn(instances, instance) ? instances[instance] : undefined,
   );
   const addressesOf = (service: string): readonly string[] =>

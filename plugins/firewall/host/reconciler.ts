@@ -26,7 +26,7 @@ export interface Parts {
   readonly machine: Machine;
   readonly state: StateFile<State>;
   readonly table: KernelTable;
-  readonly lookout: HostInspector;
+  readonly inspector: HostInspector;
   readonly trials: Trials;
   readonly witness: Witness;
 }
@@ -34,7 +34,7 @@ export interface Parts {
 export interface ActiveRules {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
-  readonly around: HostState;
+  readonly local: HostState;
   readonly kept: Allowlist;
   readonly trial: Trial | null;
 }
@@ -44,7 +44,7 @@ export class FirewallReconciler {
   /** The active rules, or null if this daemon has not loaded a table. */
   activeRules: ActiveRules | null = null;
   /** Fingerprints of `activeRules`, used to detect cheaply that nothing has changed. */
-  #keys = { world: '', walls: '' };
+  #keys = { inputs: '', limits: '' };
   /** True if a table may exist in the kernel, possibly left by an earlier daemon. */
   #mayHaveTable: boolean;
   /** The ports whose existing connections still have to be checked against the new rules, or null for all ports. */
@@ -66,14 +66,14 @@ export class FirewallReconciler {
    * the previous rules stay active.
    */
   async keep(desired: DesiredFirewall | undefined): Promise<readonly string[]> {
-    const { lookout, trials, witness, state } = this.#parts;
+    const { inspector, trials, witness, state } = this.#parts;
     if (desired === undefined || desired.policy === 'off') return this.remove();
     const isClosed = desired.policy === 'closed';
-    if (isClosed && state.now.taken === null) lookout.doubt();
-    const around = await lookout.look(desired);
-    const world = JSON.stringify([desired, around]);
-    const known = world === this.#keys.world ? this.activeRules?.policy : undefined;
-    const policy = known ?? policyOf(desired, around);
+    if (isClosed && state.now.taken === null) inspector.forgetSshPorts();
+    const local = await inspector.look(desired);
+    const inputs = JSON.stringify([desired, local]);
+    const known = inputs === this.#keys.inputs ? this.activeRules?.policy : undefined;
+    const policy = known ?? policyOf(desired, local);
     if (!isClosed && !closesAnything(policy) && desired.outgoing === undefined)
       return this.remove();
     if (!isClosed) await state.save({ taken: null });
@@ -85,16 +85,15 @@ export class FirewallReconciler {
       isClosed ? buildAllowlist(state.now.taken ?? [], desired.hostPorts) : null,
       desired.outgoing?.limits,
     );
-    const wanted = { desired, policy, around };
-    const changes = await this.#load(wanted, world);
+    const wanted = { desired, policy, local };
+    const changes = await this.#load(wanted, inputs);
     const trial = trials.running;
     witness.ask(trial?.id ?? null);
     if (trial === null) return changes;
-    if (trials.doubt?.mayPass !== false)
-      trials.doubt = await this.#lockoutRisk(trial, policy, around);
-    if (trials.doubt !== null || !(await trials.confirm())) return changes;
+    if (trials.risk?.mayPass !== false) trials.risk = await this.#lockoutRisk(trial, policy, local);
+    if (trials.risk !== null || !(await trials.confirm())) return changes;
     witness.ask(null);
-    return [...changes, ...(await this.#load(wanted, world))];
+    return [...changes, ...(await this.#load(wanted, inputs))];
   }
 
   async remove(): Promise<readonly string[]> {
@@ -115,8 +114,8 @@ export class FirewallReconciler {
   async sweep(): Promise<readonly string[]> {
     const { machine, context } = this.#parts;
     if (this.activeRules === null || this.#unswept?.length === 0) return [];
-    const { policy, kept, around } = this.activeRules;
-    const admits = filterOf(policy, kept, around.interfaces);
+    const { policy, kept, local } = this.activeRules;
+    const admits = filterOf(policy, kept, local.interfaces);
     const all = await connectionsOf(machine, this.#unswept);
     const forbidden = all.filter((one) => one.isOpen && !admits(one));
     for (const one of forbidden.slice(0, closedMax)) await closeConnection(machine, one);
@@ -129,18 +128,18 @@ export class FirewallReconciler {
 
   async #load(
     wanted: Omit<ActiveRules, 'kept' | 'trial'>,
-    world: string,
+    inputs: string,
   ): Promise<readonly string[]> {
-    const { policy, desired, around } = wanted;
+    const { policy, desired, local } = wanted;
     const { table, trials, state } = this.#parts;
     const [{ kept, outgoing }, trial, before] = [state.now, trials.running, this.activeRules];
-    const walls = JSON.stringify([kept, outgoing, trial?.id]);
-    const isSame = world === this.#keys.world && walls === this.#keys.walls;
+    const limits = JSON.stringify([kept, outgoing, trial?.id]);
+    const isSame = inputs === this.#keys.inputs && limits === this.#keys.limits;
     if (before !== null && isSame && table.isTrusted) return [];
     const exceptions = desired.outgoing?.exceptions ?? [];
     const tableWith = (tried: Trial | null): Table => {
-      const chains = outgoingChains(exceptions, around, outgoing, tried?.outgoing);
-      return tableOf(policy, kept, tried?.wall, chains);
+      const chains = outgoingChains(exceptions, local, outgoing, tried?.outgoing);
+      return tableOf(policy, kept, tried?.allowlist, chains);
     };
     const atBoot = tableWith(null);
     const now = trial === null ? atBoot : tableWith(trial);
@@ -151,7 +150,7 @@ export class FirewallReconciler {
       throw error;
     });
     this.activeRules = { ...wanted, kept, trial };
-    this.#keys = { world, walls };
+    this.#keys = { inputs, limits };
     if (loaded === 'same') return [];
     this.#sweeps = 0;
     const isAll =
@@ -183,18 +182,18 @@ export class FirewallReconciler {
   async isEverySessionCut(): Promise<boolean> {
     const { machine, trials, context } = this.#parts;
     if (this.activeRules === null || trials.running === null) return false;
-    const { policy, around } = this.activeRules;
-    const admits = filterOf(policy, trials.running.wall, around.interfaces);
+    const { policy, local } = this.activeRules;
+    const admits = filterOf(policy, trials.running.allowlist, local.interfaces);
     const all = await connectionsOf(machine, null).catch((error: unknown) => {
       context.log.debug('firewall.unseen', { error: reasonOf(error) });
       return [];
     });
-    const sessions = all.filter(({ isOpen }) => isOpen).filter(isSshOf(around));
+    const sessions = all.filter(({ isOpen }) => isOpen).filter(isSshOf(local));
     return sessions.length > 0 && !sessions.some(admits);
   }
 
   /** Returns why the new, unconfirmed allowlist might lock someone out, or null if no risk is detected. */
-  async #lockoutRisk(trial: Trial, policy: Policy, around: HostState): Promise<LockoutRisk | null> {
+  async #lockoutRisk(trial: Trial, policy: Policy, local: HostState): Promise<LockoutRisk | null> {
     const { machine, witness, state, trials } = this.#parts;
     const unreached = {
       reason: 'no other cluster member has opened a new connection to this host',
@@ -203,21 +202,21 @@ export class FirewallReconciler {
     const isReached = witness.isReached(trial.id);
     // Do not list the connections every second. List them only when the new rules are first loaded, and again right
     // before they are confirmed.
-    if (!isReached && trials.doubt !== null) return unreached;
+    if (!isReached && trials.risk !== null) return unreached;
     let open: readonly Connection[];
     try {
       open = (await connectionsOf(machine, null)).filter(({ isOpen }) => isOpen);
     } catch (error) {
       return { reason: `cannot check SSH sessions: ${reasonOf(error)}`, mayPass: false };
     }
-    const before = filterOf(policy, state.now.kept, around.interfaces);
-    const after = filterOf(policy, trial.wall, around.interfaces);
+    const before = filterOf(policy, state.now.kept, local.interfaces);
+    const after = filterOf(policy, trial.allowlist, local.interfaces);
     const cut = open.filter((one) => before(one) && !after(one));
     // Close the UDP flows that the new rules forbid now, because they may be VPN tunnels. Otherwise an operator could
     // log in through one, confirm the rules, and be locked out as a result.
     const tunnels = cut.filter(({ protocol }) => protocol === 'udp').slice(0, closedMax);
     for (const one of tunnels) await closeConnection(machine, one);
-    const isSsh = isSshOf(around);
+    const isSsh = isSshOf(local);
     const [session, tunnel] = [cut.find(isSsh), open.some(isSsh) ? tunnels[0] : undefined];
     if (session !== undefined)
       return {
@@ -229,7 +228,7 @@ export class FirewallReconciler {
         reason: `${tunnel.source} uses port ${tunnel.port}/udp, which would be closed and may carry an SSH session`,
         mayPass: false,
       };
-    const vpn = around.interfaces.find(({ name }) => vpnInterface.test(name));
+    const vpn = local.interfaces.find(({ name }) => vpnInterface.test(name));
     const isCutOff =
       trial.outgoing?.deny.includes('all') === true &&
       blocksMore(trial.outgoing, state.now.outgoing);

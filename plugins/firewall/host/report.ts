@@ -16,9 +16,9 @@ import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 export interface ReportInput {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
-  readonly around: HostState;
+  readonly local: HostState;
   /** The allowlist that is currently active. */
-  readonly wall: Allowlist;
+  readonly allowlist: Allowlist;
   /** False if no table is loaded, so that all ports are open to everyone. */
   readonly isClosing: boolean;
   readonly taken: readonly Listener[];
@@ -40,12 +40,12 @@ export function rowsOf(found: ReportInput): readonly FirewallRow[] {
   return [
     ...neverClosedRows(found),
     ...found.policy.rules.filter(isListed).map((rule) => counted(ruleRow(rule, found))),
-    ...(found.wall ?? []).map((entry) => counted(allowlistRow(entry, found))),
+    ...(found.allowlist ?? []).map((entry) => counted(allowlistRow(entry, found))),
     ...listenerRows(found).map(counted),
   ].toSorted((a, b) => Number.parseInt(a.port) - Number.parseInt(b.port));
 }
 
-function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[] {
+function neverClosedRows({ policy, local }: ReportInput): readonly FirewallRow[] {
   const row = (port: string, owner: string): FirewallRow => ({
     kind: 'never-closed',
     port,
@@ -54,7 +54,7 @@ function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[
   });
   return [
     ...policy.neverClosed.map((port) =>
-      row(`${port}/tcp`, around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'),
+      row(`${port}/tcp`, local.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'),
     ),
     ...(policy.tunnel === undefined ? [] : [row(`${tunnelPort}/udp`, 'Trellis')]),
   ];
@@ -98,14 +98,19 @@ function allowlistRow(entry: AllowlistEntry, { desired, taken, policy }: ReportI
   return declared.from === false ? { ...row, askedBy: `${row.askedBy}, not confirmed yet` } : row;
 }
 
-function listenerRows({ listeners, policy, wall, desired }: ReportInput): readonly FirewallRow[] {
+function listenerRows({
+  listeners,
+  policy,
+  allowlist,
+  desired,
+}: ReportInput): readonly FirewallRow[] {
   return unmanagedListeners(listeners, policy)
-    .filter((one) => !(wall ?? []).some((entry) => hasPort(entry, one)))
+    .filter((one) => !(allowlist ?? []).some((entry) => hasPort(entry, one)))
     .map((one) => {
       const port = portRangeText(rangeOf(one));
       const declared = desired.hostPorts.find((word) => portRangeText(word) === port);
       const askedBy = `not managed by Trellis: ${programOf(one)}`;
-      if (wall === null)
+      if (allowlist === null)
         return { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` };
       const why = declared?.askedBy ?? 'not allowed';
       return { kind: 'closed', port, from: [], askedBy: `${askedBy}, ${why}` };
@@ -165,7 +170,7 @@ function latestOf(all: readonly Counted[]): string | undefined {
  * filtered out, because the kernel still remembers them.
  */
 export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
-  const admits = filterOf(found.policy, found.wall, found.around.interfaces);
+  const admits = filterOf(found.policy, found.allowlist, found.local.interfaces);
   const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
     const [source = '', destination = ''] = addresses;
     const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
@@ -177,15 +182,15 @@ export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
 
 /** Groups blocked connections by their source and destination. */
 export function refusedRows(
-  { desired, policy, around }: ReportInput,
+  { desired, policy, local }: ReportInput,
   all: readonly (Attempt & { readonly tries?: number })[],
 ): readonly RefusedRow[] {
   const rows = new Map<string, RefusedRow>();
   for (const { protocol, port: number, source, destination, tries } of all) {
     const port = `${number}/${protocol}`;
-    const instance = around.containers.find(({ address }) => address === source)?.instance;
+    const instance = local.containers.find(({ address }) => address === source)?.instance;
     const member = desired.members.find(({ host }) =>
-      around.memberAddresses[host]?.includes(source),
+      local.memberAddresses[host]?.includes(source),
     );
     const from = desired.inside?.instances[instance ?? ''] ?? member?.name ?? source;
     const isMeant = (one: Callee): boolean =>

@@ -276,8 +276,8 @@ function insideRules(
   ];
 }
 
-function allowlistRules(wall: Allowlist): string[] {
-  return wall === null ? ['accept'] : [...wall.flatMap(allowlistEntryRules), 'goto shut'];
+function allowlistRules(allowlist: Allowlist): string[] {
+  return allowlist === null ? ['accept'] : [...allowlist.flatMap(allowlistEntryRules), 'goto shut'];
 }
 
 function allowlistEntryRules({ protocol, first, last, from }: AllowlistEntry): string[] {

@@ -14,7 +14,7 @@ import type { State } from './files.ts';
 
 export interface Trial {
   readonly id: string;
-  readonly wall: Allowlist;
+  readonly allowlist: Allowlist;
   readonly outgoing: OutgoingLimits | undefined;
   leftMs(): number;
 }
@@ -37,9 +37,9 @@ export class Trials {
   readonly #state: StateFile<State>;
   readonly #trialMs: number;
   #trial: Trial | null = null;
-  #lapsed: { readonly wall: string; readonly atMs: number } | null = null;
+  #lapsed: { readonly allowlist: string; readonly atMs: number } | null = null;
   /** Why the current or most recently reverted new rules might lock someone out, or null if no risk is known yet. */
-  doubt: LockoutRisk | null = null;
+  risk: LockoutRisk | null = null;
 
   constructor(clock: PluginContext['clock'], state: StateFile<State>, trialMs: number) {
     this.#clock = clock;
@@ -56,28 +56,28 @@ export class Trials {
     return this.#lapsed !== null;
   }
 
-  async want(wall: Allowlist, outgoing?: OutgoingLimits): Promise<void> {
-    const closesMore = wall !== null && isNarrower(wall, this.#state.now.kept);
+  async want(allowlist: Allowlist, outgoing?: OutgoingLimits): Promise<void> {
+    const closesMore = allowlist !== null && isNarrower(allowlist, this.#state.now.kept);
     const deniesMore = blocksMore(outgoing, this.#state.now.outgoing);
     await this.#state.save({
-      ...(!closesMore && { kept: wall }),
+      ...(!closesMore && { kept: allowlist }),
       ...(!deniesMore && { outgoing }),
     });
     if (!closesMore && !deniesMore) {
-      this.#trial = this.#lapsed = this.doubt = null;
+      this.#trial = this.#lapsed = this.risk = null;
       return;
     }
-    const [text, nowMs] = [JSON.stringify([wall, outgoing]), this.#clock.monotonicMs()];
-    if (JSON.stringify([this.#trial?.wall, this.#trial?.outgoing]) === text) {
+    const [text, nowMs] = [JSON.stringify([allowlist, outgoing]), this.#clock.monotonicMs()];
+    if (JSON.stringify([this.#trial?.allowlist, this.#trial?.outgoing]) === text) {
       if (this.#trial?.leftMs() !== 0) return;
       this.#trial = null;
-      this.#lapsed = { wall: text, atMs: nowMs };
+      this.#lapsed = { allowlist: text, atMs: nowMs };
     }
     const isDue = nowMs - (this.#lapsed?.atMs ?? 0) > this.#trialMs * repeatFactor;
-    if (this.#lapsed?.wall === text && !(isDue && this.doubt?.mayPass !== false)) return;
+    if (this.#lapsed?.allowlist === text && !(isDue && this.risk?.mayPass !== false)) return;
     const leftMs = (): number => Math.max(0, nowMs + this.#trialMs - this.#clock.monotonicMs());
-    this.#trial = { id: randomBytes(8).toString('hex'), wall, outgoing, leftMs };
-    this.#lapsed = this.doubt = null;
+    this.#trial = { id: randomBytes(8).toString('hex'), allowlist, outgoing, leftMs };
+    this.#lapsed = this.risk = null;
   }
 
   /**
@@ -86,8 +86,8 @@ export class Trials {
    */
   async confirm(): Promise<boolean> {
     if (this.#trial === null || this.#trial.leftMs() === 0) return false;
-    await this.#state.save({ kept: this.#trial.wall, outgoing: this.#trial.outgoing });
-    this.#trial = this.doubt = null;
+    await this.#state.save({ kept: this.#trial.allowlist, outgoing: this.#trial.outgoing });
+    this.#trial = this.risk = null;
     return true;
   }
 

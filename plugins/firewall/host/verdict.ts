@@ -23,7 +23,7 @@ export type ConnectionFilter = (attempt: Attempt) => boolean;
  */
 export function filterOf(
   policy: Policy,
-  wall: Allowlist,
+  allowlist: Allowlist,
   interfaces: readonly Interface[],
 ): ConnectionFilter {
   const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
@@ -38,7 +38,7 @@ export function filterOf(
   const isContainer = networksOf(isContainerBridge);
   const isOurContainer = networksOf((name) => policy.bridges.includes(name));
   const serviceAddresses = new Set(policy.serviceAddresses);
-  const [inside, outside] = [containerFilter(policy, own), portFilter(policy, wall)];
+  const [inside, outside] = [containerFilter(policy, own), portFilter(policy, allowlist)];
   return (attempt) => {
     const { source, destination } = attempt;
     if (own.has(source) || source.startsWith('127.') || source === '::1') return true;
@@ -67,10 +67,16 @@ function containerFilter(
   };
 }
 
-function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): ConnectionFilter {
+function portFilter(
+  { neverClosed, rules, groups }: Policy,
+  allowlist: Allowlist,
+): ConnectionFilter {
   const byKey = new Map(rules.map((rule) => [ruleKey(rule), rule]));
   const inGroup = groups.map(matcherOf);
-  const doors = wall?.map((door) => ({ ...door, has: door.from && matcherOf(door.from) }));
+  const entries = allowlist?.map((entry) => ({
+    ...entry,
+    has: entry.from && matcherOf(entry.from),
+  }));
   const admits = ({ from }: Rule, source: string): boolean =>
     from === null || inGroup[from.group]?.(source) === true || matcherOf(from.networks)(source);
   return ({ protocol, source, destination, port }) => {
@@ -79,9 +85,9 @@ function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): Co
       byKey.get(ruleKey({ protocol, port, at: destination })) ??
       byKey.get(ruleKey({ protocol, port, at: null }));
     if (rule !== undefined) return admits(rule, source);
-    if (doors === undefined || (protocol === 'udp' && openUdpPorts.includes(port))) return true;
-    return doors.some(
-      (door) => hasPort(door, { protocol, port }) && (door.has === null || door.has(source)),
+    if (entries === undefined || (protocol === 'udp' && openUdpPorts.includes(port))) return true;
+    return entries.some(
+      (entry) => hasPort(entry, { protocol, port }) && (entry.has === null || entry.has(source)),
     );
   };
 }

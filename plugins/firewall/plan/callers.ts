@@ -57,9 +57,9 @@ function networksOf({ networks = {} }: Service): readonly string[] {
  * Returns a function that lists the hosts that the firewall treats as running a service. Hosts that have an instance
  * are always included, because a host may still be running a service for which it is no longer eligible.
  */
-export function hostsOfServices(world: FirewallInputs): (service: string) => readonly HostId[] {
-  const actual = Map.groupBy(world.instances, ({ serviceName }) => serviceName);
-  const potential = world.settings.hosts === 'potential' ? potentialHosts(world.inputs) : null;
+export function hostsOfServices(input: FirewallInputs): (service: string) => readonly HostId[] {
+  const actual = Map.groupBy(input.instances, ({ serviceName }) => serviceName);
+  const potential = input.settings.hosts === 'potential' ? potentialHosts(input.inputs) : null;
   return (service) => [
     ...(potential?.get(service) ?? []),
     ...(actual.get(service) ?? []).map(({ host }) => host),

@@ -18,7 +18,7 @@ import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 const membersGroup = 0;
 
 export function portRules(
-  world: FirewallInputs,
+  input: FirewallInputs,
   members: readonly HostId[],
 ): Pick<DesiredFirewall, 'rules' | 'groups' | 'tunnel'> {
   const groups = new Map([[members.join(), { place: membersGroup, hosts: members }]]);
@@ -28,28 +28,28 @@ export function portRules(
     groups.set(hosts.join(), group);
     return group.place;
   };
-  const others = othersPorts(world);
+  const others = othersPorts(input);
   const rules = [
-    ...listenerRules(world),
-    ...fixedRules(world, others),
-    ...numberRules(world, others, groupOf),
+    ...listenerRules(input),
+    ...fixedRules(input, others),
+    ...numberRules(input, others, groupOf),
   ];
-  const tunnel = tunnelOf(world, groupOf);
+  const tunnel = tunnelOf(input, groupOf);
   const all = [...groups.values()].map(({ hosts }) => hosts);
   return { rules, ...(tunnel && { tunnel }), groups: all };
 }
 
 function tunnelOf(
-  world: FirewallInputs,
+  input: FirewallInputs,
   groupOf: (hosts: readonly HostId[]) => number,
 ): DesiredFirewall['tunnel'] {
-  const { tunnel, self, settings, otherPorts = [] } = world;
+  const { tunnel, self, settings, otherPorts = [] } = input;
   if (tunnel === undefined) return undefined;
-  const hostsOf = hostsOfServices(world);
+  const hostsOf = hostsOfServices(input);
   const aliases = (['declared', 'closed'].includes(settings.policy) ? otherPorts : [])
     .filter(({ service }) => hostsOf(service).includes(self))
     .map(({ service, address }) => {
-      const callers = callersOf(world.inputs).get(service) ?? [];
+      const callers = callersOf(input.inputs).get(service) ?? [];
       return [aliasOf(tunnel.address, address), groupOf(callers.flatMap(hostsOf))] as const;
     });
   const [link, isRequired] = [tunnelInterfaceOf(self), tunnel.stage === 'on'];
@@ -103,19 +103,19 @@ function listenerRules({ inputs, self, listeners }: FirewallInputs): readonly De
  * Returns the firewall rules for published ports. As in port forwarding, a service on this host takes precedence over a
  * service that publishes the same port on every host.
  */
-function fixedRules(world: FirewallInputs, others: OthersPorts): readonly DesiredRule[] {
+function fixedRules(input: FirewallInputs, others: OthersPorts): readonly DesiredRule[] {
   const here = new Set(
-    world.instances.filter(({ host }) => host === world.self).map(({ serviceName }) => serviceName),
+    input.instances.filter(({ host }) => host === input.self).map(({ serviceName }) => serviceName),
   );
   const rules = { own: [] as DesiredRule[], everywhere: [] as DesiredRule[] };
-  for (const one of numberedPorts(world.inputs)) {
+  for (const one of numberedPorts(input.inputs)) {
     const { service, port, key } = one;
     const isOnHost = service.networkMode === 'host';
     const reach = isOnHost ? undefined : service.publish?.[port.name];
     if (port.host === undefined || reach === 'loopback' || others.hasFixed(one)) continue;
     if (reach === undefined && !here.has(service.name)) continue;
     const isAnywhere = isOnHost || port.expose === 'public';
-    const at = isHostAddress(reach) ? reach : isAnywhere ? undefined : world.advertise;
+    const at = isHostAddress(reach) ? reach : isAnywhere ? undefined : input.advertise;
     const networks = service.allow;
     rules[reach === 'cluster' ? 'everywhere' : 'own'].push({
       kind: 'fixed',
@@ -135,23 +135,23 @@ function portKey({ protocol, port }: Pick<DesiredRule, 'protocol' | 'port'>): st
 }
 
 function numberRules(
-  world: FirewallInputs,
+  input: FirewallInputs,
   others: OthersPorts,
   groupOf: (hosts: readonly HostId[]) => number,
 ): readonly DesiredRule[] {
-  const hostsOf = hostsOfServices(world);
-  const isDeclared = ['declared', 'closed'].includes(world.settings.policy);
-  const declaredFor = isDeclared ? declaredClients(world, hostsOf) : null;
-  return numberedPorts(world.inputs).flatMap((one): DesiredRule[] => {
+  const hostsOf = hostsOfServices(input);
+  const isDeclared = ['declared', 'closed'].includes(input.settings.policy);
+  const declaredFor = isDeclared ? declaredClients(input, hostsOf) : null;
+  return numberedPorts(input.inputs).flatMap((one): DesiredRule[] => {
     if (isChosen(one) || others.hasNumber(one)) return [];
-    if (!hostsOf(one.service.name).includes(world.self)) return [];
+    if (!hostsOf(one.service.name).includes(input.self)) return [];
     const clients = declaredFor?.(one) ?? null;
     return [
       {
         kind: 'number',
         protocol: one.port.protocol,
         port: one.number,
-        at: world.advertise,
+        at: input.advertise,
         from: { group: clients === null ? membersGroup : groupOf(clients.hosts), networks: [] },
         askedBy: `${one.key}${clients === null ? '' : `, ${clients.words}`}`,
       },

@@ -25,8 +25,8 @@ import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { serverPorts } from '../../servers/schema.ts';
 
-export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewall'> {
-  const { self, view, committed, document, hosts, live } = around;
+export function renderFirewall(context: RenderContext): Pick<DesiredView, 'firewall'> {
+  const { self, view, committed, document, hosts, live } = context;
   if ((document.needs ?? firstLevel) < firewallLevel) return {};
   const firewall = firewallOf({
     clusterId: view.clusterId,
@@ -45,32 +45,32 @@ export function renderFirewall(around: RenderContext): Pick<DesiredView, 'firewa
     otherPorts: view.routes.flatMap(({ service, address, otherPorts }) =>
       otherPorts && address ? { service, address } : [],
     ),
-    listeners: around.listeners,
-    facts: (topic) => around.facts(topic),
+    listeners: context.listeners,
+    facts: (topic) => context.facts(topic),
   });
-  const outgoing = outgoingOf(around);
+  const outgoing = outgoingOf(context);
   if (outgoing === undefined) return { firewall };
   // Any operator can turn the firewall off, which must not lift an admin's restrictions.
   const policy = firewall.policy === 'off' ? 'own' : firewall.policy;
   return { firewall: { ...firewall, outgoing, policy } };
 }
 
-export function firewallOf(world: FirewallInputs): DesiredFirewall {
-  const { policy } = world.settings;
-  const members = membersOf(world);
-  const ports = numberedPorts(world.inputs);
-  const own = ports.flatMap(({ service }) => ownAddressOf(world, service.name) ?? []);
-  own.push(...(world.otherPorts ?? []).map(({ address }) => address));
+export function firewallOf(input: FirewallInputs): DesiredFirewall {
+  const { policy } = input.settings;
+  const members = membersOf(input);
+  const ports = numberedPorts(input.inputs);
+  const own = ports.flatMap(({ service }) => ownAddressOf(input, service.name) ?? []);
+  own.push(...(input.otherPorts ?? []).map(({ address }) => address));
   const ids = members.map(({ host }) => host);
   return {
     policy,
-    advertise: world.advertise,
+    advertise: input.advertise,
     members,
-    ...portRules(world, ids),
+    ...portRules(input, ids),
     serviceAddresses:
-      ports.length + own.length === 0 ? [] : [virtualAddressOf(world.clusterId), ...new Set(own)],
-    ...(policy === 'declared' || policy === 'closed' ? { inside: insideOf(world) } : {}),
-    hostPorts: hostPortsOf(world),
+      ports.length + own.length === 0 ? [] : [virtualAddressOf(input.clusterId), ...new Set(own)],
+    ...(policy === 'declared' || policy === 'closed' ? { inside: insideOf(input) } : {}),
+    hostPorts: hostPortsOf(input),
   };
 }
 
@@ -98,15 +98,15 @@ function membersOf({ hosts, facts }: FirewallInputs): readonly FirewallMember[] 
     });
 }
 
-function insideOf(world: FirewallInputs): DesiredInside {
-  const own = world.instances
-    .filter(({ host }) => host === world.self)
+function insideOf(input: FirewallInputs): DesiredInside {
+  const own = input.instances
+    .filter(({ host }) => host === input.self)
     .map(({ serviceName, slot }) => [`${serviceName}-${slot}`, serviceName] as const)
     .toSorted(([a], [b]) => compareText(a, b));
   const here = new Set(own.map(([, service]) => service));
-  const callers = callersOf(world.inputs);
-  const callees = numberedPorts(world.inputs).map((one) => {
-    const address = ownAddressOf(world, one.service.name);
+  const callers = callersOf(input.inputs);
+  const callees = numberedPorts(input.inputs).map((one) => {
+    const address = ownAddressOf(input, one.service.name);
     return {
       service: one.service.name,
       portName: one.port.name,
@@ -117,7 +117,7 @@ function insideOf(world: FirewallInputs): DesiredInside {
       callers: (callers.get(one.key) ?? []).filter((name) => here.has(name)),
     };
   });
-  const others = (world.otherPorts ?? []).map(
+  const others = (input.otherPorts ?? []).map(
     ({ service, address }) =>
       [address, (callers.get(service) ?? []).filter((name) => here.has(name))] as const,
   );

@@ -47,7 +47,7 @@ interface WorkerState {
 
 export class ConfigApplier {
   readonly counts = new Counts();
-  readonly acceptance = new ConfigValidator();
+  readonly validator = new ConfigValidator();
   readonly #parts: Parts;
   #known: WorkerState | null = null;
   #written: Files | null = null;
@@ -88,18 +88,18 @@ export class ConfigApplier {
   /** Applies the desired configuration. If haproxy is running, call `follow` first. */
   async carry(
     running: Running | null,
-    wish: BalancerInput,
+    input: BalancerInput,
     signal: AbortSignal,
   ): Promise<ApplyResult> {
-    const wanted = await this.acceptance.draft(wish);
+    const wanted = await this.validator.draft(input);
     const isSame = parseFingerprint(running?.description ?? '').structure === wanted.mark.structure;
     if (running !== null && isSame) {
-      const carried = await this.#withoutReload(wanted, wish);
+      const carried = await this.#withoutReload(wanted, input);
       if (carried !== null) return carried;
     }
     const waitMs = this.#reloadedMs + reloadGapMs - this.#parts.context.clock.monotonicMs();
     if (running !== null && waitMs > 0) return { draft: wanted, changes: [], waitMs };
-    const draft = await this.#write(wish);
+    const draft = await this.#write(input);
     await this.#load(running, draft, signal).finally(() => this.#settle());
     const sites = count(draft.balancer.sites.length, 'site');
     const change = `load balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
@@ -107,7 +107,7 @@ export class ConfigApplier {
   }
 
   /** Applies the new configuration with haproxy runtime commands. Returns null if a reload is needed after all. */
-  async #withoutReload(wanted: Draft, wish: BalancerInput): Promise<ApplyResult | null> {
+  async #withoutReload(wanted: Draft, input: BalancerInput): Promise<ApplyResult | null> {
     const { control, context } = this.#parts;
     const known = this.#known;
     if (known === null) return null;
@@ -115,7 +115,7 @@ export class ConfigApplier {
     const isNews = known.content !== wanted.mark.content;
     if (!isNews && damaged === null && this.#written !== null)
       return { draft: wanted, changes: [], waitMs: null };
-    const draft = await this.#write(wish);
+    const draft = await this.#write(input);
     if (draft.mark.structure !== wanted.mark.structure) return null;
     try {
       if (isNews) await updateTlsFiles(control, draft.secure, known.certificates);
@@ -140,9 +140,9 @@ export class ConfigApplier {
     return await this.#parts.generations.damaged(this.#written);
   }
 
-  async #write(wish: BalancerInput): Promise<Draft> {
+  async #write(input: BalancerInput): Promise<Draft> {
     const { generations } = this.#parts;
-    const { draft, files } = await this.acceptance.accept(wish, (all) => generations.put(all));
+    const { draft, files } = await this.validator.accept(input, (all) => generations.put(all));
     this.#written = files;
     return draft;
   }

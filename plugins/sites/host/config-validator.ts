@@ -15,7 +15,7 @@ import { hostError } from '../../shared/host-error.ts';
 
 export interface BalancerInput {
   readonly balancer: DesiredBalancer;
-  readonly ground: HostProperties;
+  readonly machine: HostProperties;
   readonly program: string;
   readonly held: CertificateSource;
   /** The last version of the administrator's configuration that haproxy accepted. */
@@ -40,7 +40,7 @@ export class ConfigValidator {
   readonly #rejected = new Map<string, string>();
 
   /** Builds a draft configuration without the parts that haproxy is known to reject. */
-  async draft({ balancer, ground, program, held, lastGood }: BalancerInput): Promise<Draft> {
+  async draft({ balancer, machine, program, held, lastGood }: BalancerInput): Promise<Draft> {
     const refusals = new Map<string, string>();
     const isRefused = (name: string, text: string): boolean => {
       const reason = this.#rejected.get(digest(`${program} ${name} ${text}`));
@@ -74,7 +74,7 @@ export class ConfigValidator {
           'fix the file, or stop using it with `trellis lb adopt --off`',
         );
     }
-    const input = { balancer: { ...balancer, sites }, ground, program, secure, adopted };
+    const input = { balancer: { ...balancer, sites }, machine, program, secure, adopted };
     return { ...input, mark: computeFingerprint(input), refusals };
   }
 
@@ -83,23 +83,23 @@ export class ConfigValidator {
    * parts until haproxy accepts it. Rejects if an error is not about a part that can be left out.
    */
   async accept(
-    wish: BalancerInput,
+    input: BalancerInput,
     put: (all: Files) => Promise<string | null>,
   ): Promise<{ readonly draft: Draft; readonly files: Files }> {
     for (let round = 1; ; round++) {
-      const draft = await this.draft(wish);
+      const draft = await this.draft(input);
       const all = draftFiles(draft, draft.mark);
       const refusal = await put(all);
       if (refusal === null) return { draft, files: all };
       const known = this.#rejected.size;
       if (known > rememberedMax) this.#rejected.clear();
-      for (const message of refusal.split('\n')) this.#blame(message, draft, all, wish);
+      for (const message of refusal.split('\n')) this.#blame(message, draft, all, input);
       if (this.#rejected.size === known || round === roundsMax)
         throw hostError(
           `haproxy rejected the new configuration and keeps the previous one: ${refusal.split('\n')[0]?.slice(0, 300)}`,
-          wish.balancer.adopted === null
+          input.balancer.adopted === null
             ? 'undo the last site change, which `trellis history` shows'
-            : `check the files that ${wish.balancer.adopted} refers to, or undo the last site change, which \`trellis history\` shows`,
+            : `check the files that ${input.balancer.adopted} refers to, or undo the last site change, which \`trellis history\` shows`,
         );
     }
   }

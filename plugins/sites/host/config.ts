@@ -25,7 +25,7 @@ export interface HostProperties {
 
 export interface ConfigInput {
   readonly balancer: Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
-  readonly ground: HostProperties;
+  readonly machine: HostProperties;
   /** The text of the administrator's haproxy configuration, or null if there is none. */
   readonly adopted: string | null;
   /**
@@ -43,19 +43,19 @@ const oldWorkerLimits = ['hard-stop-after 1h', 'mworker-max-reloads 16'];
  * text omits where instances currently run, so that two configurations can be compared.
  */
 export function renderConfig(input: ConfigInput, description: string | null): string {
-  const { balancer, ground, adopted } = input;
+  const { balancer, machine, adopted } = input;
   const pools = new Map(balancer.pools.map((pool) => [pool.key, pool]));
   const shared = adopted === null ? null : withTrellisRules(adopted, requestRules(balancer, true));
   const ports = listenedPorts(balancer.sites).filter(
-    (port) => !ground.taken.has(port) && shared?.ports.has(port) !== true,
+    (port) => !machine.taken.has(port) && shared?.ports.has(port) !== true,
   );
   const sections = [
-    globalLines(ground, adopted !== null, description ?? ''),
+    globalLines(machine, adopted !== null, description ?? ''),
     defaultLines(),
     ...webLines(input, ports),
-    ...relaySections(balancer.sites, ground.socket),
+    ...relaySections(balancer.sites, machine.socket),
     ...userLists(balancer.sites),
-    ...balancer.sites.flatMap((site) => tcpFrontend(site, ports, ground)),
+    ...balancer.sites.flatMap((site) => tcpFrontend(site, ports, machine)),
     ...balancer.pools.map(checkerLines),
     ...balancer.sites.map((site) =>
       backendLines(site, pools.get(site.pool ?? '') ?? null, description !== null),
@@ -119,12 +119,12 @@ function defaultLines(): string[] {
 }
 
 function webLines(input: ConfigInput, ports: readonly number[]): readonly string[][] {
-  const { balancer, ground, hasDefaultCertificate } = input;
+  const { balancer, machine, hasDefaultCertificate } = input;
   const isWeb = balancer.sites.some(({ name }) => placeOfSite(name).kind === 'http');
   const tls = `ssl crt-list ${files.certificates}${hasDefaultCertificate ? '' : ' strict-sni'} alpn h2,http/1.1`;
   const binds = [
-    ...(ports.includes(80) ? bindLines(80, ground) : []),
-    ...(ports.includes(443) ? bindLines(443, ground).map((line) => `${line} ${tls}`) : []),
+    ...(ports.includes(80) ? bindLines(80, machine) : []),
+    ...(ports.includes(443) ? bindLines(443, machine).map((line) => `${line} ${tls}`) : []),
   ];
   if (!isWeb || binds.length === 0) return [];
   return [
@@ -132,7 +132,7 @@ function webLines(input: ConfigInput, ports: readonly number[]): readonly string
       'frontend trellis-web from trellis',
       ...binds,
       // Without this option, a reload closes idle connections immediately, possibly while a request is in flight.
-      ...(ground.release >= 205 ? ['option idle-close-on-response'] : []),
+      ...(machine.release >= 205 ? ['option idle-close-on-response'] : []),
       ...requestRules(balancer, false),
       'default_backend trellis-none',
     ],
@@ -146,7 +146,7 @@ function webLines(input: ConfigInput, ports: readonly number[]): readonly string
 function tcpFrontend(
   site: DesiredSite,
   ports: readonly number[],
-  ground: HostProperties,
+  machine: HostProperties,
 ): string[][] {
   const place = placeOfSite(site.name);
   if (place.kind !== 'tcp' || !ports.includes(place.port)) return [];
@@ -154,7 +154,7 @@ function tcpFrontend(
     [
       `frontend trellis-port-${place.port} from trellis`,
       'mode tcp',
-      ...bindLines(place.port, ground),
+      ...bindLines(place.port, machine),
       // The firewall, if it is enabled, also blocks clients that are not on the allowlist.
       ...(site.allow === null
         ? []

@@ -27,12 +27,12 @@ export interface Fingerprint {
 }
 
 export function computeFingerprint(input: DraftInput): Fingerprint {
-  const { balancer, secure, ground, program } = input;
+  const { balancer, secure, machine, program } = input;
   const text = renderConfig(configInput(input), null);
   return {
     structure: digest(JSON.stringify([text, routeMaps(balancer.sites), secure.first, program])),
     content: digest(JSON.stringify(secureFiles(secure))),
-    ports: listenedPorts(balancer.sites).filter((port) => !ground.taken.has(port)),
+    ports: listenedPorts(balancer.sites).filter((port) => !machine.taken.has(port)),
   };
 }
 
@@ -40,7 +40,7 @@ export function draftFiles(input: DraftInput, { structure, content, ports }: Fin
   const description = `trellis/${structure}/${content}/${ports.join(',')}`;
   return {
     [files.config]: renderConfig(configInput(input), description),
-    ...(input.ground.caPem === undefined ? {} : { [files.clusterCa]: input.ground.caPem }),
+    ...(input.machine.caPem === undefined ? {} : { [files.clusterCa]: input.machine.caPem }),
     ...routeMaps(input.balancer.sites),
     ...secureFiles(input.secure),
   };

@@ -38,7 +38,7 @@ export async function tryOut(stateDir: string, trial: Trial): Promise<BalancerTr
   const sites = trial.sites.map((site) => ({ ...site, pool: null }));
   const input = {
     balancer: { sites, pools: [], trust: trial.trust },
-    ground: { ...program, socket: '/run/trial.sock', hasIpv6: false, taken: new Set<number>() },
+    machine: { ...program, socket: '/run/trial.sock', hasIpv6: false, taken: new Set<number>() },
     program: program.stamp,
     secure: buildTlsFiles(sites, { pem: () => null, thumbprint: null, isHere: () => false }),
     adopted: text,

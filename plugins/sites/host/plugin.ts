@@ -66,7 +66,7 @@ export class RunningBalancer implements RunningPlugin {
   readonly #control: Control;
   readonly #generations: Generations;
   readonly #process: BalancerProcess;
-  readonly #administrator: AdoptedHaproxy;
+  readonly #adopted: AdoptedHaproxy;
   readonly #installation: Installation;
   readonly #applier: ConfigApplier;
   readonly #streaks = new ErrorStreaks();
@@ -94,7 +94,7 @@ export class RunningBalancer implements RunningPlugin {
     const control = (this.#control = new Control(ports.runDir));
     const generations = (this.#generations = new Generations(stateDir));
     const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
-    this.#administrator = new AdoptedHaproxy(stateDir);
+    this.#adopted = new AdoptedHaproxy(stateDir);
     this.#installation = new Installation(context, {
       program: 'haproxy',
       purpose: 'serve sites',
@@ -146,7 +146,7 @@ export class RunningBalancer implements RunningPlugin {
    */
   async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
     if (adopted === null) return `${programStamp('haproxy')}`;
-    return `${programStamp('haproxy')} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
+    return `${programStamp('haproxy')} ${await fileStamp(adopted)} ${await this.#adopted.filesStamp(adopted)}`;
   }
 
   /**
@@ -170,12 +170,12 @@ export class RunningBalancer implements RunningPlugin {
     const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
     this.#pid = running?.pid;
     const certificates = this.#ports.certificates.stamp;
-    const wish = await this.#buildInput(balancer, program, new Set(taken.map(({ port }) => port)));
+    const input = await this.#buildInput(balancer, program, new Set(taken.map(({ port }) => port)));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
-    const config = 'text' in read ? read.text : (wish.lastGood ?? '');
+    const config = 'text' in read ? read.text : (input.lastGood ?? '');
     for (const directory of socketDirectories(config)) await mkdir(directory, { recursive: true });
     await this.#process.prepare(chrootedLogSocket(config));
-    const { draft, changes, waitMs } = await this.#applier.carry(running, wish, signal);
+    const { draft, changes, waitMs } = await this.#applier.carry(running, input, signal);
     const failures = [
       ...taken.map(({ port, by }) =>
         failure(`port ${port}`, describePortConflict(port, by, hostName)),
@@ -190,10 +190,10 @@ export class RunningBalancer implements RunningPlugin {
       return { changes, failures, pending: ['haproxy reload pending'] };
     }
     this.#activeCertificates = draft.secure.certificates;
-    await this.#administrator.keepGood(draft.adopted);
+    await this.#adopted.keepGood(draft.adopted);
     const isFirst = changes.length > 0 || this.#fact.state !== 'running';
     const hasStoppedExisting =
-      adopted !== null && isFirst && (await this.#administrator.stopExisting(adopted));
+      adopted !== null && isFirst && (await this.#adopted.stopExisting(adopted));
     const now = changes.length === 0 ? running : await this.#control.running();
     if (now !== null && now.pid !== running?.pid) await this.#applier.follow(now, balancer);
     this.#pid = now?.pid;
@@ -246,17 +246,17 @@ export class RunningBalancer implements RunningPlugin {
     const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
     return {
       balancer,
-      ground: { ...program, socket: this.#control.socket, hasIpv6, taken, caPem },
+      machine: { ...program, socket: this.#control.socket, hasIpv6, taken, caPem },
       program:
         balancer.adopted === null
           ? program.stamp
-          : `${program.stamp} ${await this.#administrator.filesStamp(balancer.adopted)}`,
+          : `${program.stamp} ${await this.#adopted.filesStamp(balancer.adopted)}`,
       held: {
         pem: (file, id) => certificates.held.get(id)?.pem ?? active.get(file) ?? null,
         thumbprint: certificates.account?.thumbprint ?? null,
         isHere,
       },
-      lastGood: balancer.adopted === null ? null : await this.#administrator.lastGood(),
+      lastGood: balancer.adopted === null ? null : await this.#adopted.lastGood(),
     };
   }
 
@@ -265,7 +265,7 @@ export class RunningBalancer implements RunningPlugin {
     if (this.#fact !== balancerOff) this.#publish(balancerOff);
     if (!existsSync(this.#generations.current) && !this.#process.isSetUp) return [];
     await this.#process.remove();
-    const isBack = await this.#administrator.giveBack();
+    const isBack = await this.#adopted.giveBack();
     for (const name of await readdir(stateDir))
       await rm(join(stateDir, name), { recursive: true, force: true });
     this.#activeCertificates = null;

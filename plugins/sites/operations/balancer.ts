@@ -108,9 +108,9 @@ function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
 
 function balancerRows(node: NodeApi): readonly BalancerRow[] {
   const { adopted: paths = {} } = node.envView().siteSettings ?? {};
-  const rows = [...balancerReports(node).values()].flatMap((carrying): BalancerRow[] => {
-    const { fact } = carrying;
-    const { id, name, address } = carrying.host;
+  const rows = [...balancerReports(node).values()].flatMap((report): BalancerRow[] => {
+    const { fact } = report;
+    const { id, name, address } = report.host;
     const [sites, adopted] = [sitesOn(node, id), paths[id] ?? null];
     if (sites.length === 0 && adopted === null) return [];
     const problems = [
@@ -130,7 +130,7 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
       {
         host: name,
         address,
-        state: stateOf(carrying, adopted),
+        state: stateOf(report, adopted),
         ...output,
         sites: sites.map(({ site }) => site.name),
         ports,

@@ -49,9 +49,9 @@ export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[
     const balancers = balancersOf(one, committed.inputs.hosts).flatMap(
       ({ id }) => all.get(id) ?? [],
     );
-    const hosts = balancers.map((carrying) => ({
-      host: carrying.host.name,
-      ...onHost(one, carrying),
+    const hosts = balancers.map((report) => ({
+      host: report.host.name,
+      ...onHost(one, report),
     }));
     const isSecure = one.place.kind === 'http' && one.tls !== 'off';
     const certificate = isSecure

@@ -14,10 +14,10 @@ const candidatesMax = 3;
  * Logins and uploads belong to one host, so all load balancers must choose the same one. No candidate is enabled, and
  * haproxy uses the first backup that passes its check. The oldest hosts come first, so that a new one ends no login.
  */
-export function apiPool(around: RenderContext): DesiredPool {
-  const facts = new Map(around.facts(hostTopic).map(({ owner, value }) => [owner, value]));
+export function apiPool(context: RenderContext): DesiredPool {
+  const facts = new Map(context.facts(hostTopic).map(({ owner, value }) => [owner, value]));
   const isDead = ({ liveness }: HostView): number => Number(liveness === 'dead');
-  const candidates = around.hosts
+  const candidates = context.hosts
     .filter((host) => !isRented(host) && !isWitness(host))
     .toSorted((a, b) => isDead(a) - isDead(b) || (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0))
     .flatMap(({ id: host, node, name, address, liveness }) => {

@@ -36,26 +36,26 @@ import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 const plainPath = /^\/[\w./~?=&%:,+-]{0,200}$/;
 
 export function renderBalancer(
-  around: RenderContext,
+  context: RenderContext,
 ): Partial<Pick<DesiredView, 'balancer' | 'siteNames' | 'balanced' | 'instances'>> {
-  const { inputs, pointerHash } = around.committed;
-  const { trust = [], adopted: paths = {} } = around.document.siteSettings ?? {};
-  const adopted = paths[around.self] ?? null;
+  const { inputs, pointerHash } = context.committed;
+  const { trust = [], adopted: paths = {} } = context.document.siteSettings ?? {};
+  const adopted = paths[context.self] ?? null;
   const all = resolveSites(inputs);
   if (all.length === 0 && adopted === null) return {};
-  const roles = balancerRoles(inputs.hosts.find(({ id }) => id === around.self));
+  const roles = balancerRoles(inputs.hosts.find(({ id }) => id === context.self));
   const own = all.filter(({ role }) => roles.includes(role));
   const requests = siteRequests(all);
   const everywhere = {
     // Health checks get their site's headers, because many frameworks reject other host names.
-    instances: around.view.instances.map((one) =>
+    instances: context.view.instances.map((one) =>
       requests.has(one.service) ? { ...one, siteRequests: requests.get(one.service)! } : one,
     ),
-    siteNames: siteNames(all, around),
+    siteNames: siteNames(all, context),
     balanced: [...new Set(all.flatMap((one) => portKey(one) ?? []))],
   };
   if (own.length === 0 && adopted === null) return everywhere;
-  const pools = poolsOf(own, around, requests);
+  const pools = poolsOf(own, context, requests);
   const keys = new Set(pools.map(({ key }) => key));
   const sites = own.map((one) => desiredSite(one, keys));
   return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
@@ -91,37 +91,37 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
 
 function poolsOf(
   sites: readonly ResolvedSite[],
-  around: RenderContext,
+  context: RenderContext,
   requests: SiteRequests,
 ): readonly DesiredPool[] {
-  const routes = new Map(around.view.routes.map((route) => [route.service, route]));
-  const live = Map.groupBy(around.live, ({ service }) => service);
+  const routes = new Map(context.view.routes.map((route) => [route.service, route]));
+  const live = Map.groupBy(context.live, ({ service }) => service);
   const reported = new Map(
-    around.facts(namesTopic).map(({ owner, value }) => [owner, value.leads]),
+    context.facts(namesTopic).map(({ owner, value }) => [owner, value.leads]),
   );
   const pools = new Map<string, DesiredPool>();
   for (const one of sites) {
     const { service, port } = one;
     const key = poolKey(one);
-    if (one.isApi) pools.set(apiService, apiPool(around));
+    if (one.isApi) pools.set(apiService, apiPool(context));
     if (key === null || service === null || port === null || pools.has(key)) continue;
     const route = routes.get(service.name)?.ports.find(({ name }) => name === port.name);
     if (route === undefined) continue;
     const instances = live.get(service.name) ?? [];
     const isExclusive = route.isExclusive === true;
-    const all = hostsOf(service, instances, around).flatMap((host): Candidate[] => {
-      const { advertise } = around.view;
+    const all = hostsOf(service, instances, context).flatMap((host): Candidate[] => {
+      const { advertise } = context.view;
       const address =
-        host.id === around.self && !advertise.includes(':')
+        host.id === context.self && !advertise.includes(':')
           ? advertise
-          : around.pathTo(host)?.hostAddress;
+          : context.pathTo(host)?.hostAddress;
       if (address === undefined || address === '') return [];
-      const serving = servingOn({ id: host.id, address }, route, { instances, self: around.self });
+      const serving = servingOn({ id: host.id, address }, route, { instances, self: context.self });
       const leads = reported.get(host.node)?.[portKey(one)!] ?? '';
       return [{ host: host.id, name: host.name, address, serving, leads }];
     });
-    const candidates = preferNear(all, one.site.near, around);
-    const plain = isExclusive ? null : checkOf(service, port, around.committed.inputs);
+    const candidates = preferNear(all, one.site.near, context);
+    const plain = isExclusive ? null : checkOf(service, port, context.committed.inputs);
     const site = requests.get(service.name)?.[port.container];
     const check = plain === null || site === undefined ? plain : { ...plain, site };
     const { drainMs = updateDefaults.drainMs } = service.update ?? {};
@@ -215,10 +215,10 @@ export function siteRequests(sites: readonly ResolvedSite[]): SiteRequests {
  * Resolves a site's domain to the nearest load balancer inside the cluster, because many routers do not support hairpin
  * NAT.
  */
-function siteNames(sites: readonly ResolvedSite[], around: RenderContext): readonly SiteName[] {
-  const hasProxy = around.document.siteSettings?.trust !== undefined;
+function siteNames(sites: readonly ResolvedSite[], context: RenderContext): readonly SiteName[] {
+  const hasProxy = context.document.siteSettings?.trust !== undefined;
   const addresses = new Map<string, string | null>();
-  const servers = unverifiedServers(around);
+  const servers = unverifiedServers(context);
   const isReserved = (name: string): boolean =>
     servers.some((host) => (isWildcard(name) ? host.endsWith(name.slice(1)) : host === name));
   return sites.flatMap((one) => {
@@ -226,10 +226,10 @@ function siteNames(sites: readonly ResolvedSite[], around: RenderContext): reado
     // Resolve only domains that Trellis serves completely. Skip sites with a path, since the rest of the domain may be
     // served elsewhere, and plain HTTP sites behind an external proxy, since clients may need that proxy for HTTPS.
     if (place.kind === 'tcp' || place.path !== '' || (tls === 'off' && hasProxy)) return [];
-    const address = addresses.get(role) ?? nearest(role, around);
+    const address = addresses.get(role) ?? nearest(role, context);
     addresses.set(role, address);
     const names = domainsOf(one).filter((name) => !isAddressName(name) && !isReserved(name));
-    const floating = around.committed.inputs.roles.find(({ name }) => name === role)?.address;
+    const floating = context.committed.inputs.roles.find(({ name }) => name === role)?.address;
     const more = floating === undefined ? {} : { floating };
     return address === null ? [] : names.map((name) => ({ name, address, ...more }));
   });

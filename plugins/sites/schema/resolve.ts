@@ -50,12 +50,12 @@ export function balancerRoles(host: RoleHolder | undefined): readonly string[] {
  * Fills in the defaults of all sites and sorts them by name. Sites on one domain share load balancers and a
  * certificate, which are taken from the first site that specifies them.
  */
-export const resolveSites = memoized((world: SiteInputs): readonly ResolvedSite[] => {
-  const { sites = [] } = world;
+export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite[] => {
+  const { sites = [] } = inputs;
   if (sites.length === 0) return [];
-  const services = new Map(world.services.map((service) => [service.name, service]));
-  const images = new Map(world.images?.map((image) => [image.reference, image]));
-  const hasBalancers = world.hosts.some((host) => balancerRoles(host).includes(balancerRole));
+  const services = new Map(inputs.services.map((service) => [service.name, service]));
+  const images = new Map(inputs.images?.map((image) => [image.reference, image]));
+  const hasBalancers = inputs.hosts.some((host) => balancerRoles(host).includes(balancerRole));
   const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
   return sorted.map((site): ResolvedSite => {

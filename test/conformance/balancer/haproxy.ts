@@ -47,7 +47,7 @@ export function candidate(number: number, more: Partial<Candidate> = {}): Candid
 export function filesOf(balancer: Routes, dir: string, adopted: string | null = null): Files {
   const input = {
     balancer,
-    ground: {
+    machine: {
       socket: new Control(dir).socket,
       release: 206,
       hasIpv6: true,
