@@ -149,10 +149,20 @@ export function diskError(path: string, error: unknown): ClusterError {
   return new ClusterError('DISK_FULL', { dir: dirname(path), reason: reasonOf(error) }, error);
 }
 
+/** Reads a file. Every error names it, which Node.js omits once the file is open. */
+export function readBytes(path: string): Buffer {
+  try {
+    return readFileSync(path);
+  } catch (error) {
+    if (error instanceof Error && !('path' in error)) error.message += ` '${path}'`;
+    throw error;
+  }
+}
+
 /** Reads a file, or returns null if it does not exist. */
 export function readIfExists(path: string): Buffer | null {
   try {
-    return readFileSync(path);
+    return readBytes(path);
   } catch (error) {
     if (isNotFound(error)) return null;
     throw error;

@@ -5,7 +5,7 @@
  * batch gets the error. The same happens after a failed fdatasync, because the kernel may have dropped the pages. If
  * truncating also fails, the log rejects all appends until it is rewritten.
  */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { ClusterError } from '../errors.ts';
@@ -19,6 +19,7 @@ import {
   writeFileDurablySync,
   writeAll,
   truncateDurablySync,
+  readBytes,
 } from './durable.ts';
 import { encodeFrame, encodeHeader, headerBytes, logVersion, scanLog } from './framing.ts';
 import type { Scan } from './framing.ts';
@@ -57,7 +58,7 @@ export class LogFile {
   /** Reads the log. The first call also repairs any damage; later calls return only durable records. */
   read(): { records: Uint8Array[]; damage: Damage | null } {
     if (!existsSync(this.#path)) return { records: [], damage: null };
-    const bytes = readFileSync(this.#path);
+    const bytes = readBytes(this.#path);
     if (this.#durableBytes !== null) {
       return { records: scanLog(bytes.subarray(0, this.#durableBytes)).records, damage: null };
     }

@@ -6,15 +6,7 @@
  * grown, it is compacted to the last record for each kind and key. A failed write is retried and blocks all later ones,
  * because the last record wins and so the order must be preserved.
  */
-import {
-  closeSync,
-  existsSync,
-  fsyncSync,
-  ftruncateSync,
-  mkdirSync,
-  openSync,
-  readFileSync,
-} from 'node:fs';
+import { closeSync, existsSync, fsyncSync, ftruncateSync, mkdirSync, openSync } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -32,6 +24,7 @@ import {
   syncDirectory,
   writeFileDurably,
   writeFileDurablySync,
+  readBytes,
 } from '../../store/durable.ts';
 import { LatestFile, readText } from '../../store/latest-file.ts';
 import { validateDesired, withKnownProfiles } from '../validation.ts';
@@ -77,7 +70,7 @@ export class DurableLog {
     this.#path = join(dir, 'log');
     this.#log = log;
     this.#markPath = join(dir, markFile);
-    const bytes = existsSync(this.#path) ? readFileSync(this.#path) : new Uint8Array(0);
+    const bytes = existsSync(this.#path) ? readBytes(this.#path) : new Uint8Array(0);
     const { records, damage, goodBytes } = decodeLog(bytes);
     if (damage === 'newer') {
       throw new ClusterError('STATE_NEWER', { dir, found: 'a newer one', known: 1 });

@@ -1,5 +1,13 @@
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -144,8 +152,16 @@ describe('a state directory', () => {
     boot(server);
     writeFileSync(join(dir, 'machine.json'), '{"hardware":');
     expect(isOtherMachine(readMachine(dir))).toBe(false);
-    recordMachine(dir, log);
+    const warnings: string[] = [];
+    recordMachine(dir, { ...log, warn: (event) => void warnings.push(event) });
+    expect(warnings).toEqual(['machine.record-damaged']);
     expect(readMachine(dir)?.hardware).toEqual({ ...server, instanceId: null });
+  });
+
+  test('names the file if it cannot be read', () => {
+    const path = join(dir, 'unreadable', 'machine.json');
+    mkdirSync(path, { recursive: true });
+    expect(() => readMachine(join(dir, 'unreadable'))).toThrow(path);
   });
 });
 
