@@ -1,6 +1,5 @@
 /** Tests that the web UI's calls match the command definitions. The type checker verifies each expected error. */
 import { afterAll, beforeEach, expect, expectTypeOf, test } from 'vitest';
-import { inputSchema, startSchema } from '../../../daemon/api/calls.ts';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import type { SendInput } from '../../../daemon/ui/data/api.ts';
 import type * as Requests from '../../../daemon/ui/data/requests.ts';
@@ -46,12 +45,12 @@ test('a bidirectional call has the environment in its parameters, and not in its
   await call('service/exec', params, { onOpen: opened.resolve });
   const [send, input] = [await opened.promise, { seq: 0, lines: [{ type: 'end' }] }] as const;
   await send(input);
-  expect(startSchema.parse(sent.get('calls'))).toEqual({
+  expect(sent.get('calls')).toEqual({
     group: 'service',
     command: 'exec',
     params: { ...params, env: 'staging' },
   });
-  expect(inputSchema.parse(sent.get('calls/7/input'))).toEqual(input);
+  expect(sent.get('calls/7/input')).toEqual(input);
 });
 
 test('follows a log in the selected environment', async () => {
@@ -59,7 +58,11 @@ test('follows a log in the selected environment', async () => {
   const hooks = { onBegin: () => void begun++, onRow: () => undefined, onGap: () => undefined };
   const source = sourceOf({ service: 'mail', instance: null, attempt: null }, 1);
   await source.follow?.(new Map(), hooks, new AbortController().signal);
-  expect(startSchema.parse(sent.get('calls')).params).toMatchObject({ env: 'staging' });
+  expect(sent.get('calls')).toEqual({
+    group: 'service',
+    command: 'logs',
+    params: expect.objectContaining({ env: 'staging' }),
+  });
   expect(begun).toBe(1);
 });
 

@@ -1,0 +1,8 @@
+/** Fills in the answers from OpenAPI, because `cli/table.ts` imports code that does not compile with the DOM's types. */
+import type { Operations } from './client/api-types.ts';
+
+type PublicAnswers = { [Name in keyof Operations]: Operations[Name]['answer'] };
+
+declare module '../operations/call.ts' {
+  interface Answers extends PublicAnswers {}
+}
