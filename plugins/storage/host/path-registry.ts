@@ -205,7 +205,7 @@ export class PathRegistry {
 
 export type Leftovers = Pick<StorageFact, 'left' | 'replicas'>;
 
-/** Describes the data of storage that this host no longer has. It examines the paths, because users may delete or reuse them. */
+/** Examines the paths of storage that this host no longer has, because users may delete or reuse them. */
 export async function findLeftovers(places: PathRegistry['former']): Promise<Leftovers> {
   const left: Leftover[] = [];
   const replicas: Leftover[] = [];

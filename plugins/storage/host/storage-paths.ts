@@ -150,7 +150,7 @@ export class StoragePaths {
     }
   }
 
-  /** Whether data would be lost if the path is missing. Without a saved state, that is assumed whenever a service has used the path. */
+  /** Whether data would be lost if the path is missing. Without a saved state, that is assumed if it was used. */
   async #isMissed(one: DesiredStorage, path: string): Promise<boolean> {
     const elsewhere = epochElsewhere(one, this.#context.self.hostId);
     const isPrimary =
