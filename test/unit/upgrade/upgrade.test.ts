@@ -65,11 +65,12 @@ test('a daemon that has restarted for its switch shows the hosts before it as do
   own.pass(1_000);
   await own.call('upgrade/rollback', { hosts: ['h1', 'h2', 'h3'] });
   own.pass(1_000);
-  publishStep(own, 1, 'switching');
+  // The order is h2, h3, h1.
+  publishStep(own, 2, 'switching');
   // The reports of the other hosts have not arrived yet.
-  for (const index of [0, 2]) own.host(index).node.publishFact(upgradeTopic, null);
+  for (const index of [0, 1]) own.host(index).node.publishFact(upgradeTopic, null);
   own.pass(1_000);
-  expect(upgradeStatus(own.host(1).node)).toMatchObject({
+  expect(upgradeStatus(own.host(2).node)).toMatchObject({
     state: 'running',
     hosts: [
       { state: 'done', details: '', build: '0.0.9 (aaaaaaaa)' },
