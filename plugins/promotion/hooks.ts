@@ -1,19 +1,69 @@
 /** Applies the rules of promotion to other commands, and reports hotfixes that the previous environment lacks. */
 import { firstOf } from '../../crdt/listed.ts';
-import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
+import {
+  defineHooks,
+  type ApplyValues,
+  type EnvSetting,
+} from '../../daemon/operations/operation-hooks.ts';
 import { previousOf } from './chain.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { hotfixesOf } from './operations/differences.ts';
 import { beforeEdit } from './rules/direct-edits.ts';
-import { settings } from './rules/settings.ts';
 import { seedEnvironment } from './operations/seed.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { variablesPointer } from '../../crdt/file/project-origin.ts';
 import { equalLeaves } from '../../crdt/document/pointer.ts';
 import { localVariables, renamed, snapshotOf } from './model/fields.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { LeafPut, LeafValue } from '../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../crdt/model.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { approvesChangesPointer, directPointer } from './schema.ts';
+import { approvalSetting } from '../../daemon/operations/planning/approval-setting.ts';
+
+function rule(
+  key: string,
+  pointer: string,
+  leaves: Readonly<Record<string, LeafValue>>,
+): EnvSetting['set'] {
+  return (context, options, words) => {
+    const word = words.join(' ');
+    if (!Object.hasOwn(leaves, word))
+      throw new ClusterError('INVALID', {
+        reason: `${key} must be ${Object.keys(leaves).join(' or ')}, not ${JSON.stringify(word)}`,
+      });
+    const message = `environment ${nodeOf(context).env}: ${key} ${word}`;
+    return editAndPlan(
+      context,
+      { ...options, noPlan: true },
+      { message, puts: [{ object: 'settings', pointer, value: leaves[word]! }] },
+    );
+  };
+}
+
+const setApproval = rule('approval', approvesChangesPointer, { changes: true, off: null });
+
+/** The keys of `trellis env set` for direct edits and for approval of changes. */
+const settings: Readonly<Record<string, EnvSetting>> = {
+  direct: {
+    set: rule('direct', directPointer, { yes: null, admin: 'admin', no: 'no' }),
+    show: ({ direct }) => direct,
+  },
+  // Extends the core's setting of the same name, which handles `plans`.
+  approval: {
+    set: async (context, options, words) => {
+      const { approvesChanges, approval } = nodeOf(context).envView();
+      if (words[0] === 'changes' || (words[0] === 'off' && approvesChanges === true)) {
+        const answer = await setApproval(context, options, words);
+        if (words[0] === 'changes' || approval === undefined) return answer;
+      }
+      return await approvalSetting.set(context, options, words);
+    },
+    show: ({ approval, approvesChanges }) =>
+      [approval ?? [], approvesChanges ? 'changes' : []].flat().join(', ') || undefined,
+  },
+};
 
 /** Records which variables of a Compose project came from outside its file. */
 function localVariablePuts(

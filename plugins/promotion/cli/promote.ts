@@ -16,7 +16,7 @@ export async function run(run: Run): Promise<number> {
   const { text, fileName } = typeof file === 'string' ? await readFileText(run, file) : {};
   let params: Params = text === undefined ? given : { ...given, text, fileName };
   const call = (more: Params): Promise<PromoteAnswer> =>
-    callOperation(run, { ...params, ...more }) as Promise<PromoteAnswer>;
+    callOperation<'cluster/promote'>(run, { ...params, ...more });
   if (run.options.isConfirmed || params['dryRun'] === true) {
     const answer = await call({});
     show(run, answer);

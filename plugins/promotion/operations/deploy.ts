@@ -19,14 +19,15 @@ import { fieldRows, rowsMax } from '../model/display.ts';
 import { compose, ownValues, renamedPath, snapshotOf, type Fields } from '../model/fields.ts';
 import { ledgerOf, siteNames } from '../model/ledger.ts';
 import { merge, type Merged } from '../model/merge.ts';
-import { isCovered, ownerOf, travels } from '../model/paths.ts';
+import { isCovered, ownerOf, travels, placeOf } from '../model/paths.ts';
 import { settingPut, type Offer } from '../model/records.ts';
 import { apiSitesIn } from '../model/sites.ts';
 import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
 import { MergedFile } from './merged-file.ts';
-import { newObjectWarnings, withOwnHosts } from './new-objects.ts';
 import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
+import { envMembers } from '../../../daemon/exclusive/members.ts';
+import type { NodeApi } from '../../../daemon/node-api.ts';
 
 export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
 
@@ -196,4 +197,41 @@ function refuseUnexpected(given: MergeParams, answer: PromoteAnswer): void {
       look: '--dry-run',
       override: 'the same command again',
     });
+}
+
+/** Asks for the hosts of objects that are pinned to hosts of another environment, and takes the answers out of `--set`. */
+function withOwnHosts(node: NodeApi, fields: Fields, given: Readonly<Record<string, string>>) {
+  const own = envMembers(node).map(({ name }) => name);
+  const [writes, set] = [new Map(fields), { ...given }];
+  const questions: Question[] = [];
+  for (const [path, [from, to]] of fields) {
+    const policy = fields.get(`${ownerOf(path)}/placement/policy`)?.[1];
+    if (policy !== 'pinned' || !path.endsWith('/placement/hosts') || !Array.isArray(to)) continue;
+    const hosts = set[path]?.split(',') ?? to.map(String);
+    delete set[path];
+    writes.set(path, [from, hosts]);
+    if (hosts.some((host) => own.includes(host))) continue;
+    const text = `${ownerOf(path)} is pinned to ${listed(hosts)}, which ${node.env} does not have`;
+    questions.push({ kind: 'value', subject: path, text, todo: `add --set ${path}=HOST` });
+  }
+  return { writes, set, questions };
+}
+
+/** `stays` has the fields that the source sets and the target does not get. */
+function newObjectWarnings(
+  node: NodeApi,
+  writes: Fields,
+  stays: readonly string[],
+): readonly string[] {
+  return [...writes].flatMap(([path, [, to]]) => {
+    const { kind, name, pointer } = placeOf(path) ?? {};
+    if (pointer !== '' || to !== true) return [];
+    const rules = ['allow', 'basicAuth'].filter((field) => stays.includes(`${path}/${field}`));
+    if (kind === 'site' && rules.length > 0)
+      return `site ${name} will be open to all clients, because each environment sets its own ${listed(rules)}; restrict it with \`trellis site add\``;
+    const isProject = kind === 'storage' && writes.get(`${path}/source`)?.[1] === name;
+    if (isProject && !writes.has(`${path}/isExclusive`) && envMembers(node).length > 1)
+      return `project ${name} will not be replicated or fail over, because it was first applied where no host could hold leases; to avoid that, apply its file in ${node.env} before you promote it`;
+    return [];
+  });
 }

@@ -1,5 +1,5 @@
 /** `trellis promote`: chooses the changes, publishes what is still waiting, and records both with the merged fields. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -10,20 +10,30 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
-import { compose, renamed, snapshotOf, where, type Fields } from '../model/fields.ts';
+import {
+  compose,
+  renamed,
+  snapshotOf,
+  where,
+  type Fields,
+  imagePathOf,
+  ownValues,
+} from '../model/fields.ts';
 import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import type { Merged } from '../model/merge.ts';
 import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
-import { settingPut, type Offer } from '../model/records.ts';
+import { settingPut, type Offer, entryPut } from '../model/records.ts';
 import { confirmUntested, untestedIn } from '../rules/untested.ts';
 import { fileSource, localSource, openSource, type Source } from '../sources.ts';
-import { deploy, type Deployment } from './deploy.ts';
+import { deploy, type Deployment, type MergeParams } from './deploy.ts';
 import { newOffer, promotersOf, publish } from './publish.ts';
 import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions.ts';
-import { resume } from './resume.ts';
 import { select, waitingIn } from './select.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { entryPuts } from './entries.ts';
+import { commit, proposePresent } from '../../../daemon/operations/planning/planning.ts';
+import { waitForServices, watchMsDefault } from '../../../daemon/operations/services/waiting.ts';
+import { digestOf } from '../model/change.ts';
+import { servicesOf, statesIn } from './states.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 
@@ -230,4 +240,99 @@ function rebuiltImages({ context, name }: Source, writes: Fields): readonly stri
       ([path]) =>
         `${path.slice(imagePrefix.length)} has since been rebuilt in ${name}; the published image is deployed`,
     );
+}
+
+/** Records each change with the values that it replaces here, so that `change revert` restores exactly those. */
+function entryPuts(
+  view: EnvView,
+  offers: readonly Offer[],
+  {
+    steps,
+    sites,
+    merged,
+  }: { steps: readonly Fields[]; sites: ReadonlyMap<string, string>; merged: Merged },
+): readonly LeafPut[] {
+  const values = new Map(snapshotOf(view));
+  const local = [...ownValues(view)];
+  const skipped = new Set(merged.kept);
+  return offers.map((offer, index) => {
+    const step = steps[index]!;
+    const before = new Map<string, LeafValue>();
+    const kept: string[] = [];
+    for (const [path, [from]] of merged.writes)
+      if (step.get(ownerOf(path))?.[1] === null && !step.has(path)) before.set(path, from);
+    for (const [path, [from, to]] of renamed(offer.change.fields, sites)) {
+      const own = values.get(path) ?? null;
+      const image = imagePathOf(path, own);
+      if (!step.has(path) || isCovered(path, skipped)) {
+        kept.push(path);
+        continue;
+      }
+      if (!equalLeaves(own, from)) before.set(path, own);
+      if (image !== null && !step.has(image) && values.has(image))
+        before.set(image, values.get(image)!);
+      values.set(path, to);
+    }
+    const { change, origin, authors, publishedMs } = offer;
+    const seq = ledgerOf(view).nextSeq + index;
+    return entryPut({
+      change,
+      origin,
+      authors,
+      publishedMs,
+      seq,
+      action: 'promoted',
+      before: Object.fromEntries(before),
+      kept,
+      own: Object.fromEntries(
+        local.filter(([path]) => step.has(path) || step.get(ownerOf(path))?.[1] === null),
+      ),
+      batch: ledgerOf(view).nextSeq,
+    });
+  });
+}
+
+const ignoredSet =
+  '--set has no effect without a change; use `trellis config set`, `trellis secret put` or `trellis service update`';
+
+/** Handles a `promote` that has no fields left to write, and finishes an earlier one that was interrupted. */
+async function resume(
+  context: OperationContext,
+  given: MergeParams,
+  from: string,
+  warnings: readonly string[],
+): Promise<PromoteAnswer> {
+  const node = nodeOf(context);
+  const view = node.envView();
+  const states = statesIn(node);
+  const open = ledgerOf(view).active.filter(
+    ({ action, change }) => action === 'promoted' && states.get(change.id) !== 'deployed',
+  );
+  const isUnplanned = open.some(({ change }) => states.get(change.id) === 'saved');
+  const proposal = isUnplanned && context.may('operator', node.env) ? proposePresent(node) : null;
+  const { dryRun, timeoutMs, watchMs } = given;
+  if (proposal?.isNews === true && !dryRun) await commit(context, proposal);
+  const services = open.flatMap(({ change }) => servicesOf(view, change.fields));
+  if (!dryRun && services.length > 0 && (given.wait || watchMs !== undefined))
+    await waitForServices(context, { services, timeoutMs, watchMs: watchMs ?? watchMsDefault });
+  const nothing = {
+    changes: [],
+    authors: [],
+    fields: [],
+    fieldCount: 0,
+    stays: [],
+    values: [],
+    questions: [],
+  };
+  const plan = proposal?.isNews === true ? proposal.answer : null;
+  return {
+    from,
+    to: node.env,
+    ...nothing,
+    warnings: Object.keys(given.set).length === 0 ? warnings : [...warnings, ignoredSet],
+    digest: digestOf([]),
+    plan,
+    hash: null,
+    dryRun,
+  };
 }

@@ -1,5 +1,5 @@
 /** Turns unpublished fields into a change, and records it in their environment. */
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { editDocument } from '../../../daemon/operations/edit-document.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
@@ -53,9 +53,7 @@ export function newOffer(
   const { name = nameFor(node, fields), includes = [] } = options;
   refuseTakenName(node, name);
   if (includes.length > includesMax)
-    throw new ClusterError('INVALID', {
-      reason: `a release can include at most ${includesMax} changes`,
-    });
+    throw invalid(`a release can include at most ${includesMax} changes`);
   const labeled = [...openEditsOf(node.envView()).values()]
     .flat()
     .filter(

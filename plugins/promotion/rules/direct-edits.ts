@@ -1,7 +1,7 @@
 /** Applies an environment's rules to every edit that is not a promotion, and records labels and drafts. */
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
@@ -120,10 +120,7 @@ function reportUndrafted(context: OperationContext, after: EnvView, drafted: Fie
   });
   const ofSites = lost.filter((path) => path.startsWith('sites/'));
   if (ofSites.length > 0)
-    throw new ClusterError('CONFLICT', {
-      reason: `a draft cannot hold ${firstOf(ofSites)}`,
-      todo: 'run the command without --draft',
-    });
+    refuse(`a draft cannot hold ${firstOf(ofSites)}`, 'run the command without --draft');
   if (lost.length > 0)
     context.progress(
       `${warningMark}a draft cannot hold ${firstOf(lost, 10)}; set this separately, or with --set when you promote it`,
