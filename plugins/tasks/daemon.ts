@@ -24,16 +24,13 @@ export default definePlugin({
       stateDir: context.store.pluginDir(name),
       runDir: join(context.runDir, name),
       log: context.log,
+      timers: context.timers,
       hostName: () => context.member.ownFact.hostName(),
       logs: () => context.find(logsKey),
       refusal: () => (context.refusesTasks ? disabled : isInContainer() ? contained : null),
     });
     return {
-      plugin: backgroundPlugin(name, {
-        start: () => runner.load(),
-        stop: () => runner.close(),
-        purge: () => runner.purge(),
-      }),
+      plugin: backgroundPlugin(name, { start: () => runner.load(), purge: () => runner.purge() }),
       services: { [runnerKey]: runner },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
     };

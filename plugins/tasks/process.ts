@@ -1,4 +1,5 @@
 /** Runs one task outside the daemon. All its state is in a directory, so a restarted daemon can pick it up. */
+import { z } from 'zod';
 import { randomBytes } from 'node:crypto';
 import { closeSync, existsSync, openSync, readFileSync, readSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
@@ -6,10 +7,11 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
-import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
-import { launch } from '../shared/launcher.ts';
+import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { formatCommand, quote } from './format.ts';
+import { defineState, readState } from '../shared/state.ts';
+import { runTool } from '../shared/tools.ts';
 
 const outputBytesMax = 1 << 20;
 const chunkBytes = 32 << 10;
@@ -20,6 +22,22 @@ const newline = 10;
 export interface SavedTask extends TaskCommand, Pick<HostTask, 'id' | 'host' | 'by'> {
   readonly startedMs: number;
 }
+
+const savedShape = z.object({
+  id: z.string(),
+  host: z.string(),
+  by: z.string(),
+  cmd: z.string().array(),
+  text: z.string().optional(),
+  timeoutMs: z.number(),
+  startedMs: z.number(),
+});
+const taskState = defineState({
+  name: 'task.json',
+  shape: savedShape.nullable(),
+  empty: null,
+  ifDamaged: { refuse: 'the task may have run already; to run it again, delete its directory' },
+});
 
 export class TaskProcess {
   readonly dir: string;
@@ -36,13 +54,13 @@ export class TaskProcess {
   }
 
   static open(dir: string): TaskProcess | null {
-    const saved = readJson(join(dir, 'task.json')) as SavedTask | null;
-    return Array.isArray(saved?.cmd) ? new TaskProcess(dir, saved) : null;
+    const saved = readState(taskState, { stateDir: dir });
+    return saved && new TaskProcess(dir, saved);
   }
 
   /** The record is on disk before the command starts, so that a repeated call finds it even after a power failure. */
   static async create(dir: string, saved: SavedTask): Promise<TaskProcess> {
-    await writeFileAtomic(join(dir, 'task.json'), JSON.stringify(saved));
+    await writeFileAtomic(join(dir, taskState.name), JSON.stringify(saved));
     const [text, path] = [
       saved.text
         ?.replace(/^\uFEFF/, '')
@@ -62,18 +80,17 @@ export class TaskProcess {
       process.getuid?.() === 0 && existsSync('/run/systemd/system')
         ? (['systemd-run', '--quiet', '--collect', `--unit=${unit}`] as const)
         : (['setsid', '--fork'] as const);
-    const limits = { timeoutMs: launchMsMax, charsMax: 4_096 };
-    const { code, stderr } = await launch(
-      program,
-      [...flags, '/bin/sh', join(this.dir, 'run')],
-      limits,
-    );
+    const args = [...flags, '/bin/sh', join(this.dir, 'run')];
+    const { code, stderr } = await runTool(program, args, {
+      timeoutMs: launchMsMax,
+      charsMax: 4_096,
+    });
     if (code !== 0)
       throw new ClusterError('COMMAND_FAILED', { command: program, reason: stderr.trim() });
   }
 
   command(): TaskCommand {
-    const { cmd, text, timeoutMs } = readJson(join(this.dir, 'task.json')) as SavedTask;
+    const { cmd, text, timeoutMs } = readState(taskState, { stateDir: this.dir })!;
     return { cmd, text, timeoutMs };
   }
 
@@ -171,16 +188,8 @@ function supervisorScript(dir: string, task: SavedTask, words: readonly string[]
     `TRELLIS_TASK=${task.id}`,
     `TRELLIS_HOST=${task.host}`,
   ];
-  const command = [
-    'env',
-    '-i',
-    ...variables,
-    'timeout',
-    '-k',
-    '5',
-    String(task.timeoutMs / 1_000),
-    ...words,
-  ];
+  const limit = ['timeout', '-k', '5', String(task.timeoutMs / 1_000)];
+  const command = ['env', '-i', ...variables, ...limit, ...words];
   return `exec </dev/null >/dev/null 2>&1
 cd ${quote(dir)} && mkfifo pipe || exit
 { stdbuf -o0 head -c ${outputBytesMax + 1} >output; cat; } <pipe &

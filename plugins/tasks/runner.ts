@@ -1,17 +1,18 @@
 /** Keeps the tasks of this host: starts each at most once, copies its output to the log, and deletes old ones. */
+import { z } from 'zod';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
-import { numberOr } from '../../crdt/facts/fact-fields.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import type { Log } from '../../daemon/ports.ts';
 import type { PluginKey } from '../api.ts';
 import type { Logs } from '../logs/service.ts';
-import { readJson } from '../shared/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { TaskProcess, type SavedTask } from './process.ts';
 import { tasksKey, type Tasks } from './service.ts';
+import { defineState, readState } from '../shared/state.ts';
+import type { Timers } from '../timers.ts';
+import { oneAtATime } from '../shared/one-at-a-time.ts';
 
 export const runnerKey = tasksKey as PluginKey<TaskRunner>;
 /** The log source with a `HostTask` in JSON for each start and end. */
@@ -20,11 +21,19 @@ export const statusSource = 'task/status';
 const runningMax = 8;
 const keptMax = 100;
 const allLogged = -1;
+/** How many bytes of a task's output are in the log. */
+const loggedState = defineState({
+  name: 'logged',
+  shape: z.int(),
+  empty: 0,
+  ifDamaged: 'recompute',
+});
 
 export interface RunnerOptions {
   readonly stateDir: string;
   readonly runDir: string;
   readonly log: Log;
+  readonly timers: Timers;
   hostName(): string;
   logs(): Pick<Logs, 'append'> | null;
   /** Returns why this host runs no commands, or null. */
@@ -38,8 +47,9 @@ export function newTaskId(): string {
 export class TaskRunner implements Tasks {
   readonly #options: RunnerOptions;
   readonly #tasks = new Map<string, TaskProcess>();
-  readonly #closing = new AbortController();
-  #starts: Promise<unknown> = Promise.resolve();
+  /** The directories of the tasks whose records are damaged, by ID. */
+  readonly #damaged = new Map<string, string>();
+  readonly #inTurn = oneAtATime();
 
   constructor(options: RunnerOptions) {
     this.#options = options;
@@ -48,18 +58,21 @@ export class TaskRunner implements Tasks {
   load(): void {
     for (const root of [this.#options.stateDir, this.#options.runDir].filter(existsSync))
       for (const id of readdirSync(root)) {
-        const task = TaskProcess.open(join(root, id));
-        if (task !== null && !this.#tasks.has(id)) this.#track(id, task);
+        try {
+          this.#open(id, join(root, id));
+        } catch (error) {
+          this.#damaged.set(id, join(root, id));
+          this.#options.log.warn('task.not-loaded', { id, reason: reasonOf(error) });
+        }
       }
   }
 
-  /** Leaves the tasks running. */
-  close(): void {
-    this.#closing.abort();
+  #open(id: string, dir: string): void {
+    const task = TaskProcess.open(dir);
+    if (task !== null && !this.#tasks.has(id)) this.#track(id, task);
   }
 
   purge(): void {
-    this.close();
     for (const task of this.#tasks.values()) signalStop(task);
     for (const root of [this.#options.stateDir, this.#options.runDir]) remove(root);
   }
@@ -75,7 +88,8 @@ export class TaskRunner implements Tasks {
   }
 
   start(command: TaskCommand, by: string, id = newTaskId()): Promise<HostTask> {
-    const started = Promise.allSettled([this.#starts]).then(async () => {
+    return this.#inTurn(async () => {
+      if (this.#damaged.has(id)) this.#open(id, this.#damaged.get(id)!);
       if (!this.#tasks.has(id)) await this.#startNew(this.#record(command, by, id));
       const task = this.get(id);
       if (
@@ -83,13 +97,8 @@ export class TaskRunner implements Tasks {
         JSON.stringify([command.cmd, command.text])
       )
         return task.status();
-      throw new ClusterError('CONFLICT', {
-        reason: `task ${id} ran a different command`,
-        todo: 'choose another ID',
-      });
+      refuse(`task ${id} ran a different command`, 'choose another ID');
     });
-    this.#starts = started;
-    return started;
   }
 
   async capture(name: string, command: TaskCommand): ReturnType<Tasks['capture']> {
@@ -163,16 +172,17 @@ export class TaskRunner implements Tasks {
   #track(id: string, task: TaskProcess): void {
     this.#tasks.set(id, task);
     this.#copyToLog(id, task).catch((error: unknown) => {
-      if (!this.#closing.signal.aborted)
+      if (!this.#options.timers.stopped.aborted)
         this.#options.log.warn('task.not-logged', { id, reason: reasonOf(error) });
     });
   }
 
   /** One chunk a second stays within the log's rate limit. */
   async #copyToLog(id: string, process: TaskProcess): Promise<void> {
-    const path = join(process.dir, 'logged');
-    for (let logged = numberOr(readJson(path)); logged !== allLogged;) {
-      await pause(1_000, null, { signal: this.#closing.signal });
+    const { timers } = this.#options;
+    const path = join(process.dir, loggedState.name);
+    for (let logged = readState(loggedState, { stateDir: process.dir }); logged !== allLogged;) {
+      await timers.sleep(1_000, timers.stopped);
       const { task, lines, offset } = process.read(logged);
       for (const line of lines) this.#append(`task/${id}`, line);
       const isDone = task.state !== 'running' && process.read(offset).lines.length === 0;
@@ -187,12 +197,11 @@ export class TaskRunner implements Tasks {
   }
 
   async #until(isMet: () => boolean, limitMs: number): Promise<boolean> {
-    const endMs = performance.now() + limitMs;
-    for (let delayMs = 10; !isMet(); delayMs = Math.min(200, delayMs * 1.3)) {
-      if (performance.now() >= endMs) return false;
-      await pause(delayMs, null, { signal: this.#closing.signal });
-    }
-    return true;
+    const { timers } = this.#options;
+    const poll = (everyMs: number, timeoutMs: number) =>
+      timers.poll({ everyMs, timeoutMs, signal: timers.stopped }, isMet);
+    // Most commands end quickly.
+    return (await poll(20, Math.min(limitMs, 500))) ?? (await poll(200, limitMs - 500)) ?? false;
   }
 }
 

@@ -1,6 +1,6 @@
 import type { Params } from '../../../daemon/cli/client.ts';
 import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { progressHooks } from '../../../daemon/cli/show.ts';
+import { progressHooks, callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import type { TaskList, TaskOutput } from '../answers.ts';
 import { formatNote, formatState } from '../format.ts';
@@ -10,7 +10,7 @@ export async function callWithOutput<Answer extends Pick<TaskList, 'tasks'>>(
   run: Run,
   params: Params,
 ): Promise<Answer> {
-  const { terminal, options, client, command } = run;
+  const { terminal, options } = run;
   const outputs = new Map<string, string>();
   const onData = (data: unknown): void => {
     const { host, lines, task } = data as TaskOutput;
@@ -21,10 +21,7 @@ export async function callWithOutput<Answer extends Pick<TaskList, 'tasks'>>(
     const parts = [host, formatState(task), formatNote(task)].filter((part) => part !== '');
     terminal.note(terminal.style.dim(plainText(parts.join(': '))));
   };
-  const answer = (await client.call(command.call ?? '', params, {
-    ...progressHooks(run),
-    onData,
-  })) as Answer;
+  const answer = (await callOperation(run, params, { ...progressHooks(run), onData })) as Answer;
   return {
     ...answer,
     tasks: answer.tasks.map((task) => ({ ...task, output: outputs.get(task.host) })),

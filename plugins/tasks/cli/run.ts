@@ -17,7 +17,7 @@ export async function run(run: Run): Promise<number> {
   const { file, ...params } = run.params as Record<string, unknown>;
   if (typeof file === 'string') params['text'] = await readScript(run, file);
   if (!run.options.isConfirmed && params['dryRun'] !== true) {
-    const preview = (await callOperation(run, { ...params, dryRun: true })) as TaskRunAnswer;
+    const preview = await callOperation<'task/run'>(run, { ...params, dryRun: true });
     if (preview.needsConfirmation) await askForConfirmation(run, preview.plan);
     params['seenPlan'] = preview.planId;
   }

@@ -1,6 +1,5 @@
 /** Selects hosts, and reads their tasks and output. A host that does not respond is read from the copies of its log. */
 import { compareText } from '../../../crdt/codec.ts';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
@@ -11,9 +10,10 @@ import { memberOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { logsKey } from '../../logs/service.ts';
-import type { HostTask, TaskChunk, TaskOutput, TaskReport } from '../answers.ts';
+import type { HostTask, TaskOutput, TaskReport } from '../answers.ts';
 import { statusSource } from '../runner.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { callOf, type TypedCall } from '../../../daemon/operations/call.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const responseMsMax = 10_000;
 /** Long enough for a daemon to restart. */
@@ -31,11 +31,9 @@ export function namedHosts(
 export function callHost<Answer>(
   context: OperationContext,
   host: HostView,
-  command: string,
-  params: object,
+  call: TypedCall<Answer>,
 ): Promise<Answer> {
-  const answer = runOn(context, host, { group: 'task', command, params }) as Promise<Answer>;
-  return withTimeout(context, answer, 2 * responseMsMax);
+  return withTimeout(context, runOn(context, host, call), 2 * responseMsMax);
 }
 
 /** Returns a host's report, or why there is none. */
@@ -46,7 +44,7 @@ export async function reportOf(
 ): Promise<TaskReport | string> {
   const call = callOf('task/report', { id });
   const { answers, unheard } = await askHosts(context, [host], call, responseMsMax);
-  return (answers[0] as TaskReport | undefined) ?? `${host.name} ${unheard[0]?.reason}`;
+  return answers[0] ?? `${host.name} ${unheard[0]?.reason}`;
 }
 
 export interface FoundTask {
@@ -105,16 +103,10 @@ function loggedTasks(lines: readonly string[], reason: string): readonly HostTas
 }
 
 function parseStatus(line: string): readonly HostTask[] {
-  try {
-    const task: unknown = JSON.parse(line);
-    const isValid = ['id', 'state', 'command', 'by', 'startedAt'].every(
-      (key) => typeof fieldsOf(task)[key] === 'string',
-    );
-    return isValid ? [task as HostTask] : [];
-  } catch {
-    // The log reports dropped lines in plain text.
-    return [];
-  }
+  // The log reports dropped lines in plain text.
+  const task = jsonOrNull(line) as HostTask | null;
+  const texts = [task?.id, task?.state, task?.command, task?.by, task?.startedAt];
+  return task !== null && texts.every((one) => typeof one === 'string') ? [task] : [];
 }
 
 export async function sendOutput(context: OperationContext, message: TaskOutput): Promise<void> {
@@ -131,16 +123,13 @@ export async function streamOutput(
   const { clock, signal } = context;
   let [offset, heardMs] = [0, clock.monotonicMs()];
   for (;;) {
-    const chunk = await callHost<TaskChunk>(context, host, 'read', {
-      id: known.id,
-      offset,
-      follow,
-    }).catch(asClusterError);
+    const call = callOf('task/read', { id: known.id, offset, follow });
+    const chunk = await callHost(context, host, call).catch(asClusterError);
     signal.throwIfAborted();
     if (chunk instanceof ClusterError) {
       if (!follow || clock.monotonicMs() - heardMs > silenceMsMax)
         return { ...known, state: 'unknown', reason: chunk.message };
-      await new Promise<void>((resolve) => void clock.setTimer(1_000, resolve));
+      await context.timers.pause(1_000);
       continue;
     }
     const { lines, task } = chunk;

@@ -4,7 +4,6 @@ import { hasMeta } from '../../../crdt/files/model.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
-import { every } from '../../../daemon/every.ts';
 import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 import { authorsOf } from '../../../daemon/operations/history/authors.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
@@ -24,6 +23,7 @@ import {
   streamOutput,
 } from './hosts.ts';
 import { isApprovalOn } from '../../../daemon/operations/planning/approval.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = ParamsOf<(typeof commands)['task run']>;
 
@@ -165,13 +165,9 @@ async function runOnHosts(
     // The deadline is on the host's own clock. It keeps a stalled host from starting the task much later.
     const report = await reportOf(context, host, id);
     if (typeof report === 'string') return notRun(host, report);
-    const params = {
-      id,
-      ...command,
-      override,
-      deadlineMs: Math.round(report.nowMs) + responseMsMax,
-    };
-    const task = await callHost<HostTask>(context, host, 'start', params).catch(asClusterError);
+    const deadlineMs = Math.round(report.nowMs) + responseMsMax;
+    const call = callOf('task/start', { id, ...command, override, deadlineMs });
+    const task = await callHost(context, host, call).catch(asClusterError);
     if (!(task instanceof ClusterError)) return { ...task, host: host.name };
     return {
       ...notRun(host, task.message),
@@ -189,7 +185,7 @@ async function runOnHosts(
     pending.delete(host.name);
     return task;
   };
-  const stopProgress = every(context.clock, 5_000, () =>
+  const stopProgress = context.timers.every(5_000, () =>
     context.progress(`task ${id}: waiting for ${listed([...pending], 20)}`),
   );
   try {

@@ -1,5 +1,5 @@
 /** The operations behind the `task` commands. */
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf, refuse } from '../../../daemon/errors.ts';
 import { handle } from '../../../daemon/operations/handle.ts';
 import { sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
@@ -17,6 +17,7 @@ import {
 } from './hosts.ts';
 import { assertOverride, runTask } from './run.ts';
 import { reportBypass } from '../../../daemon/operations/planning/approval.ts';
+import { callOf } from '../../../daemon/operations/call.ts';
 
 const privilege = (): string => 'run commands as root on hosts';
 
@@ -54,7 +55,7 @@ export function taskOperations(tools: HostTools): readonly Operation[] {
           state: 'unknown',
           reason: reasonOf(error),
         });
-        return await callHost<HostTask>(context, host, 'kill', { id: task.id }).catch(failed);
+        return await callHost(context, host, callOf('task/kill', { id: task.id })).catch(failed);
       });
       return { tasks: await Promise.all(tasks), warnings };
     }),
@@ -69,10 +70,7 @@ function localOperations(tools: HostTools): readonly Operation[] {
       run: (context, { id, cmd, text, timeoutMs, deadlineMs, override }) => {
         assertOverride(context, override);
         if (context.clock.wallMs() > deadlineMs)
-          throw new ClusterError('CONFLICT', {
-            reason: 'the request reached the host too late',
-            todo: 'try again',
-          });
+          refuse('the request reached the host too late', 'try again');
         const { operator } = sessionOf(context, 'task run');
         reportBypass(context, `ran task ${id}`);
         return tools.plugin(runnerKey).start({ cmd, text, timeoutMs }, operator, id);

@@ -7,17 +7,22 @@ import { silentLog } from '../../../daemon/logger.ts';
 import type { TaskCommand } from '../../../plugins/tasks/answers.ts';
 import { TaskRunner } from '../../../plugins/tasks/runner.ts';
 import { eventually } from '../../await.ts';
+import { damages } from './damages.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), "trellis task's-"));
 const runners: TaskRunner[] = [];
+const running = new Timers(systemClock);
 const forever = { cmd: ['tail', '-f', '/dev/null'], timeoutMs: 60_000 };
 
-function makeRunner(name: string): TaskRunner {
+function makeRunner(name: string, timers = running): TaskRunner {
   const [stateDir, runDir] = [join(dir, name, 'state'), join(dir, `${name}-run`)];
   const runner = new TaskRunner({
     stateDir,
     runDir,
     log: silentLog,
+    timers,
     hostName: () => 'h1',
     logs: () => null,
     refusal: () => null,
@@ -46,6 +51,7 @@ async function run(command: Partial<TaskCommand>, runner = shared, given?: strin
 }
 
 afterAll(() => {
+  running.stop();
   for (const runner of runners) runner.purge();
   rmSync(dir, { recursive: true, force: true });
 });
@@ -73,11 +79,21 @@ test('a carriage return ends a line only in a script without line feeds', async 
   expect(await run({ text: 'echo "a\rb"\n', cmd: [] })).toMatchObject({ lines: ['a\rb'] });
 });
 
+test.each(damages)('a task whose record is %s does not run again', async (name, damage) => {
+  damage(join(dir, name, 'state/00000002/task.json'));
+  const runner = makeRunner(name);
+  await expect(run({ cmd: ['true'] }, runner, '00000002')).rejects.toMatchObject({
+    code: 'STATE_DAMAGED',
+  });
+  expect(await run({ cmd: ['true'] }, runner)).toMatchObject({ exitCode: 0 });
+});
+
 test('an ID runs once, also in concurrent calls and after a restart', async () => {
   const command = { text: 'echo ran >>"$1"', cmd: [join(dir, 'count')] };
-  const first = makeRunner('once');
+  const timers = new Timers(systemClock);
+  const first = makeRunner('once', timers);
   await Promise.all([1, 2].map(() => run(command, first, '00000001')));
-  first.close();
+  timers.stop();
   const second = makeRunner('once');
   expect(await run(command, second, '00000001')).toMatchObject({ exitCode: 0 });
   expect(readFileSync(join(dir, 'count'), 'utf8')).toBe('ran\n');
