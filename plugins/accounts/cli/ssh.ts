@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process';
 import { callOperation } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { SshTarget } from '../operations/answers.ts';
 
 /** The exit code of ssh for its own errors. */
 const sshFailed = 255;
@@ -11,7 +10,7 @@ const sshFailed = 255;
 export async function run(run: Run): Promise<number> {
   const { host: typed, cmd = [], identity, option = [], tty, ...params } = run.params;
   const [, named, name] = /^(?:(.+)@)?(.*)$/s.exec(String(typed))!;
-  const target = (await callOperation(run, { ...params, host: name })) as SshTarget;
+  const target = await callOperation<'account/target'>(run, { ...params, host: name });
   const user = named ?? target.user;
   // Passing the host's name lets `Host` entries in ~/.ssh/config apply. ssh uses the first value of an option.
   const options = [...(option as readonly string[]), `HostName=${target.address}`];

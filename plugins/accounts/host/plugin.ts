@@ -2,42 +2,45 @@
  * Gives this host its accounts. Logins use only files, so they work without the daemon. Access is revoked first and
  * independently of sshd, so that no other failure keeps a removed key alive.
  */
+import { z } from 'zod';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, readdir, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PluginError, type Plugin, type PluginContext, type ReconcileOutcome } from '../../api.ts';
-import { readJson } from '../../shared/atomic-file.ts';
 import { statOf } from '../../shared/managed-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { JsonStateFile } from '../../shared/state-file.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
-import type { AccountFault, AccountsFact, DesiredAccount } from '../schema/status.ts';
+import type { AccountFault, DesiredAccount } from '../schema/status.ts';
 import * as sshd from './sshd.ts';
 import { setSudoers, sudoersFile, sudoersOf } from './sudo.ts';
 import { createUser, findUser, placeFile, hasLoginShell, isPasswordLocked } from './system.ts';
 import { ownKeysFile, setOwnKeys } from './user-keys.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
-interface State {
-  /** Whether this host may have files of this plugin. Saved before the first one is written. */
-  readonly isUsed: boolean;
-  /** The drop-in's lines when sshd was last reloaded. */
-  readonly loaded: readonly string[];
-  /** The accounts for which sshd has been set up. */
-  readonly enabled: readonly string[];
-  /** The users' own key files that may contain managed lines. */
-  readonly ownFiles: readonly (readonly [name: string, path: string])[];
-}
-
-const unused: State = { isUsed: false, loaded: [], enabled: [], ownFiles: [] };
+export const accountsState = defineState({
+  name: 'accounts.json',
+  shape: z.object({
+    /** Whether this host may have files of this plugin. Saved before the first one is written. */
+    isUsed: z.boolean(),
+    /** The drop-in's lines when sshd was last reloaded. */
+    loaded: z.string().array(),
+    /** The accounts for which sshd has been set up. */
+    enabled: z.string().array(),
+    /** The names of users and their own key files that may contain managed lines. */
+    ownFiles: z.tuple([z.string(), z.string()]).array(),
+  }),
+  empty: { isUsed: false, loaded: [], enabled: [], ownFiles: [] },
+  ifDamaged: {
+    report: 'removed accounts may still have "(managed by Trellis)" lines in authorized_keys',
+  },
+});
 const retryMs = 20_000;
 
 export const accountsPlugin: Plugin = {
   name: accountsTopic,
   start: (context) => {
-    const path = join(context.stateDir, 'accounts.json');
-    const stored = { ...unused, isUsed: existsSync(path), ...(readJson(path) as Partial<State>) };
-    const host = new HostAccounts(context, new JsonStateFile(path, unused, stored));
+    const host = new HostAccounts(context);
     return Promise.resolve({
       reconcile: ({ accounts = [] }) => host.reconcile(accounts),
       stop: () => Promise.resolve(),
@@ -51,18 +54,19 @@ export const accountsPlugin: Plugin = {
 
 class HostAccounts {
   readonly #context: PluginContext;
-  readonly #state: JsonStateFile<State>;
+  readonly #state;
   #last = { inputs: '', untilMs: 0 };
   #faults: AccountFault[] = [];
   #changes: string[] = [];
 
-  constructor(context: PluginContext, state: JsonStateFile<State>) {
+  constructor(context: PluginContext) {
     this.#context = context;
-    this.#state = state;
+    this.#state = new StateFile(accountsState, context);
   }
 
   async reconcile(accounts: readonly DesiredAccount[]): Promise<ReconcileOutcome> {
-    if (accounts.length === 0 && !this.#state.now.isUsed) return { changes: [], failures: [] };
+    const isUsed = this.#state.now.isUsed || existsSync(`${this.#state.path}.damaged`);
+    if (accounts.length === 0 && !isUsed) return { changes: [], failures: [] };
     const { clock } = this.#context;
     const applied = accounts.map((account) => versionOf(account));
     const inputs = JSON.stringify([applied, await this.#fileTimes()]);
@@ -75,11 +79,7 @@ class HostAccounts {
       const isDone = this.#faults.length === 0;
       if (isDone && accounts.length === 0) await this.#state.remove();
       this.#last = { inputs, untilMs: isDone ? Infinity : clock.monotonicMs() + retryMs };
-      this.#context.publish('accounts', {
-        v: 1,
-        applied,
-        faults: this.#faults,
-      } satisfies AccountsFact);
+      this.#context.publish(accountsTopic, { v: 1, applied, faults: this.#faults });
     }
     const failures = this.#faults.map(({ item, reason, todo }) => ({
       item,

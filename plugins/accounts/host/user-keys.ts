@@ -2,11 +2,11 @@
  * The fallback for an sshd that ignores the drop-in: marked lines in the user's own `authorized_keys`. The user controls
  * that directory and its links, so all access to it runs as the user and never as root.
  */
-import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { keysDir, type Settings } from './sshd.ts';
 import type { User } from './system.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { programOutput } from '../../shared/start-program.ts';
 
 /** Ends each managed line. Unlike a pair of markers, it cannot enclose a line that someone else has added. */
 const mark = ' (managed by Trellis)';
@@ -56,24 +56,19 @@ export async function setOwnKeys(
   return after !== before;
 }
 
-function runAs(user: User, script: string, args: readonly string[], input = ''): Promise<string> {
+async function runAs(
+  user: User,
+  script: string,
+  args: readonly string[],
+  text = '',
+): Promise<string> {
   const { name, uid, gid } = user;
   const limits = { timeout: timeoutMs, killSignal: 'SIGKILL' } as const;
   const options = { uid, gid, cwd: '/', env: { PATH: '/usr/bin:/bin' }, ...limits };
-  return new Promise((done, reject) => {
-    const child = execFile(
-      '/bin/sh',
-      ['-ec', script, 'sh', ...args],
-      { ...options, encoding: 'latin1' },
-      (error, stdout, stderr) => {
-        if (error === null) return done(stdout);
-        const reason = stderr.trim().slice(0, 300) || 'it is too large or not a regular file';
-        reject(
-          hostError(`cannot update ${args[0]}: ${reason}`, `make sure that ${name} can write it`),
-        );
-      },
-    );
-    // A script that exits without reading its input is reported above.
-    child.stdin?.on('error', () => undefined).end(input, 'latin1');
-  });
+  const [words, input] = [['-ec', script, 'sh', ...args], Buffer.from(text, 'latin1')];
+  const { code, stdout, stderr } = await programOutput('/bin/sh', words, { ...options, input });
+  if (code === 0) return stdout.toString('latin1');
+  const said = code === null ? '' : stderr.trim().slice(0, 300);
+  const reason = said || 'it is too large or not a regular file';
+  throw hostError(`cannot update ${args[0]}: ${reason}`, `make sure that ${name} can write it`);
 }

@@ -1,4 +1,5 @@
 /** `trellis account …` and the lookup for `trellis ssh`. */
+import { readdirSync, readFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -15,10 +16,9 @@ import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
 import commands from '../commands.ts';
-import { sessionPids } from '../host/sessions.ts';
 import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../schema/keys.ts';
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
-import type { AccountRow, OpenSessions } from './answers.ts';
+import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
 
@@ -119,7 +119,7 @@ async function remove(
   const call = callOf('account/sessions', { name });
   const { answers, unheard } = await askHosts(context, hosts, call, askMsMax);
   const notes = [
-    ...(answers as readonly OpenSessions[])
+    ...answers
       .filter(({ pids }) => pids.length > 0)
       .map(
         ({ host, pids }) =>
@@ -212,4 +212,23 @@ function rowsOf(node: NodeApi): readonly AccountRow[] {
       hosts: hostsWith(node, account).map((host) => stateOn(node, host, account.name, account)),
       source: account.source,
     }));
+}
+
+/** Returns the IDs of the sshd processes that serve a user. Their titles look like 'sshd: anna@pts/0'. */
+function sessionPids(name: string): readonly number[] {
+  return readdirSync('/proc')
+    .filter((pid) => /^\d+$/.test(pid))
+    .filter(
+      (pid) => /^sshd(?:-session)?: ([^\s@\0]+)(?:@| *\0| *$)/.exec(titleOf(pid))?.[1] === name,
+    )
+    .map(Number);
+}
+
+function titleOf(pid: string): string {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
+  } catch {
+    // The process has exited.
+    return '';
+  }
 }

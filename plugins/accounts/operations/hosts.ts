@@ -8,7 +8,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { until } from '../../../daemon/operations/until.ts';
 import { isOnHost, type Account } from '../schema/kind.ts';
-import { accountsTopic, readAccountsFact, versionOf } from '../schema/status.ts';
+import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountHost } from './answers.ts';
 
 /** Returns an account's state on a host. `account` is undefined if the host should not have it. */
@@ -18,7 +18,7 @@ export function stateOn(
   name: string,
   account: Account | undefined,
 ): AccountHost {
-  const { applied, faults } = readAccountsFact(node.fact(accountsTopic, host.node)?.value);
+  const { applied = [], faults = [] } = node.fact(accountsTopic, host.node)?.value ?? {};
   const isCurrent =
     applied.find((one) => one.startsWith(`${name} `)) === (account && versionOf(account));
   const fault = isCurrent ? faults.find(({ accounts }) => accounts.includes(name)) : undefined;
@@ -70,8 +70,6 @@ export async function waitForAccounts(
 
 /** Lists the accounts that any host reports, including those that it has yet to remove. */
 export function accountsOnHosts(node: NodeApi): readonly string[] {
-  const versions = node
-    .facts(accountsTopic)
-    .flatMap(({ value }) => readAccountsFact(value).applied);
+  const versions = node.facts(accountsTopic).flatMap(({ value }) => value.applied);
   return [...new Set(versions.map((version) => version.split(' ')[0]!))];
 }

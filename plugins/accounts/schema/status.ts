@@ -1,9 +1,10 @@
 /** A host's desired accounts, and the status that it publishes about them. */
+import { z } from 'zod';
 import { createHash } from 'node:crypto';
-import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
-import { isTexts } from '../../../crdt/kinds/forms.ts';
 import type { Account } from './kind.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { textOrEmpty, numberOrZero, listOf, type Parsed } from '../../../crdt/shapes.ts';
+import { defineFact } from '../../../crdt/facts/topic.ts';
 
 export type DesiredAccount = Pick<Account, 'name' | 'hasSudo' | 'keys'>;
 
@@ -14,38 +15,23 @@ declare module '../../api.ts' {
   }
 }
 
-export const accountsTopic = 'accounts';
-
-export interface AccountFault {
+const faultShape = z.object({
   /** What failed: 'sshd', 'sudo' or 'account NAME'. */
-  readonly item: string;
+  item: textOrEmpty,
   /** The accounts that do not work as declared because of it. */
-  readonly accounts: readonly string[];
-  readonly reason: string;
-  readonly todo: string;
-}
+  accounts: listOf(z.string()),
+  reason: textOrEmpty,
+  todo: textOrEmpty,
+});
+export type AccountFault = Parsed<typeof faultShape>;
 
-export interface AccountsFact {
-  readonly v: 1;
-  /** The `versionOf` each account that the host has processed. */
-  readonly applied: readonly string[];
-  readonly faults: readonly AccountFault[];
-}
+/** `applied` has the `versionOf` each account that the host has processed. */
+export const accountsTopic = defineFact(
+  'accounts',
+  z.object({ v: numberOrZero, applied: listOf(z.string()), faults: listOf(faultShape) }),
+);
 
 export const versionOf = memoized(({ name, hasSudo, keys }: DesiredAccount): string => {
   const hash = createHash('sha256').update(JSON.stringify([hasSudo, keys]));
   return `${name} ${hash.digest('hex').slice(0, 16)}`;
 });
-
-export function readAccountsFact(value: unknown): AccountsFact {
-  const { applied, faults } = fieldsOf(value);
-  return {
-    v: 1,
-    applied: isTexts(applied) ? applied : [],
-    faults: (Array.isArray(faults) ? faults : []).map((one) => {
-      const { item, accounts, reason, todo } = fieldsOf(one);
-      const names = isTexts(accounts) ? accounts : [];
-      return { item: textOr(item), accounts: names, reason: textOr(reason), todo: textOr(todo) };
-    }),
-  };
-}
