@@ -25,11 +25,8 @@ export class CapacityAgent {
   }
 
   async step(): Promise<void> {
-    const {
-      clock,
-      leases,
-      member: { node },
-    } = this.#context;
+    const { clock, leases, member } = this.#context;
+    const { node } = member;
     const [inputs, nowMs] = [node.committedPlan()?.inputs, Math.round(clock.monotonicMs())];
     const self = node.hosts().find(({ id }) => id === node.self.host);
     if (inputs === undefined || self === undefined) return;

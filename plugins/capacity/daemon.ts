@@ -2,45 +2,33 @@ import { definePlugin, type HostContext } from '../../daemon/plugin.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { capacityTopic } from './fact.ts';
 import type { CapacityAgent } from './agent.ts';
-import { every } from '../../daemon/every.ts';
 import { scaledServices, providerRoles } from './automation.ts';
 import { capacityOperations, contextKey } from './operations.ts';
 import { moveOperations } from './moves.ts';
 
 const stepMs = 5_000;
 
-function runAgent(context: HostContext): () => void {
-  const {
-    clock,
-    log,
-    member: { node },
-  } = context;
+function runAgent(context: HostContext): void {
+  const { node } = context.member;
   let agent: CapacityAgent | null = null;
-  let running: Promise<void> | null = null;
-  const step = async (): Promise<void> => {
-    agent ??= new (await import('./agent.ts')).CapacityAgent(context);
-    await agent.step();
-  };
-  return every(clock, stepMs, () => {
+  const step = async (): Promise<unknown> => {
     const inputs = node.committedPlan()?.inputs;
     if (inputs === undefined || scaledServices(inputs).length + providerRoles(node).length === 0)
-      agent = null;
-    else
-      running ??= step()
-        .catch((error: unknown) => log.warn('capacity.step-failed', { error: String(error) }))
-        .finally(() => (running = null));
-  });
+      return (agent = null);
+    agent ??= new (await import('./agent.ts')).CapacityAgent(context);
+    return await agent.step();
+  };
+  const warn = (error: unknown) =>
+    context.log.warn('capacity.step-failed', { error: String(error) });
+  context.timers.loop(stepMs, () => step().catch(warn));
 }
 
 export default definePlugin({
   operations: (tools) => [...capacityOperations(tools), ...moveOperations],
-  host: (context) => {
-    let stop: (() => void) | undefined;
-    return {
-      plugin: backgroundPlugin(capacityTopic),
-      services: { [contextKey]: context },
-      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
-      background: { start: () => (stop = runAgent(context)), stop: () => stop?.() },
-    };
-  },
+  host: (context) => ({
+    plugin: backgroundPlugin(capacityTopic),
+    services: { [contextKey]: context },
+    ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+    background: { start: () => runAgent(context) },
+  }),
 });

@@ -6,7 +6,7 @@ import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { managersOf } from './operations.ts';
-import { ClusterError, asClusterError } from '../../daemon/errors.ts';
+import { ClusterError, asClusterError, invalid } from '../../daemon/errors.ts';
 import { machinesOf, rentingProblems, rentingRoles } from './status.ts';
 import { demands } from './scaling/demand.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
@@ -33,16 +33,12 @@ async function costOf(
   provider: Provider,
 ): Promise<string> {
   const host = managersOf(context).find(({ liveness }) => liveness === 'alive')!;
-  const { price } = (await runOn(context, host, callOf('capacity/quote', { provider })).catch(
-    (error: unknown) => {
-      const { code, details } = asClusterError(error);
-      throw code === 'INVALID'
-        ? new ClusterError(code, {
-            reason: `roles.${role}.provider, checked on ${host.name}: ${String(details['reason'])}`,
-          })
-        : error;
-    },
-  )) as { price: string };
+  const quote = runOn(context, host, callOf('capacity/quote', { provider }));
+  const { price } = await quote.catch((error: unknown) => {
+    const { code, details } = asClusterError(error);
+    if (code !== 'INVALID') throw error;
+    throw invalid(`roles.${role}.provider, checked on ${host.name}: ${String(details['reason'])}`);
+  });
   return `role ${role} may rent ${count(provider.max, 'machine')} (${provider.size} at ${provider.name}) for a total of ${price}`;
 }
 

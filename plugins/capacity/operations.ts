@@ -12,7 +12,7 @@ import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { providerForm } from '../../crdt/kinds/provider.ts';
 import type { Provider } from '../../crdt/objects.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { formatPrice } from './providers/provider.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { grantsFor, isGrantorRemoved } from './renting/rentals.ts';
@@ -131,8 +131,5 @@ export function managersOf(context: OperationContext): readonly HostView[] {
     });
   const hosts = vaultHosts(node, context.leases)?.filter((host) => !isRented(host)) ?? [];
   if (hosts.some(({ liveness }) => liveness === 'alive')) return hosts;
-  throw new ClusterError('CONFLICT', {
-    reason: 'no vault host is online to call the provider',
-    todo: 'check `trellis secret vault`',
-  });
+  refuse('no vault host is online to call the provider', 'check `trellis secret vault`');
 }

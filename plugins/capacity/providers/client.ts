@@ -4,6 +4,7 @@ import type { Provider } from '../../../crdt/objects.ts';
 import { hetzner } from './hetzner.ts';
 import { digitalocean } from './digitalocean.ts';
 import { program } from './program.ts';
+import type { Timers } from '../../timers.ts';
 
 const clouds = new Map([
   ['hetzner', hetzner],
@@ -13,21 +14,18 @@ const clouds = new Map([
 export function clientFor(
   { name, region, options = '{}' }: Provider,
   secret: string,
+  timers: Timers,
   dir = '/etc/trellis/providers',
 ): ProviderClient {
   const token = secret.trim();
   const settings = { token, region, options: JSON.parse(options) as ProviderSettings['options'] };
-  const client = clouds.get(name)?.(settings) ?? program(settings, `${dir}/${name}`);
+  const client = clouds.get(name)?.(settings, timers) ?? program(settings, `${dir}/${name}`);
   const mask = (error: Error): never => {
     const text = token === '' ? error.message : error.message.replaceAll(token, '***');
     const Kind = error instanceof RejectedRequest ? RejectedRequest : Error;
     // An error may also quote the user data, which contains an invitation code.
-    throw new Kind(
-      `provider ${name}: ${text
-        .replaceAll(/(\w{4}-){7}\w{4}/g, '***')
-        .replaceAll(/\s+/g, ' ')
-        .slice(0, 400)}`,
-    );
+    const masked = text.replaceAll(/(\w{4}-){7}\w{4}/g, '***').replaceAll(/\s+/g, ' ');
+    throw new Kind(`provider ${name}: ${masked.slice(0, 400)}`);
   };
   return {
     size: (size) => client.size(size).catch(mask),

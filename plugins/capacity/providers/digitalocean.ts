@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { CloudApi } from './http.ts';
 import { type ProviderClient, type ProviderSettings, RejectedRequest } from './provider.ts';
+import type { Timers } from '../../timers.ts';
 
 const links = z.object({ pages: z.object({ next: z.string().optional() }).optional() }).optional();
 
@@ -47,9 +48,10 @@ const droplets = z
 
 export function digitalocean(
   { token, region = '', options }: ProviderSettings,
+  timers: Timers,
   base = 'https://api.digitalocean.com/v2',
 ): ProviderClient {
-  const api = new CloudApi(base, token);
+  const api = new CloudApi(base, token, timers);
   return {
     async size(size) {
       if (size.startsWith('gpu-'))

@@ -7,6 +7,7 @@ import {
   RejectedRequest,
   machineSchema,
 } from './provider.ts';
+import type { Timers } from '../../timers.ts';
 
 const types = z.object({
   server_types: z.array(
@@ -34,9 +35,10 @@ const servers = z
 
 export function hetzner(
   { token, region, options }: ProviderSettings,
+  timers: Timers,
   base = 'https://api.hetzner.cloud/v1',
 ): ProviderClient {
-  const api = new CloudApi(base, token);
+  const api = new CloudApi(base, token, timers);
   return {
     async size(size) {
       const [type] = (await api.get(`/server_types?name=${encodeURIComponent(size)}`, types))

@@ -2,14 +2,17 @@
 import type { z } from 'zod';
 import { callMsMax, parseResponse, RejectedRequest } from './provider.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
+import type { Timers } from '../../timers.ts';
 
 const pagesMax = 100;
 
 export class CloudApi {
   readonly #base: string;
   readonly #token: string;
+  readonly #timers: Timers;
 
-  constructor(base: string, token: string) {
+  constructor(base: string, token: string, timers: Timers) {
+    this.#timers = timers;
     this.#base = base;
     this.#token = token;
   }
@@ -37,7 +40,7 @@ export class CloudApi {
       headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
       ...(body && { body: JSON.stringify(body) }),
       redirect: 'error',
-      signal: AbortSignal.timeout(callMsMax),
+      signal: this.#timers.timeout(callMsMax),
     }).catch((error: Error) => {
       throw new Error(`${this.#base} is unreachable: ${reasonOf(error.cause ?? error)}`);
     });

@@ -10,7 +10,7 @@ import {
   machineSchema,
   machineSizeSchema,
 } from './provider.ts';
-import { launch } from '../../shared/launcher.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /** EX_TEMPFAIL */
 const rejectedExitCode = 75;
@@ -22,11 +22,8 @@ export function program(settings: ProviderSettings, path: string): ProviderClien
         `${path} does not exist, and only hetzner and digitalocean are built in`,
       );
     const input = JSON.stringify({ ...settings, ...fields });
-    const { code, stdout, stderr } = await launch(path, [action], {
-      input,
-      timeoutMs: callMsMax,
-      charsMax: 4 << 20,
-    });
+    const options = { input, timeoutMs: callMsMax, charsMax: 4 << 20 };
+    const { code, stdout, stderr } = await runTool(path, [action], options);
     if (code === 0) return parseResponse(schema, stdout);
     const hint =
       code === 126 || code === 127

@@ -7,7 +7,7 @@ import { type CapacityFact, factOf } from '../fact.ts';
 import type { RentingStatus } from '../answers.ts';
 import { grantsFor, rentalsOf, isGrantorRemoved, joinMsMax } from './rentals.ts';
 import { hex, type SessionId } from '../../../crdt/ids.ts';
-import { type InviteRecord } from '../../../crdt/records.ts';
+import type { InviteRecord } from '../../../crdt/records.ts';
 import type { Provider } from '../../../crdt/objects.ts';
 import type { ProviderClient } from '../providers/provider.ts';
 import { secretSource } from '../../api.ts';
@@ -31,7 +31,7 @@ export function providerClient(context: HostContext, provider: Provider): Provid
     provider.secret === undefined
       ? ''
       : context.find(secretSource)?.credential(provider.secret)?.text;
-  return typeof token === 'string' ? clientFor(provider, token) : null;
+  return typeof token === 'string' ? clientFor(provider, token, context.timers) : null;
 }
 
 export function issuersOf(
@@ -94,11 +94,8 @@ export class Manager {
   }
 
   #clusterFor(role: ProviderRole, client: ProviderClient, managed: Managed): PoolCluster {
-    const {
-      clock,
-      leases,
-      member: { node, roster, admission },
-    } = this.#context;
+    const { clock, leases, member } = this.#context;
+    const { node, roster, admission } = member;
     const { env, clusterId, clusterName } = node;
     const grant = grantsFor(roster, env, role.name)[0]!;
     const acknowledged = node

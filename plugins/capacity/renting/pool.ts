@@ -12,6 +12,7 @@ import {
 import type { RentedMachine, RentingStatus } from '../answers.ts';
 import { cooldownMsDefault } from '../../../crdt/kinds/scale.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
+import { backoff } from '../../timers.ts';
 
 export const hourMs = 3_600_000;
 const minuteMs = 60_000;
@@ -314,9 +315,7 @@ function failuresIn(rentals: readonly Rental[], acknowledgedMs: number): readonl
 function retryTimeOf(rentals: readonly Rental[]): number {
   const other = rentals.findIndex(({ state }) => state !== 'rejected');
   const rejections = other < 0 ? rentals.length : other;
-  return rejections === 0
-    ? 0
-    : rentals[0]!.startedMs + Math.min(hourMs / 2, 2 ** (rejections - 1) * minuteMs);
+  return rejections === 0 ? 0 : rentals[0]!.startedMs + backoff(rejections, minuteMs, hourMs / 2);
 }
 
 function stoppedProblem(role: string, failures: readonly Rental[]): RentingStatus['problem'] {

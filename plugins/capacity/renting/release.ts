@@ -23,14 +23,8 @@ export class Release {
 
   /** Returns why the host cannot leave, or ''. */
   async step(self: HostView): Promise<string> {
-    const {
-      machine,
-      blobs,
-      askFact,
-      clock,
-      log,
-      member: { node, ownFact },
-    } = this.#context;
+    const { machine, blobs, askFact, clock, log, member } = this.#context;
+    const { node, ownFact } = member;
     this.#hasServed ||= instancesOf(node, self).instances.some(({ state }) => state === 'running');
     const isAsked = self.roles.some((role) =>
       issuersOf(this.#context, role).some((issuer) =>
@@ -56,15 +50,13 @@ export class Release {
 
   /** Whether permanent hosts have all parts of these images and files. They fetch those of the plan automatically. */
   async #areCopied(manifests: readonly Hash[]): Promise<boolean> {
-    const {
-      blobs,
-      member: { node, network },
-    } = this.#context;
+    const { blobs, timers, member } = this.#context;
+    const { node, network } = member;
     const missing = new Set([...referencedBlobs(blobs, manifests)].filter((one) => blobs.has(one)));
     for (const host of envMembers(node)) {
       if (isRented(host) || host.liveness !== 'alive') continue;
       for (const hash of missing)
-        if ((await network.blobs.have(host.node, [hash], AbortSignal.timeout(10_000))).has(hash))
+        if ((await network.blobs.have(host.node, [hash], timers.timeout(10_000))).has(hash))
           missing.delete(hash);
     }
     return missing.size === 0;

@@ -1,7 +1,6 @@
 /** Measures the load of autoscaled services on this host. */
 import { ContainerUsages } from '../../../daemon/load/container-usage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -26,10 +25,8 @@ export class Sampler {
   }
 
   async sample(inputs: PlanInputs): Promise<Pick<CapacityFact, 'cores' | 'requests'>> {
-    const {
-      clock,
-      member: { node },
-    } = this.#context;
+    const { clock, member } = this.#context;
+    const { node } = member;
     const scales = new Map(scaledServices(inputs).map(({ name, scale }) => [name, scale]));
     const counters = new Map<string, Counter>();
     const rateOf = (key: string, value: number): number | null => {
@@ -40,9 +37,7 @@ export class Sampler {
       return Number(((1_000 * (value - last.value)) / (atMs - last.atMs)).toPrecision(3));
     };
     const cores: Record<string, number> = {};
-    const { instances = [] } = (node.fact(instancesTopic, node.self.node)?.value ??
-      {}) as Partial<InstancesFact>;
-    for (const one of instances) {
+    for (const one of node.fact(instancesTopic, node.self.node)?.value.instances ?? []) {
       if (scales.get(one.service)?.cpu === undefined || one.state !== 'running') continue;
       const usage = await this.#containers.read(one.containerId);
       const rate = usage && rateOf(one.containerId, usage.cpuMs / 1_000);

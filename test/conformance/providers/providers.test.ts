@@ -7,6 +7,8 @@ import { digitalocean } from '../../../plugins/capacity/providers/digitalocean.t
 import { hetzner } from '../../../plugins/capacity/providers/hetzner.ts';
 import { RejectedRequest } from '../../../plugins/capacity/providers/provider.ts';
 import { serveApi, type Json, type Route } from './api-server.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const created = '2026-01-01T00:00:00Z';
 /** Two items per page, so that a few machines need several pages. */
@@ -133,6 +135,7 @@ describe.each([
           options: { ssh_keys: ['laptop'], name: 'ignored' },
           ...changes,
         },
+        new Timers(systemClock),
         base,
       ),
     };
@@ -208,6 +211,7 @@ describe('a program', () => {
     const client = clientFor(
       { name: 'own', size: 'a', max: 1, options: '{"text":"$(id)"}' },
       '\uFEFFs3cret\r\n',
+      new Timers(systemClock),
       dir,
     );
     const error = await client.create(machine('a')).catch((one) => one);

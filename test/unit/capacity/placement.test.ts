@@ -167,7 +167,9 @@ test('a provider with machines cannot be removed, but another file can use its r
       text: `apiVersion: trellis/v1\nroles: { burst: ${role} }`,
     });
   await applyAs('cloud', '{ provider: { name: dev, size: local, max: 0 } }');
-  const machines = [{ name: 'burst-1', host: '', state: 'starting', reason: '', todo: '' }];
+  const machines = [
+    { name: 'burst-1', host: '', state: 'starting' as const, reason: '', todo: '' },
+  ];
   node.publishFact(capacityTopic, {
     ...emptyFact,
     roles: { burst: { price: '', machines, problem: null, isStopped: false, advice: '' } },

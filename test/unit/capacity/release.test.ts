@@ -5,6 +5,7 @@ import { publishedFact, type AskFact } from '../../../daemon/member/current-fact
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { Release } from '../../../plugins/capacity/renting/release.ts';
 import { FakeNode } from '../operations/fake-node.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 
 test('a rented host reports the data that `down` kept on it as the reason to stay', async () => {
   const node = new FakeNode(['web-1', 'h1']);
@@ -13,7 +14,7 @@ test('a rented host reports the data that `down` kept on it as the reason to sta
   const release = new Release({ member, askFact, clock: systemClock } as unknown as HostContext);
   const self = { ...node.host('web-1'), roles: [] };
   expect(await release.step(self)).toBe('');
-  node.setFact('storage', 'web-1', {
+  node.setFact(storageTopic, 'web-1', {
     v: 1,
     storage: [],
     left: [{ storage: 'a', path: '/srv/old' }],
