@@ -3,6 +3,7 @@ import { readFile } from 'node:fs/promises';
 import type { Hash } from '../../crdt/ids.ts';
 import type { Blobs } from '../api.ts';
 import type { ListingChange } from './answers.ts';
+import type { Timers } from '../timers.ts';
 
 export type Listing = ReadonlyMap<string, string>;
 
@@ -24,11 +25,14 @@ export function encodeListing(listing: Listing): Uint8Array {
   return Buffer.from(JSON.stringify([...listing]));
 }
 
+export type ListingSource = { readonly blobs: Blobs; readonly timers: Timers };
+
 /** Reads a listing from this host, or from another one that has a copy. Returns null if none is reachable. */
-export async function loadListing(blobs: Blobs, hash: string): Promise<Listing | null> {
+export async function loadListing(source: ListingSource, hash: string): Promise<Listing | null> {
+  const { blobs, timers } = source;
   const path =
     blobs.path(hash as Hash) ??
-    (await blobs.fetch(hash as Hash, { signal: AbortSignal.timeout(15_000) }).catch(() => null));
+    (await blobs.fetch(hash as Hash, { signal: timers.timeout(15_000) }).catch(() => null));
   return path === null
     ? null
     : new Map(JSON.parse(await readFile(path, 'utf8')) as [string, string][]);

@@ -2,7 +2,7 @@
 import { hash } from 'node:crypto';
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { editDocument } from '../../daemon/operations/edit-document.ts';
 import { findHost, runOn, selfHost } from '../../daemon/operations/find-host.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
@@ -130,10 +130,7 @@ function select(
     throw new ClusterError('NOT_FOUND', { kind: 'check', name, list: 'trellis check ls' });
   const results = statusOf(node, check).results.filter(({ host }) => isSelected(host));
   if (results.length > 0) return { check, results };
-  throw new ClusterError('CONFLICT', {
-    reason: `check ${name} does not run on ${onHost ?? 'any host'}`,
-    todo: 'see `trellis check ls`',
-  });
+  refuse(`check ${name} does not run on ${onHost ?? 'any host'}`, 'see `trellis check ls`');
 }
 
 async function runCheck(
@@ -153,13 +150,9 @@ async function runCheck(
   const rows = results.map(async ({ host, result }): Promise<CheckHostRow> => {
     if (host.liveness === 'dead') return hostRow({ host, result });
     try {
-      const row = (await runOn(context, host, call)) as CheckHostRow;
-      await waitForResult(
-        context,
-        check,
-        host,
-        ({ ranMs }) => ranMs >= Date.parse(row.ranAt ?? ''),
-      );
+      const row = await runOn(context, host, call);
+      const sinceMs = Date.parse(row.ranAt ?? '');
+      await waitForResult(context, check, host, ({ ranMs }) => ranMs >= sinceMs);
       return row;
     } catch (error) {
       return { ...hostRow({ host, result }), state: 'unknown', reason: reasonOf(error) };
@@ -177,7 +170,7 @@ function waitForResult(
 ): Promise<true> {
   return until(context, {
     timeoutMs: 20_000,
-    check: () => isNew(reportOf(memberOf(context), host).results.get(id) ?? noResult) || null,
+    check: () => isNew(reportOf(memberOf(context), host).results[id] ?? noResult) || null,
     timedOut: () => ({
       what: `waiting for ${host.name} to report check ${name}`,
       todo: 'run `trellis check ls` later',
@@ -204,7 +197,7 @@ async function diff(context: OperationContext, given: Selection, max: number): P
   const { changed, id } = selectChanged(context, given);
   const compare = async ({ host: { name: host }, result }: HostResult) => {
     const [before, after] = await Promise.all(
-      [result.accepted, result.current].map((one) => loadListing(context.blobs, one)),
+      [result.accepted, result.current].map((one) => loadListing(context, one)),
     );
     if (!before || !after)
       return {

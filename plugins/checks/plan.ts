@@ -1,10 +1,9 @@
 /** Describes changed checks in a plan, and keeps new work from hosts that have not passed a required check. */
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { checksIn, isOnHost } from './definitions.ts';
-import { checksTopic, readReport } from './report.ts';
+import { checksTopic } from './report.ts';
 import type { CheckSpec } from './schema/kind.ts';
 import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
@@ -28,8 +27,8 @@ export default definePlanHooks({
   withholds: (inputs, host, fact) => {
     const open = checksIn(inputs).find((check) => {
       if (check.required !== true || !isOnHost(check, host)) return false;
-      const { passedBoot } = readReport(fact(checksTopic)).results.get(check.id) ?? {};
-      return !passedBoot || passedBoot !== fieldsOf(fact(hostTopic))['bootId'];
+      const { passedBoot } = fact(checksTopic)?.results[check.id] ?? {};
+      return !passedBoot || passedBoot !== fact(hostTopic)?.bootId;
     });
     return open && `has not passed the required check ${open.name}`;
   },

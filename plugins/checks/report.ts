@@ -1,83 +1,48 @@
 /** What a host publishes about its checks. Every viewer can read it, so it has no output, file names or log lines. */
-import { enumOr, fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
-import { memoized } from '../../crdt/memoized.ts';
-
-export const checksTopic = 'checks';
+import { z } from 'zod';
+import { textOrEmpty, numberOrZero, orNull, recordOf, type Parsed } from '../../crdt/shapes.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
 /** Times are from the host's wall clock, and 0 means never. */
-export interface Result {
+const time = z.number().gt(-8e15).lt(8e15).catch(0);
+const hash = z.string().regex(/^[0-9a-f]{64}$/);
+
+export const resultShape = z.object({
   /** A check is `pending` until it has passed, or has failed often enough. */
-  readonly state: 'pending' | 'ok' | 'failing' | 'skipped';
-  readonly reason: string;
-  readonly version: number;
-  readonly ranMs: number;
-  readonly tookMs: number;
+  state: z.enum(['pending', 'ok', 'failing', 'skipped']).catch('pending'),
+  reason: textOrEmpty.transform((text) => text.slice(0, 250)),
+  version: numberOrZero,
+  ranMs: time,
+  tookMs: numberOrZero,
   /** When the state last changed. */
-  readonly sinceMs: number;
-  readonly failures: number;
+  sinceMs: time,
+  failures: numberOrZero,
   /** When `onFailure` last ran. */
-  readonly reactedMs: number;
+  reactedMs: time,
   /** When a log check last had enough matches. */
-  readonly matchedMs: number;
+  matchedMs: time,
   /** The last boot during which the check passed. */
-  readonly passedBoot: string;
+  passedBoot: textOrEmpty,
   /** The hashes of the accepted and the latest listing, or ''. */
-  readonly accepted: string;
-  readonly current: string;
-}
+  accepted: hash.catch(''),
+  current: hash.catch(''),
+});
+export type Result = Parsed<typeof resultShape>;
 
-export interface Updates {
-  readonly all: number;
-  readonly security: number;
-  /** When the package lists were last refreshed. */
-  readonly listsMs: number;
-}
+/** `listsMs` is when the package lists were last refreshed. */
+export const updatesShape = z.object({ all: z.number(), security: numberOrZero, listsMs: time });
+export type Updates = Parsed<typeof updatesShape>;
 
-export interface Report {
-  readonly results: ReadonlyMap<string, Result>;
-  readonly installedMs: number;
-  readonly updates: Updates | null;
-}
+const shape = z.object({
+  results: recordOf(resultShape),
+  installedMs: time,
+  updates: orNull(updatesShape),
+});
+export const checksTopic = defineFact('checks', shape);
+export type Report = FactOf<typeof checksTopic>;
+export const noReport: Report = { results: {}, installedMs: 0, updates: null };
 
-function timeOr(value: unknown): number {
-  return Math.abs(numberOr(value)) < 8e15 ? numberOr(value) : 0;
-}
-
-export function readResult(value: unknown): Result {
-  const fields = fieldsOf(value);
-  const hash = (key: string): string => /^[0-9a-f]{64}$/.exec(textOr(fields[key]))?.[0] ?? '';
-  return {
-    state: enumOr(fields['state'], ['ok', 'failing', 'skipped'], 'pending'),
-    reason: textOr(fields['reason']).slice(0, 250),
-    version: numberOr(fields['version']),
-    ranMs: timeOr(fields['ranMs']),
-    tookMs: numberOr(fields['tookMs']),
-    sinceMs: timeOr(fields['sinceMs']),
-    failures: numberOr(fields['failures']),
-    reactedMs: timeOr(fields['reactedMs']),
-    matchedMs: timeOr(fields['matchedMs']),
-    passedBoot: textOr(fields['passedBoot']),
-    accepted: hash('accepted'),
-    current: hash('current'),
-  };
-}
-
-const parse = memoized(
-  ({ results, installedMs, updates }: Readonly<Record<string, unknown>>): Report => {
-    const { all, security, listsMs } = fieldsOf(updates);
-    return {
-      results: new Map(Object.entries(fieldsOf(results)).map(([id, one]) => [id, readResult(one)])),
-      installedMs: timeOr(installedMs),
-      updates:
-        all === undefined
-          ? null
-          : { all: numberOr(all), security: numberOr(security), listsMs: timeOr(listsMs) },
-    };
-  },
-);
-
-const nothing = {};
-
-export function readReport(value: unknown): Report {
-  return parse(fieldsOf(value ?? nothing));
-}
+/** In the host's own copy, an invalid hash must not count as "nothing accepted yet". */
+export const savedReportShape = shape.extend({
+  results: z.record(z.string(), resultShape.extend({ accepted: hash.default('') })),
+});

@@ -5,7 +5,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
 import { count } from '../../crdt/listed.ts';
 import { checksOf, isOnHost, probersMax, runnersOf, type HostCheck } from './definitions.ts';
-import { checksTopic, readReport, readResult, type Report, type Result } from './report.ts';
+import { checksTopic, type Report, type Result, resultShape, noReport } from './report.ts';
 import { checksLevel } from './schema/kind.ts';
 
 export interface HostResult {
@@ -20,10 +20,10 @@ export interface CheckStatus {
   readonly failing: readonly HostResult[];
 }
 
-export const noResult = readResult({});
+export const noResult: Result = resultShape.parse({});
 
 export function reportOf(node: NodeApi, host: HostView): Report {
-  return readReport(node.fact(checksTopic, host.node)?.value);
+  return node.fact(checksTopic, host.node)?.value ?? noReport;
 }
 
 /** Leaves out the hosts whose release has no checks. */
@@ -35,7 +35,7 @@ export function statusOf(node: NodeApi, check: HostCheck): CheckStatus {
   const hosts = checkingHosts(node).filter((host) => isOnHost(check, host));
   const all = hosts.map((host) => ({
     host,
-    result: reportOf(node, host).results.get(check.id) ?? noResult,
+    result: reportOf(node, host).results[check.id] ?? noResult,
   }));
   const isFailing = ({ result }: HostResult): boolean => result.state === 'failing';
   if (check.form !== 'url') return { check, results: all, failing: all.filter(isFailing) };
@@ -54,7 +54,8 @@ export function statusOf(node: NodeApi, check: HostCheck): CheckStatus {
 export function failingChecks(node: NodeApi): readonly CheckStatus[] {
   const ids = new Set<string>();
   for (const { value } of node.facts(checksTopic))
-    for (const [id, { state }] of readReport(value).results) if (state === 'failing') ids.add(id);
+    for (const [id, { state }] of Object.entries(value.results))
+      if (state === 'failing') ids.add(id);
   return checksOf(node)
     .flatMap((check) => (ids.has(check.id) ? statusOf(node, check) : []))
     .filter(({ failing }) => failing.length > 0);
@@ -69,7 +70,7 @@ export function describeSystem(
   const { results, installedMs, updates } = reportOf(node, host);
   const age = (ms: number): string =>
     count(Math.max(0, Math.floor((nowMs - ms) / 86_400_000)), 'day');
-  const { current, accepted } = results.get('hardware') ?? noResult;
+  const { current, accepted } = results['hardware'] ?? noResult;
   return {
     ...(current !== '' && {
       hardware: current.slice(0, 12) + (current === accepted ? '' : ' (changed)'),

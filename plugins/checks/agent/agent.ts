@@ -1,18 +1,24 @@
 /** Runs this host's checks when they are due, and publishes the results. */
 import { rmSync, statSync } from 'node:fs';
-import { join } from 'node:path';
-import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { every } from '../../../daemon/every.ts';
+import { dirname } from 'node:path';
+import { reasonOf, refuse } from '../../../daemon/errors.ts';
 import { idleScale } from '../../../daemon/idle-scale.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { logsKey, type WrittenLine } from '../../logs/service.ts';
-import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { isInContainer } from '../../shared/container.ts';
 import { tasksKey } from '../../tasks/service.ts';
 import { checksOf, isComparing, runnersOf, type HostCheck } from '../definitions.ts';
 import { loadListing } from '../listing.ts';
-import { checksTopic, readReport, readResult, type Report, type Result } from '../report.ts';
+import {
+  checksTopic,
+  type Report,
+  type Result,
+  resultShape,
+  updatesShape,
+  savedReportShape,
+  noReport,
+} from '../report.ts';
 import { acceptPointer } from '../schema.ts';
 import { checkingHosts, noResult } from '../status.ts';
 import { compareListing, listingsToKeep, storeListing } from './baselines.ts';
@@ -23,6 +29,8 @@ import { logOutcome, LogWatch } from './log-watch.ts';
 import { dueMs, failed, nextResult, outcomeOf, passed, type Outcome } from './outcome.ts';
 import { failedUnits, requestUrl, runCommand, timedOut } from './probes.ts';
 import { UpdateCounter } from './updates.ts';
+import { parseAs } from '../../../crdt/shapes.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
 
 export const agentKey: PluginKey<CheckAgent> = 'check-agent';
 
@@ -35,6 +43,13 @@ function routinePublishMs(hostCount: number): number {
   return 20_000 + 300_000 * (idleScale(hostCount) - 1);
 }
 
+export const resultsState = defineState({
+  name: 'results.json',
+  shape: savedReportShape,
+  empty: noReport,
+  ifDamaged: { report: 'checks have lost their accepted listings, and accept the current ones' },
+});
+
 interface Ran {
   readonly result: Result;
   readonly output: string;
@@ -42,58 +57,56 @@ interface Ran {
 
 export class CheckAgent {
   readonly #context: HostContext;
-  readonly #dir: string;
+  readonly #file: StateFile<Report>;
   readonly #updates: UpdateCounter;
   readonly #limits: Limits;
   readonly #watch = new LogWatch();
-  readonly #loaded: Report;
-  readonly #results: Map<string, Result>;
   readonly #running = new Map<string, Promise<Ran>>();
-  readonly #stopping = new AbortController();
   readonly #startedMs: number;
   #logChecks: readonly HostCheck[] = [];
-  #stopTimers: readonly (() => void)[] = [];
+  #loaded: Map<string, Result> | undefined;
   #stopWatching: (() => void) | undefined;
   #publishAtMs = Infinity;
   #saved: Promise<unknown> = Promise.resolve();
 
   constructor(context: HostContext) {
     this.#context = context;
-    this.#dir = context.store.pluginDir(checksTopic);
-    this.#updates = new UpdateCounter(join(this.#dir, 'updates.json'));
+    const place = context.statePlace(checksTopic);
+    this.#file = new StateFile(resultsState, place);
+    this.#updates = new UpdateCounter(place);
     this.#limits = new Limits(context, this.#updates);
-    this.#loaded = readReport(readJson(join(this.#dir, 'results.json')));
-    this.#results = new Map(this.#loaded.results);
     this.#startedMs = context.clock.monotonicMs();
   }
 
+  get #results(): Map<string, Result> {
+    return (this.#loaded ??= new Map(Object.entries(this.#file.now.results)));
+  }
+
   start(): void {
-    const { clock } = this.#context;
+    const { timers } = this.#context;
     if (this.#results.size > 0) this.#publish();
-    this.#stopTimers = [
-      every(clock, tickMs, () => this.tick()),
-      every(clock, 60_000, () => this.#copyListings()),
-    ];
+    timers.every(tickMs, () => this.tick());
+    timers.every(60_000, () => this.#copyListings());
     this.tick();
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
     this.#stopWatching?.();
-    for (const stop of this.#stopTimers) stop();
     await this.#saved;
   }
 
   async purge(): Promise<void> {
     await this.stop();
-    rmSync(this.#dir, { recursive: true, force: true });
+    rmSync(dirname(this.#file.path), { recursive: true, force: true });
   }
+
+  readonly onReconcile = (): void => this.tick();
 
   tick(): void {
     const { member, clock } = this.#context;
     const { node, bootId: boot } = member;
     if (
-      this.#stopping.signal.aborted ||
+      this.#context.timers.stopped.aborted ||
       node.exclusion() !== null ||
       node.committedPlan()?.isAccepted === false
     )
@@ -133,10 +146,7 @@ export class CheckAgent {
   /** Runs a check after any run that is in progress, so that the result reflects the present. */
   async run(check: HostCheck): Promise<Ran> {
     if (this.#context.member.node.committedPlan()?.isAccepted === false)
-      throw new ClusterError('CONFLICT', {
-        reason: 'the host has rejected the active plan',
-        todo: 'see `trellis status`',
-      });
+      refuse('the host has rejected the active plan', 'see `trellis status`');
     await this.#running.get(check.id);
     const ran = await this.#begin(check);
     this.#publish();
@@ -152,25 +162,25 @@ export class CheckAgent {
       this.#running.get(check.id) ??
       this.#execute(check).finally(() => {
         this.#running.delete(check.id);
-        this.#context.clock.setTimer(0, () => this.tick());
+        this.#context.timers.after(0, () => this.tick());
       });
     this.#running.set(check.id, running);
     return running;
   }
 
   async #execute(check: HostCheck): Promise<Ran> {
-    const { clock, blobs } = this.#context;
-    const [startedMs, timeout] = [clock.monotonicMs(), AbortSignal.timeout(check.timeoutMs)];
+    const { clock, blobs, timers } = this.#context;
+    const [startedMs, timeout] = [clock.monotonicMs(), timers.timeout(check.timeoutMs)];
     let { current } = this.#resultOf(check);
     let outcome: Outcome;
     try {
-      outcome = await this.#probe(check, AbortSignal.any([timeout, this.#stopping.signal]));
+      outcome = await this.#probe(check, AbortSignal.any([timeout, timers.stopped]));
       const { listing, state, output } = outcome;
       if (state === 'failing' && timeout.aborted) outcome = failed(timedOut(check), output);
       if (listing !== undefined) {
         current = await storeListing(blobs, listing);
         const accepted = this.#resultOf(check).accepted || current;
-        if (accepted !== current) outcome = await compareListing(blobs, listing, accepted);
+        if (accepted !== current) outcome = await compareListing(this.#context, listing, accepted);
       }
     } catch (error) {
       // A built-in check that cannot run raises no finding, but neither does it resolve one.
@@ -192,7 +202,7 @@ export class CheckAgent {
   }
 
   async #probe(check: HostCheck, signal: AbortSignal): Promise<Outcome> {
-    const { blobs, clock } = this.#context;
+    const { clock } = this.#context;
     const before = this.#resultOf(check);
     switch (check.form) {
       case 'command':
@@ -201,14 +211,11 @@ export class CheckAgent {
         return isInContainer()
           ? failed("the daemon runs in a container and cannot see the host's files")
           : await listFiles(check, signal);
-      case 'hardware':
-        return {
-          ...passed,
-          listing: await listHardware(
-            '/',
-            before.accepted === '' ? null : await loadListing(blobs, before.accepted),
-          ),
-        };
+      case 'hardware': {
+        const known =
+          before.accepted === '' ? null : await loadListing(this.#context, before.accepted);
+        return { ...passed, listing: await listHardware('/', known) };
+      }
       case 'log':
         // Matches of an earlier definition do not count.
         if (before.version !== check.version)
@@ -259,10 +266,10 @@ export class CheckAgent {
   }
 
   #record(check: HostCheck, outcome: Outcome, more: Partial<Result>): void {
-    if (this.#stopping.signal.aborted) return;
+    if (this.#context.timers.stopped.aborted) return;
     const { clock, member } = this.#context;
     const [before, wallMs] = [this.#resultOf(check), Math.floor(clock.wallMs())];
-    const next = readResult({
+    const next = resultShape.parse({
       ...nextResult(check, before, outcome, { wallMs, boot: member.bootId }),
       ...more,
     });
@@ -303,31 +310,29 @@ export class CheckAgent {
   }
 
   #publish(): void {
-    if (this.#stopping.signal.aborted) return;
+    if (this.#context.timers.stopped.aborted) return;
     const { member, log } = this.#context;
-    const results = [...this.#results].map(
-      ([id, result]) =>
-        [id, Object.fromEntries(Object.entries(result).filter(([, value]) => value))] as const,
-    );
-    const { updates } = readReport({ updates: this.#updates.latest ?? this.#loaded.updates });
+    // Empty fields are left out, and the shape restores them.
+    const compact = (result: Result) =>
+      Object.fromEntries(Object.entries(result).filter(([, value]) => value)) as Result;
+    const results = [...this.#results].map(([id, result]) => [id, compact(result)] as const);
+    const updates = parseAs(updatesShape, this.#updates.latest ?? this.#file.now.updates);
     const installedMs = isInContainer() ? 0 : Math.floor(statSync('/etc').birthtimeMs);
     const fact = { v: 1, results: Object.fromEntries(results), installedMs, updates };
     this.#publishAtMs = Infinity;
     member.node.publishFact(checksTopic, fact);
-    this.#saved = this.#saved
-      .then(() => writeFileAtomic(join(this.#dir, 'results.json'), JSON.stringify(fact)))
+    this.#saved = this.#file
+      .replace(fact)
       .catch((error: unknown) => log.warn('check.not-saved', { reason: reasonOf(error) }));
   }
 
   #copyListings(): void {
-    const { member, blobs, log } = this.#context;
-    for (const hash of listingsToKeep(member.node).filter((one) => !blobs.has(one))) {
-      const signal = AbortSignal.any([AbortSignal.timeout(50_000), this.#stopping.signal]);
+    const { member, blobs, log, timers } = this.#context;
+    for (const hash of listingsToKeep(member.node).filter((one) => !blobs.has(one)))
       blobs
-        .fetch(hash, { signal })
+        .fetch(hash, { signal: timers.timeout(50_000, timers.stopped) })
         .catch((error: unknown) =>
           log.debug('check.listing-not-copied', { reason: reasonOf(error) }),
         );
-    }
   }
 }

@@ -4,7 +4,13 @@ import type { Hash } from '../../../crdt/ids.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { Blobs } from '../../api.ts';
 import { formatChange, kindOf } from '../format.ts';
-import { changesBetween, encodeListing, loadListing, type Listing } from '../listing.ts';
+import {
+  changesBetween,
+  encodeListing,
+  loadListing,
+  type Listing,
+  type ListingSource,
+} from '../listing.ts';
 import { checkingHosts, reportOf } from '../status.ts';
 import { failed, passed, type Outcome } from './outcome.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
@@ -16,11 +22,11 @@ export async function storeListing(blobs: Blobs, listing: Listing): Promise<stri
 }
 
 export async function compareListing(
-  blobs: Blobs,
+  source: ListingSource,
   listing: Listing,
   accepted: string,
 ): Promise<Outcome> {
-  const before = await loadListing(blobs, accepted);
+  const before = await loadListing(source, accepted);
   if (before === null)
     return failed('something changed, and no online host has the accepted listing');
   const changes = changesBetween(before, listing);
@@ -35,7 +41,7 @@ export function listingsToKeep(node: NodeApi): readonly Hash[] {
   const index = hosts.findIndex(({ id }) => id === node.self.host);
   const results = [...hosts, ...hosts]
     .slice(index, index + (isWitness(hosts[index] ?? {}) ? 1 : 3))
-    .flatMap((host) => [...reportOf(node, host).results.values()]);
+    .flatMap((host) => Object.values(reportOf(node, host).results));
   return [...new Set(results.flatMap(({ accepted, current }) => [accepted, current]))].filter(
     Boolean,
   ) as Hash[];

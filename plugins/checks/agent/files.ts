@@ -1,9 +1,9 @@
 /** Lists files with `find` and `sha256sum`, so that the work happens outside the daemon and at low priority. */
 import { existsSync } from 'node:fs';
-import { launch } from '../../shared/launcher.ts';
 import type { HostCheck } from '../definitions.ts';
 import { listingOf } from '../listing.ts';
 import { failed, passed, type Outcome } from './outcome.ts';
+import { runTool } from '../../shared/tools.ts';
 
 const filesMax = 100_000;
 
@@ -22,7 +22,7 @@ export async function listFiles(
     '-o',
   ]);
   const find = (...action: string[]) =>
-    launch(
+    runTool(
       'nice',
       ['-n', '19', 'find', '-H', ...files, '-ignore_readdir_race', ...skipped, ...action],
       { timeoutMs, signal, charsMax: 48 << 20 },

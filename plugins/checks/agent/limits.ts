@@ -1,5 +1,4 @@
 /** Measures the quantities of `min` and `max`. */
-import { setTimeout as pause } from 'node:timers/promises';
 import { count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -7,12 +6,12 @@ import { readHostUsage, type HostUsage } from '../../../daemon/load/host-usage.t
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { localKinds } from '../../inventory/hardware.ts';
-import { launch } from '../../shared/launcher.ts';
 import type { HostCheck } from '../definitions.ts';
 import { dayMs, quantities, type Quantity } from '../schema/bounds.ts';
 import { listDisks } from './hardware.ts';
 import { outcomeOf, type Outcome } from './outcome.ts';
 import type { UpdateCounter } from './updates.ts';
+import { runTool } from '../../shared/tools.ts';
 
 /** A value and its description, or null if this host cannot measure it. */
 type Measurement = readonly [value: number, text: string] | null;
@@ -21,11 +20,11 @@ type Measurement = readonly [value: number, text: string] | null;
 const realDatesFromMs = Date.UTC(2001, 0);
 
 export class Limits {
-  readonly #context: Pick<HostContext, 'clock' | 'find'>;
+  readonly #context: Pick<HostContext, 'clock' | 'timers' | 'find'>;
   readonly #updates: UpdateCounter;
   readonly #ticks = new WeakMap<HostCheck, HostUsage['ticks']>();
 
-  constructor(context: Pick<HostContext, 'clock' | 'find'>, updates: UpdateCounter) {
+  constructor(context: Pick<HostContext, 'clock' | 'timers' | 'find'>, updates: UpdateCounter) {
     this.#context = context;
     this.#updates = updates;
   }
@@ -62,7 +61,7 @@ export class Limits {
         return usage('memory', memory.usedBytes / memory.totalBytes);
       case 'cpuUsed': {
         const before = this.#ticks.get(check) ?? ticks;
-        await pause(500, null, { signal });
+        await this.#context.timers.sleep(500, signal);
         const after = readHostUsage('/').ticks;
         this.#ticks.set(check, after);
         return usage('CPU', (after.busy - before.busy) / (after.all - before.all));
@@ -98,11 +97,7 @@ function age(words: string, ms: number): Measurement {
 async function fullestDisk(timeoutMs: number, signal: AbortSignal): Promise<Measurement> {
   const args = ['--output=pcent,target', ...[...localKinds].map((type) => `--type=${type}`)];
   // df exits with 1 if there is no such file system, or if it cannot read one of them.
-  const { code, stdout, stderr } = await launch('df', args, {
-    timeoutMs,
-    signal,
-    charsMax: 1 << 20,
-  });
+  const { code, stdout, stderr } = await runTool('df', args, { timeoutMs, signal });
   if (code === null) throw new ClusterError('COMMAND_FAILED', { command: 'df', reason: stderr });
   const disks = [...stdout.matchAll(/^ *(\d+)% (.+)$/gm)].map(
     ([, used, mount]) => [Number(used), `${mount} is ${used}% full`] as const,

@@ -1,13 +1,22 @@
 /** Counts the pending updates with apt. It never refreshes the package lists. */
+import { z } from 'zod';
 import { existsSync, readdirSync, statSync } from 'node:fs';
-import { fieldsOf, numberOr } from '../../../crdt/facts/fact-fields.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { readJson, writeIfChanged } from '../../shared/atomic-file.ts';
 import { isInContainer } from '../../shared/container.ts';
-import { launch } from '../../shared/launcher.ts';
 import type { Updates } from '../report.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import { runTool } from '../../shared/tools.ts';
+import type { StatePlace } from '../../api.ts';
 
 const listsDir = '/var/lib/apt/lists';
+
+/** When each pending security update was first seen. */
+const seenState = defineState({
+  name: 'updates.json',
+  shape: z.record(z.string(), z.number()),
+  empty: {},
+  ifDamaged: { report: 'the age of pending security updates is counted from now on' },
+});
 
 interface Pending extends Updates {
   /** When the oldest security update was first seen, or Infinity. */
@@ -16,11 +25,11 @@ interface Pending extends Updates {
 
 export class UpdateCounter {
   latest: Pending | null = null;
-  readonly #path: string;
+  readonly #seen;
   #stamp = '';
 
-  constructor(path: string) {
-    this.#path = path;
+  constructor(place: StatePlace) {
+    this.#seen = new StateFile(seenState, place);
   }
 
   /** Counting takes seconds, so it is repeated only after packages or lists have changed. Null without apt's lists. */
@@ -37,21 +46,18 @@ export class UpdateCounter {
     const stamp = `${listsMs} ${changedMs('/var/lib/dpkg/status')}`;
     if (stamp === this.#stamp) return this.latest;
     const options = { env: { LC_ALL: 'C' }, signal, timeoutMs: 3_600_000, charsMax: 4 << 20 };
-    const { code, stdout, stderr } = await launch(
-      'nice',
-      ['-n', '19', 'apt-get', '--simulate', 'dist-upgrade'],
-      options,
-    );
+    const args = ['-n', '19', 'apt-get', '--simulate', 'dist-upgrade'];
+    const { code, stdout, stderr } = await runTool('nice', args, options);
     if (code !== 0)
       throw new ClusterError('COMMAND_FAILED', { command: 'apt-get', reason: stderr.trim() });
     const all = [...stdout.matchAll(/^Inst (\S+) \[\S+\] \(\S+ ([^)]*)/gm)];
-    const seen = fieldsOf(readJson(this.#path));
+    const seen = new Map(Object.entries(this.#seen.now));
     const security = new Map(
       all.flatMap(([, name = '', origin = '']) =>
-        /-security/i.test(origin) ? [[name, numberOr(seen[name], nowMs)] as const] : [],
+        /-security/i.test(origin) ? [[name, seen.get(name) ?? nowMs] as const] : [],
       ),
     );
-    await writeIfChanged(this.#path, JSON.stringify(Object.fromEntries(security)), 0o600);
+    await this.#seen.replace(Object.fromEntries(security));
     this.#stamp = stamp;
     this.latest = {
       all: all.length,

@@ -5,6 +5,7 @@ import type { Run, ToConfirm } from '../../../daemon/cli/spec.ts';
 import type { ViewContext } from '../../../daemon/cli/view.ts';
 import type { CheckDiff, CheckList, CheckRunAnswer } from '../answers.ts';
 import { formatChange, groupHosts, kindOf, marks, shorten } from '../format.ts';
+import type { CallParams } from '../../../daemon/operations/call.ts';
 
 export function checkTable({ checks }: CheckList, { style }: ViewContext): string {
   const rows = checks.flatMap((check) => {
@@ -55,7 +56,7 @@ export function diffTables({ id, hosts }: CheckDiff, { style, params }: ViewCont
 
 export async function previewAccept({ client, params }: Run): Promise<ToConfirm> {
   if (params['id'] !== undefined) return { lines: [] };
-  const { id, hosts } = (await client.call('check/diff', params)) as CheckDiff;
+  const { id, hosts } = await client.call('check/diff', params as CallParams<'check/diff'>);
   const lines = hosts.flatMap(({ host, changes, note }) =>
     [...changes.map(formatChange), note].flatMap((text) => (text === '' ? [] : `${host}: ${text}`)),
   );

@@ -4,7 +4,7 @@ import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import { situationOf } from '../../../daemon/health/situation.ts';
 import type { CheckList } from '../../../plugins/checks/answers.ts';
 import { checksOf } from '../../../plugins/checks/definitions.ts';
-import { checksTopic, type Result } from '../../../plugins/checks/report.ts';
+import { checksTopic, type Result, noReport } from '../../../plugins/checks/report.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
 
@@ -25,7 +25,9 @@ const findings = () =>
 
 function report(index: number, name: string, result: Partial<Result>): void {
   const { id } = checksOf(world.host(0).node).find((check) => check.name === name)!;
-  world.host(index).node.publishFact(checksTopic, { v: 1, results: { [id]: result } });
+  world
+    .host(index)
+    .node.publishFact(checksTopic, { ...noReport, results: { [id]: result as Result } });
   world.pass(4_000);
 }
 
@@ -107,7 +109,7 @@ test.each([
 test("host show and the list of checks give a system's age and its pending updates", async () => {
   const daysAgo = (days: number): number => Math.floor(world.clock.wallMs()) - days * 86_400_000;
   const updates = { all: 5, security: 2, listsMs: daysAgo(3) };
-  world.host(1).node.publishFact(checksTopic, { v: 1, installedMs: daysAgo(400), updates });
+  world.host(1).node.publishFact(checksTopic, { ...noReport, installedMs: daysAgo(400), updates });
   world.pass(4_000);
   const details = {
     installed: expect.stringMatching(/^\d{4}-\d\d-\d\d \(400 days ago\)$/),

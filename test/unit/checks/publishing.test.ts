@@ -6,6 +6,8 @@ import type { HostContext } from '../../../daemon/plugin.ts';
 import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
 import { builtIn } from '../../../plugins/checks/schema/built-in.ts';
 import { PageWorld } from '../../page/world.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
 
 test.each([
   [100, 9],
@@ -36,8 +38,9 @@ test.each([
     let nowMs = 0;
     const agent = new CheckAgent({
       member: { node, bootId: 'boot 0' },
-      store: { pluginDir: () => dir.path },
-      clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs, setTimer: () => undefined },
+      statePlace: () => ({ stateDir: dir.path, reportDamage: expect.fail }),
+      timers: new Timers(new ManualClock()),
+      clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs },
       find: () => null,
     } as unknown as HostContext);
     for (; nowMs < 44 * 60_000; nowMs += 2_000) {

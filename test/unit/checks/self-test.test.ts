@@ -7,6 +7,8 @@ import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
 import { builtIn } from '../../../plugins/checks/schema/built-in.ts';
 import { failingChecks } from '../../../plugins/checks/status.ts';
 import { worldWith } from '../environments/world.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
 
 test('a daemon runs its self-test after it starts, and other hosts see which part failed', async () => {
   using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-checks-'));
@@ -21,12 +23,9 @@ test('a daemon runs its self-test after it starts, and other hosts see which par
   ];
   const agent = new CheckAgent({
     member: { node: world.host(0).node, bootId: 'boot 0' },
-    store: { pluginDir: () => dir.path },
-    clock: {
-      monotonicMs: () => world.clock.monotonicMs(),
-      wallMs: () => world.clock.wallMs(),
-      setTimer: () => undefined,
-    },
+    statePlace: () => ({ stateDir: dir.path, reportDamage: expect.fail }),
+    clock: world.clock,
+    timers: new Timers(new ManualClock()),
     find: () => null,
     selfTest: async () => ({ checks }),
   } as unknown as HostContext);
