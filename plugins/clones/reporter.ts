@@ -7,7 +7,7 @@ import type { QuarantineContext } from '../../daemon/plugin.ts';
 import { formatHardware, readHardware } from '../../daemon/store/hardware.ts';
 import { needsQuarantine, readMachine } from '../../daemon/store/machine-file.ts';
 import { postToPeer } from '../../daemon/trust/join-client.ts';
-import { contactsFile, readContacts } from './contacts.ts';
+import { contactsState } from './contacts.ts';
 import {
   reportBytes,
   reportEveryMs,
@@ -15,15 +15,18 @@ import {
   type ReportAnswer,
   type Report,
 } from './protocol.ts';
+import { clonesTopic } from './sightings.ts';
+import { readState } from '../shared/state.ts';
 
 /** Containers are stopped again at this interval, because the engine may start them late in the boot. */
 const stopEveryMs = 30_000;
 const answerMsMax = 5_000;
 
-/** Starts reporting, and returns a function that stops it. */
-export function startReporting({ store, clock, log, machine }: QuarantineContext): () => void {
+/** Reports until the context's timers stop. Returns a function that withdraws the report. */
+export function startReporting(context: QuarantineContext): () => void {
+  const { store, clock, timers, log, machine } = context;
   const { hostId: host, keyPair } = store.identity;
-  const { caPem, peers } = readContacts(contactsFile(store));
+  const { caPem, peers } = readState(contactsState, { stateDir: store.pluginDir(clonesTopic) });
   const hardware = readHardware();
   const report = {
     host,
@@ -33,14 +36,13 @@ export function startReporting({ store, clock, log, machine }: QuarantineContext
   };
   let failures = 0;
   let stoppedAtMs = -Infinity;
-  let isOver = false;
 
   async function send(sent: Report): Promise<Partial<ReportAnswer>> {
     const peer = peers[failures % peers.length];
     if (peer === undefined) return {};
     const body = { ...sent, signature: hex(keyPair.sign(reportBytes(sent))) };
     try {
-      const options = { caPem, signal: AbortSignal.timeout(answerMsMax) };
+      const options = { caPem, signal: timers.timeout(answerMsMax) };
       return (await postToPeer(options, peer, '/api/v1/machine/report', body)) as ReportAnswer;
     } catch (error) {
       const level = failures++ < peers.length ? 'warn' : 'debug';
@@ -51,21 +53,17 @@ export function startReporting({ store, clock, log, machine }: QuarantineContext
 
   async function round(): Promise<void> {
     const { isConfirmed, isOriginalRunning } = await send(report);
-    if (isOver) return;
+    if (timers.stopped.aborted) return;
     // The hardware is read again, because cloud-init or a network driver may have been late.
     if (isConfirmed === true || !needsQuarantine(readMachine(store.stateDir)))
       return machine.resume();
-    timer = clock.setTimer(reportEveryMs, () => void round());
+    timers.after(reportEveryMs, () => void round());
     if (isOriginalRunning !== true || clock.monotonicMs() - stoppedAtMs < stopEveryMs) return;
     stoppedAtMs = clock.monotonicMs();
     await stopContainers(log, host);
   }
 
-  let timer = clock.setTimer(0, () => void round());
-  return () => {
-    isOver = true;
-    timer.cancel();
-    // Otherwise a machine that starts as the host would briefly be reported as its own clone.
-    void send({ ...report, machine: withdrawn });
-  };
+  timers.after(0, () => void round());
+  // Withdraw, or a machine that starts as the host would briefly be reported as its own clone.
+  return () => void send({ ...report, machine: withdrawn });
 }

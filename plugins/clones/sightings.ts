@@ -1,11 +1,10 @@
 /** The fact in which a member lists the quarantined machines that report to it. */
 import { z } from 'zod';
-import { memoized } from '../../crdt/memoized.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
-export const clonesTopic = 'clones';
 export const sightingsMax = 32;
 
 const line = z.string().regex(/^[ -~]{0,400}$/);
@@ -28,9 +27,8 @@ const factSchema = z.object({
   duplicates: z.array(line).max(sightingsMax),
 });
 
-type Fact = z.infer<typeof factSchema>;
-
-const parseFact = memoized((value: object) => factSchema.safeParse(value).data ?? null);
+export const clonesTopic = defineFact('clones', factSchema);
+type Fact = FactOf<typeof clonesTopic>;
 
 /** The node replaces its list of hosts after every change, so the list serves as the key of the cache. */
 const known = new WeakMap<object, readonly Fact[]>();
@@ -44,7 +42,7 @@ function currentFacts(node: NodeApi): readonly Fact[] {
       const isCurrent =
         run === node.fact(hostTopic, owner)?.run &&
         hosts.some((host) => host.node === owner && isOnline(host));
-      return isCurrent ? (parsed(value) ?? []) : [];
+      return isCurrent ? value : [];
     });
   known.set(hosts, facts);
   return facts;
@@ -63,9 +61,5 @@ export function sightingsOf(node: NodeApi, host: HostView): readonly Sighting[] 
 
 /** Includes the witnesses that seem offline, because the other daemon keeps taking this one's connections. */
 export function duplicateRuns(node: NodeApi): readonly string[] {
-  return node.facts(clonesTopic).flatMap(({ value }) => parsed(value)?.duplicates ?? []);
-}
-
-function parsed(value: unknown): Fact | null {
-  return typeof value === 'object' && value !== null ? parseFact(value) : null;
+  return node.facts(clonesTopic).flatMap(({ value }) => value.duplicates);
 }

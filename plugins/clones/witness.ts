@@ -1,14 +1,14 @@
 /** A member's part: it publishes the copies that it sees, and quarantines itself if it is named as one. */
+import { join } from 'node:path';
 import { unhex } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { Timer } from '../../daemon/ports.ts';
-import type { LatestFile } from '../../daemon/store/latest-file.ts';
+import { LatestFile } from '../../daemon/store/latest-file.ts';
 import { updateMachine } from '../../daemon/store/machine-file.ts';
 import type { PluginKey } from '../api.ts';
-import { contactsFile, contactsOf } from './contacts.ts';
+import { contactsOf, contactsState } from './contacts.ts';
 import { Duplicates } from './duplicates.ts';
 import {
   reportBytes,
@@ -29,7 +29,7 @@ const forgetAfterMs = 4 * reportEveryMs;
 export class Witness {
   readonly #context: HostContext;
   readonly #contacts: LatestFile;
-  readonly #sightings = new Map<string, { readonly sighting: Sighting; readonly expiry: Timer }>();
+  readonly #sightings = new Map<string, { readonly sighting: Sighting; cancelExpiry(): void }>();
   #duplicates: readonly string[] = [];
   #isEnforced: boolean | null = null;
   #seenHosts: unknown = null;
@@ -37,7 +37,7 @@ export class Witness {
 
   constructor(context: HostContext) {
     this.#context = context;
-    this.#contacts = contactsFile(context.store);
+    this.#contacts = new LatestFile(join(context.store.pluginDir(clonesTopic), contactsState.name));
   }
 
   start(): void {
@@ -61,12 +61,11 @@ export class Witness {
   stop(): void {
     this.#stopListening();
     this.#context.member.network.onSession(() => {});
-    for (const { expiry } of this.#sightings.values()) expiry.cancel();
   }
 
   /** Answers a quarantined machine. Throws JOIN_REFUSED unless the report is signed by a member's key. */
   receive(report: Report, signature: string, address: string): ReportAnswer {
-    const { member, clock } = this.#context;
+    const { member, timers } = this.#context;
     const { node } = member;
     const host = node.hosts().find(({ id }) => id === report.host);
     const [key, signed] = [unhex(host?.node ?? ''), unhex(signature)];
@@ -77,10 +76,10 @@ export class Witness {
     // A machine whose daemon has restarted replaces its earlier report.
     const id = `${report.host} ${address} ${report.hardware}`;
     const known = this.#sightings.get(id);
-    known?.expiry.cancel();
+    known?.cancelExpiry();
     if (known !== undefined || this.#sightings.size < sightingsMax) {
-      const expiry = clock.setTimer(forgetAfterMs, () => this.#forget(id));
-      this.#sightings.set(id, { sighting: { ...report, address }, expiry });
+      const cancelExpiry = timers.after(forgetAfterMs, () => this.#forget(id));
+      this.#sightings.set(id, { sighting: { ...report, address }, cancelExpiry });
     }
     const isOriginalRunning = isOnline(host);
     const isConfirmed =
@@ -91,7 +90,7 @@ export class Witness {
   }
 
   #forget(id: string): void {
-    this.#sightings.get(id)?.expiry.cancel();
+    this.#sightings.get(id)?.cancelExpiry();
     this.#sightings.delete(id);
     this.#publish();
   }

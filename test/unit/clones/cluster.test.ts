@@ -25,6 +25,8 @@ import { join } from 'node:path';
 import { eventually } from '../../await.ts';
 import { levelPut } from '../../../crdt/levels.ts';
 import { readMachine } from '../../../daemon/store/machine-file.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { clonesTopic } from '../../../plugins/clones/sightings.ts';
 
 const keys = keyPairFromSeed(new Uint8Array(32).fill(3));
 const tools = { machine: { isQuarantined: () => false } } as HostTools;
@@ -45,7 +47,11 @@ beforeEach(() => {
   clock = new ManualClock();
   const publishFact = (topic: string, value: unknown) => node.setFact(topic, 'h2', value);
   Object.assign(node, { publishFact });
-  const context = { member: { node }, clock, store: { pluginDir: () => '/nowhere' } };
+  const context = {
+    member: { node },
+    timers: new Timers(clock),
+    store: { pluginDir: () => '/nowhere' },
+  };
   witness = new Witness(context as unknown as HostContext);
 });
 
@@ -151,15 +157,17 @@ test.each([
   const onSession = (note: (peer: NodeId, run: string) => void): void => void (connect = note);
   let connect: Parameters<typeof onSession>[0] | undefined;
   node.doc.edit(session.id, 'level', [levelPut(7)]);
-  node.setFact('clones', 'h1', { machines: [], duplicates: named });
-  node.setFact('clones', 'h2', { machines: [], duplicates: [] });
+  node.setFact(clonesTopic, 'h1', { machines: [], duplicates: named });
+  node.setFact(clonesTopic, 'h2', { machines: [], duplicates: [] });
   new Witness({
     member: { node, network: { onSession }, addresses: { apiOf: () => null } },
     store: { stateDir: dir, pluginDir: () => dir, identity: { incarnation: 1 } },
     log: silentLog,
   } as unknown as HostContext).start();
   for (const one of 'bababa') connect?.(node.host('h3').node, one);
-  expect(node.fact('clones', node.host('h2').node)?.value).toMatchObject({ duplicates: expected });
+  expect(node.fact(clonesTopic, node.host('h2').node)?.value).toMatchObject({
+    duplicates: expected,
+  });
   await eventually(() => existsSync(join(dir, 'contacts.json')), { withinMs: 10_000 });
 });
 
@@ -179,7 +187,7 @@ test('a member that is named as a duplicate quarantines itself only once it has 
   };
   named.start();
   await eventually(() => existsSync(join(dir, 'contacts.json')), { withinMs: 10_000 });
-  node.setFact('clones', 'h2', { machines: [], duplicates: ['r'] });
+  node.setFact(clonesTopic, 'h2', { machines: [], duplicates: ['r'] });
   withIncarnation(1);
   // The witness stops listening when it quarantines itself, so a change that it still reacts to shows that it has not.
   node.doc.edit(session.id, 'level', [levelPut(6)]);
