@@ -6,17 +6,15 @@ import { join } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import { when } from '../../daemon/cli/layout.ts';
 import { ClusterError, invariant, reasonOf } from '../../daemon/errors.ts';
-import { every } from '../../daemon/every.ts';
 import { formatEvent } from '../../daemon/journal.ts';
 import { freeBytes } from '../../daemon/load/free-bytes.ts';
-import { timeoutOr } from '../../daemon/net/timeout-signal.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { LoggedEvent } from '../../daemon/ports.ts';
 import { secretSource } from '../api.ts';
 import { dockerKey } from '../docker/plugin.ts';
-import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
-import { currentBoot, readKernelBoot, type Boot } from './collect/boot.ts';
+import { writeFileAtomic } from '../shared/atomic-file.ts';
+import { currentBoot, readKernelBoot, type Boot, bootState } from './collect/boot.ts';
 import { ContainerCollector } from './collect/containers.ts';
 import { Intake } from './collect/intake.ts';
 import { JournalCollector, journalKey } from './collect/journal.ts';
@@ -38,7 +36,8 @@ import type {
 import { diskFull } from './store/segments.ts';
 import { LogStore } from './store/store.ts';
 import { forwardLog, positionsFile } from './syslog/upstream.ts';
-import { pause, Trigger, Workers, type Worker } from './workers.ts';
+import { Trigger, Workers, type Worker } from './workers.ts';
+import { readState } from '../shared/state.ts';
 
 export const pluginName = 'logs';
 const pollMs = 500;
@@ -51,7 +50,7 @@ const lastCopyMs = 500;
 
 export class LogAgent implements Logs {
   readonly scanner: Scanner;
-  readonly workers = new Workers();
+  readonly workers: Workers;
   readonly #context: HostContext;
   readonly #dirs: { readonly disk: string; readonly memory: string };
   readonly #store: LogStore;
@@ -60,24 +59,21 @@ export class LogAgent implements Logs {
   readonly #flushed = new Trigger();
   readonly #masker = () => this.#context.find(secretSource)?.masker() ?? null;
   #boot: Boot;
-  #stops: (() => void)[] = [];
+  #stopFollowing: (() => void) | undefined;
   #containers: ContainerCollector | null = null;
 
   constructor(context: HostContext) {
     const { member, store, runDir, clock, log } = context;
     const self = member.node.self.host;
     this.#context = context;
+    this.workers = new Workers(context);
     this.#dirs = {
       disk: store.pluginDir(pluginName),
       memory: join(runDir, 'logs', self.slice(0, 8)),
     };
-    const stored = readJson(join(this.#startDir(), 'boot.json')) as Boot | null;
-    this.#boot = currentBoot(
-      this.#self()?.name ?? hostname(),
-      readKernelBoot(clock.wallMs()),
-      stored,
-      clock.wallMs(),
-    );
+    const stored = readState(bootState, { stateDir: this.#startDir() });
+    const name = this.#self()?.name ?? hostname();
+    this.#boot = currentBoot(name, readKernelBoot(clock.wallMs()), stored, clock.wallMs());
     const retention = () => ({
       keepMs: member.node.envView().logsKeepMs ?? logDefaults.keepMs,
       sizeBytes: member.node.envView().logsSizeBytes ?? logDefaults.sizeBytes,
@@ -96,7 +92,7 @@ export class LogAgent implements Logs {
   }
 
   async start(): Promise<void> {
-    const { member, clock, log } = this.#context;
+    const { member, clock, log, timers } = this.#context;
     const { service, system } = this.#store.writers;
     await this.#store.open(this.#startDir());
     const intake = this.#intake;
@@ -107,9 +103,9 @@ export class LogAgent implements Logs {
       masker: this.#masker,
     });
     const permanent = this.#permanentWorkers(
-      new JournalCollector(intake, system.cursors.get(journalKey)),
+      new JournalCollector(intake, timers, system.cursors.get(journalKey)),
     );
-    servePeers(member.network, member.node, this.#store, this.scanner);
+    servePeers(member.network, member.node, this.#store, this.scanner, timers);
     let seen: readonly unknown[] = [];
     const update = (): void => {
       const now = [member.node.envView(), member.node.hosts()];
@@ -120,25 +116,22 @@ export class LogAgent implements Logs {
       this.workers.set([...permanent, ...copies, ...this.#syslogWorkers()]);
     };
     update();
-    this.#stops = [
-      every(clock, flushMs, update),
-      every(clock, expireMs, () => this.#queued.fire()),
-      ...(log.follow === undefined ? [] : [log.follow((event) => this.#onDaemonEvent(event))]),
-    ];
+    timers.every(flushMs, update);
+    timers.every(expireMs, () => this.#queued.fire());
+    this.#stopFollowing = log.follow?.((event) => this.#onDaemonEvent(event));
   }
 
   async stop(): Promise<void> {
     if (this.#store.dir === '') return;
-    for (const stop of this.#stops.splice(0)) stop();
+    const { timers, log } = this.#context;
+    this.#stopFollowing?.();
     await this.workers.stop();
     this.#containers?.close();
     this.#intake.reportGaps();
-    await this.#store
-      .flush()
-      .catch((error: unknown) => this.#context.log.warn('logs.not-written', { error }));
-    const signal = AbortSignal.timeout(lastCopyMs);
+    await this.#store.flush().catch((error: unknown) => log.warn('logs.not-written', { error }));
+    const signal = timers.timeout(lastCopyMs);
     const copies = this.#targets().map((host) => this.#copyOn(host, signal).update());
-    await Promise.race([Promise.allSettled(copies), pause(lastCopyMs, signal)]);
+    await timers.within(lastCopyMs, Promise.allSettled(copies), () => null);
     await this.#store.close();
   }
 
@@ -183,7 +176,7 @@ export class LogAgent implements Logs {
 
   readonly #askAsHost: Ask = (host, request, waitMs) => {
     const { node, network } = this.#context.member;
-    const signal = AbortSignal.timeout(waitMs);
+    const signal = this.#context.timers.timeout(waitMs);
     if (host.id === node.self.host) return this.scanner.answer(request, 'host', signal);
     // CBOR has no `undefined`.
     return askPeer(network, host, JSON.parse(JSON.stringify(request)) as object, signal);
@@ -242,7 +235,7 @@ export class LogAgent implements Logs {
   }
 
   async #write(signal: AbortSignal): Promise<void> {
-    const { clock, member } = this.#context;
+    const { clock, member, timers } = this.#context;
     for (let expiredMs = -Infinity; !signal.aborted;) {
       const self = this.#self();
       const dir = self ? this.#dirs[isInMemory(self) ? 'memory' : 'disk'] : this.#store.dir;
@@ -261,7 +254,7 @@ export class LogAgent implements Logs {
         if (!member.node.envView().syslogUpstream)
           await rm(join(dir, positionsFile), { force: true });
       }
-      await pause(flushMs, signal);
+      await timers.pause(flushMs, signal);
       await this.#queued.after(seen, signal);
     }
   }
@@ -269,7 +262,7 @@ export class LogAgent implements Logs {
   async #recordBoot(): Promise<void> {
     const boot = { ...this.#boot, recordedMs: this.#context.clock.wallMs() };
     if (boot.recordedMs - this.#boot.recordedMs < bootRecordMs) return;
-    await writeFileAtomic(join(this.#store.dir, 'boot.json'), JSON.stringify(boot));
+    await writeFileAtomic(join(this.#store.dir, bootState.name), JSON.stringify(boot));
     this.#boot = boot;
     const text = `booted at ${when(new Date(boot.atMs).toISOString())} with kernel ${release()}`;
     this.append('records', { source: 'boot', text });
@@ -277,7 +270,7 @@ export class LogAgent implements Logs {
 
   async #collect(collector: ContainerCollector, signal: AbortSignal): Promise<void> {
     let isReported = false;
-    for (; !signal.aborted; await pause(pollMs, signal)) {
+    for (; !signal.aborted; await this.#context.timers.pause(pollMs, signal)) {
       const files = this.#context.find(dockerKey)?.logFiles() ?? null;
       if (files === null) continue;
       if ('hiddenDir' in files) {
@@ -299,11 +292,12 @@ export class LogAgent implements Logs {
   #copyOn(host: HostView, signal: AbortSignal): Copy {
     const { node, network } = this.#context.member;
     return new Copy(this.#store.own, node.self.host, (request) =>
-      askPeer(network, host, request, timeoutOr(15_000, signal)),
+      askPeer(network, host, request, this.#context.timers.timeout(15_000, signal)),
     );
   }
 
   #copyWorker(host: HostView): Worker {
+    const { timers } = this.#context;
     return {
       subject: `log copy on ${host.name}`,
       text: `cannot copy the log to ${host.name} (${host.id.slice(0, 8)})`,
@@ -315,9 +309,9 @@ export class LogAgent implements Logs {
           const isComplete = await copy.update().catch((error: unknown) => {
             // A host that is unreachable or has a full disk is already reported.
             if (!(error instanceof ClusterError) && reasonOf(error) !== diskFull) throw error;
-            return pause(2 * flushMs, signal);
+            return timers.pause(2 * flushMs, signal);
           });
-          await (isComplete ? this.#flushed.after(seen, signal) : pause(100, signal));
+          await (isComplete ? this.#flushed.after(seen, signal) : timers.pause(100, signal));
         }
       },
     };
@@ -326,7 +320,8 @@ export class LogAgent implements Logs {
   #syslogWorkers(): readonly Worker[] {
     const { node } = this.#context.member;
     const { syslogRole = '', syslogUpstream: server } = node.envView();
-    const [self, intake, store] = [this.#self(), this.#intake, this.#store];
+    const self = this.#self();
+    const parts = { ...this.#context, intake: this.#intake, store: this.#store };
     const messageId = `${node.clusterId.slice(0, 8)}-${node.env}`.slice(0, 32);
     const workers: Worker[] = [];
     if (self?.roles.includes(syslogRole))
@@ -336,7 +331,7 @@ export class LogAgent implements Logs {
         todo: 'stop the program that uses the port, or change syslog.role with `trellis env set`',
         run: async (signal) => {
           const { listenForSyslog } = await import('./syslog/listener.ts');
-          await listenForSyslog({ port: syslogPort, intake, ownMessageId: messageId }, signal);
+          await listenForSyslog({ ...parts, port: syslogPort, ownMessageId: messageId }, signal);
         },
       });
     if (self !== undefined && server !== undefined)
@@ -344,8 +339,7 @@ export class LogAgent implements Logs {
         subject: 'syslog.upstream',
         text: `cannot send the log of ${self.name} to ${server.host} port ${server.port}`,
         todo: 'check that the server accepts syslog over TCP; the lines are sent when it does',
-        run: (signal) =>
-          forwardLog({ server, store, intake, hostName: self.name, messageId }, signal),
+        run: (signal) => forwardLog({ ...parts, server, hostName: self.name, messageId }, signal),
       });
     return workers;
   }

@@ -15,7 +15,7 @@ export default definePlugin({
       services: { [logsKey]: agent, [scannerKey]: agent.scanner },
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       // The log stops with the plugin, after the background work of other plugins has written its last lines.
-      background: { stop: () => undefined, faults: () => agent.workers.faults() },
+      background: { faults: () => agent.workers.faults() },
     };
   },
 });

@@ -8,6 +8,7 @@ import { copySchema, takesCopies } from './copies.ts';
 import { readSchema } from './search/protocol.ts';
 import { scanMsMax, type Scanner } from './search/scan.ts';
 import type { LogStore } from './store/store.ts';
+import type { Timers } from '../timers.ts';
 
 const replySchema = z.object({ data: z.unknown().optional(), error: z.string().optional() });
 
@@ -16,6 +17,7 @@ export function servePeers(
   node: Pick<NodeApi, 'hosts' | 'self' | 'envView'>,
   store: LogStore,
   scanner: Pick<Scanner, 'answer'>,
+  timers: Timers,
 ): void {
   serveRequests(streams, 'logs', z.union([copySchema, readSchema]), async (from, request) => {
     const peer = node.hosts().find((host) => host.node === from);
@@ -23,7 +25,7 @@ export function servePeers(
     if (peer === undefined || self === undefined) return { error: 'it is in another environment' };
     try {
       if (request.kind !== 'copy')
-        return { data: await scanner.answer(request, 'host', AbortSignal.timeout(2 * scanMsMax)) };
+        return { data: await scanner.answer(request, 'host', timers.timeout(2 * scanMsMax)) };
       if (store.dir === '' || !takesCopies(self, node.envView().logsRole))
         return { error: 'it does not accept copies' };
       await store.receive(peer.id, request);

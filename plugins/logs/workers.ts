@@ -1,7 +1,7 @@
 /** Keeps a set of long-running activities going, restarts those that fail, and reports lasting failures. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { reasonOf } from '../../daemon/errors.ts';
 import type { Symptom } from '../../daemon/health/problem.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
 
 /** `text` and `todo` describe a failure. A change of `text` restarts the worker. */
 export interface Worker extends Pick<Symptom, 'subject' | 'text' | 'todo'> {
@@ -18,6 +18,11 @@ export class Workers {
   readonly #running = new Map<string, AbortController>();
   readonly #loops = new Set<Promise<void>>();
   readonly #failures = new Map<Worker, { reason: string; atMs: number; count: number }>();
+  readonly #context;
+
+  constructor(context: Pick<HostContext, 'clock' | 'timers'>) {
+    this.#context = context;
+  }
 
   set(wanted: readonly Worker[]): void {
     for (const [text, stop] of this.#running) {
@@ -40,7 +45,7 @@ export class Workers {
 
   faults(): readonly Symptom[] {
     return [...this.#failures]
-      .filter(([, { atMs, count }]) => count >= failuresMin && isRecent(atMs))
+      .filter(([, { atMs, count }]) => count >= failuresMin && this.#isRecent(atMs))
       .map(([{ subject, text, todo }, { reason }]) => ({
         subject,
         text: `${text}: ${reason}`,
@@ -49,25 +54,21 @@ export class Workers {
   }
 
   async #keepRunning(worker: Worker, signal: AbortSignal): Promise<void> {
+    const { clock, timers } = this.#context;
     while (!signal.aborted) {
       await worker.run(signal).catch((error: unknown) => {
         const last = this.#failures.get(worker);
-        const count = last !== undefined && isRecent(last.atMs) ? last.count + 1 : 1;
-        this.#failures.set(worker, { reason: reasonOf(error), atMs: performance.now(), count });
+        const count = last !== undefined && this.#isRecent(last.atMs) ? last.count + 1 : 1;
+        this.#failures.set(worker, { reason: reasonOf(error), atMs: clock.monotonicMs(), count });
       });
-      await pause(retryMs, signal);
+      await timers.pause(retryMs, signal);
     }
     this.#failures.delete(worker);
   }
-}
 
-function isRecent(atMs: number): boolean {
-  return performance.now() - atMs < recoveredMs;
-}
-
-/** Waits, but no longer than until the signal aborts. */
-export async function pause(ms: number, signal: AbortSignal): Promise<void> {
-  await Promise.allSettled([sleep(ms, null, { signal })]);
+  #isRecent(atMs: number): boolean {
+    return this.#context.clock.monotonicMs() - atMs < recoveredMs;
+  }
 }
 
 /** Lets workers sleep until something has happened. */

@@ -1,5 +1,4 @@
 /** Implements `trellis logs` for the stored log, and passes requests for a service's containers on to the core. */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { stripVTControlCharacters } from 'node:util';
 import { usageError } from '../../../daemon/cli/args.ts';
 import type { Params } from '../../../daemon/cli/client.ts';
@@ -10,8 +9,10 @@ import { withProject } from '../../../daemon/cli/project-hint.ts';
 import { show } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import type { Style } from '../../../daemon/cli/terminal.ts';
-import type { LogSearchAnswer, StoredLogLine } from '../answers.ts';
+import type { StoredLogLine } from '../answers.ts';
 import { searchFlags } from './flags.ts';
+import { Timers } from '../../timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const pollMs = 1_000;
 /** How far each poll looks back, because lines reach the log with a delay and the hosts' clocks differ. */
@@ -36,7 +37,7 @@ export async function run(run: Run): Promise<number> {
     throw usageError('--follow cannot be combined with --before, --cursor or --boots', 'logs');
   const { stored: _stored, timestamps: _timestamps, follow, ...params } = run.params;
   if (follow === true) return await followLog(run, params);
-  const answer = await search(run, params);
+  const answer = await run.client.call('log/search', params);
   const { terminal, options } = run;
   const { lines, notices, cursor } = answer;
   for (const { text } of notices) terminal.note(plainText(text));
@@ -53,15 +54,11 @@ export async function run(run: Run): Promise<number> {
   return notices.every(({ kind }) => kind === 'copy') ? 0 : 1;
 }
 
-function search({ client }: Run, params: Params): Promise<LogSearchAnswer> {
-  return client.call('log/search', params) as Promise<LogSearchAnswer>;
-}
-
 async function followLog(run: Run, params: Params): Promise<never> {
   const { terminal, options } = run;
   const isNewOnly = params['tail'] === 0;
   let askedMs = performance.now();
-  let answer = await search(run, isNewOnly ? { ...params, tail: 1 } : params);
+  let answer = await run.client.call('log/search', isNewOnly ? { ...params, tail: 1 } : params);
   const oldest = answer.cursor ?? '';
   const shown = new Map(isNewOnly ? answer.lines.map(({ id }) => [id, askedMs]) : []);
   const noted = new Set<string>();
@@ -78,10 +75,10 @@ async function followLog(run: Run, params: Params): Promise<never> {
       shown.set(line.id, askedMs);
     }
     for (const [id, seenMs] of shown) if (askedMs - seenMs > 6 * overlapMs) shown.delete(id);
-    await sleep(pollMs);
+    await new Timers(systemClock).pause(pollMs);
     const sinceMs = Math.ceil(performance.now() - askedMs) + overlapMs;
     askedMs = performance.now();
-    answer = await search(run, { ...params, sinceMs, tail: 10_000 });
+    answer = await run.client.call('log/search', { ...params, sinceMs, tail: 10_000 });
     if (answer.cursor !== null && answer.cursor > oldest && !shown.has(answer.cursor))
       terminal.note('too many lines to follow, so some are not shown; narrow the search');
   }

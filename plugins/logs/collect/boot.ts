@@ -1,17 +1,28 @@
 /** Names the boot session that a line belongs to. */
+import { z } from 'zod';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
+import { defineState } from '../../shared/state.ts';
 
-export interface Boot {
-  readonly kernelId: string;
-  readonly atMs: number;
-  readonly session: string;
+const bootShape = z.object({
+  kernelId: z.string(),
+  atMs: z.number(),
+  session: z.string(),
   /** The session of lines from before this boot that are collected only now. */
-  readonly previous: string;
+  previous: z.string(),
   /** When the boot was last written to the records. */
-  readonly recordedMs: number;
-}
+  recordedMs: z.number(),
+});
+export type Boot = Parsed<typeof bootShape>;
+
+export const bootState = defineState({
+  name: 'boot.json',
+  shape: bootShape.nullable(),
+  empty: null,
+  ifDamaged: 'recompute',
+});
 
 export function readKernelBoot(nowMs: number): Pick<Boot, 'kernelId' | 'atMs'> {
   const read = (path: string): string => (existsSync(path) ? readFileSync(path, 'utf8') : '');

@@ -5,9 +5,10 @@ import type { ContainerLogFile } from '../../docker/logs/log-files.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { NewLine } from '../service.ts';
-import { lineBytesMax, parseJson } from '../store/line.ts';
+import { lineBytesMax } from '../store/line.ts';
 import { gapLine, type Intake } from './intake.ts';
 import { RotatedFile } from './rotated-file.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export interface ContainerOptions {
   readonly intake: Intake;
@@ -171,7 +172,7 @@ class Follower {
   }
 
   #parse(entry: string): (NewLine & { readonly atMs: number }) | null {
-    const { log, stream, time } = (parseJson(entry) ?? {}) as Record<string, unknown>;
+    const { log, stream, time } = (jsonOrNull(entry) ?? {}) as Record<string, unknown>;
     if (typeof log !== 'string' || typeof time !== 'string') {
       this.file.hasGap = true;
       // After a power failure, the engine appends to a torn entry.

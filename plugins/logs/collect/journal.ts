@@ -1,10 +1,10 @@
 /** Collects the systemd journal with `journalctl --follow`. The journal is the buffer, so excess lines only wait. */
-import { spawn } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { NewLine } from '../service.ts';
-import { parseJson } from '../store/line.ts';
 import { Frames, levelOfPriority } from '../syslog/format.ts';
 import { gapLine, type Intake } from './intake.ts';
+import type { Timers } from '../../timers.ts';
+import { startProgram } from '../../shared/start-program.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const journalKey = 'journal';
 const entryBytesMax = 1 << 20;
@@ -17,7 +17,7 @@ const options = [
 
 /** `line` is null for the daemon's own log lines, which it collects directly. The output of a crash is not among them. */
 export function parseJournalEntry(json: string): { cursor: string; line: NewLine | null } | null {
-  const entry = (parseJson(json) ?? {}) as Record<string, unknown>;
+  const entry = (jsonOrNull(json) ?? {}) as Record<string, unknown>;
   const field = (name: string): string => fieldText(entry[name]);
   const [cursor, text] = [field('__CURSOR'), field('MESSAGE')];
   if (cursor === '') return null;
@@ -40,9 +40,11 @@ function fieldText(value: unknown): string {
 
 export class JournalCollector {
   readonly #intake: Intake;
+  readonly #timers: Timers;
   #cursor: string | undefined;
 
-  constructor(intake: Intake, cursor: string | undefined) {
+  constructor(intake: Intake, timers: Timers, cursor: string | undefined) {
+    this.#timers = timers;
     this.#intake = intake;
     this.#cursor = cursor;
   }
@@ -60,13 +62,12 @@ export class JournalCollector {
     let expected = this.#cursor;
     // Start at the last collected entry, not after it, to see whether the journal still reaches back that far.
     const start = expected ? [`--cursor=${expected}`, '--no-tail'] : ['--boot', '--lines=5000'];
-    const child = spawn('journalctl', [...options, ...more, ...start], { signal });
-    let reason = 'it exited';
-    child.on('error', (error) => (reason = error.message));
-    child.stderr.on('data', (text: Buffer) => (reason = text.toString().trim().slice(0, 200)));
+    const { child, ended } = startProgram('journalctl', [...options, ...more, ...start], {
+      signal,
+    });
     const frames = new Frames(entryBytesMax);
     for await (const chunk of child.stdout as AsyncIterable<Buffer>) {
-      while (!this.#intake.hasRoom('system', journalKey)) await sleep(200, null, { signal });
+      while (!this.#intake.hasRoom('system', journalKey)) await this.#timers.sleep(200, signal);
       for (const entry of frames.push(chunk).map(parseJournalEntry)) {
         if (entry === null) this.#gap('dropped an entry that is larger than 1 MiB');
         else if (entry.cursor !== expected) {
@@ -78,7 +79,7 @@ export class JournalCollector {
         expected = undefined;
       }
     }
-    return reason;
+    return (await ended).stderr.trim().slice(-200) || 'it exited';
   }
 
   #gap(reason: string): void {

@@ -1,5 +1,6 @@
 /** The stored form of a line: the JSON array `[time, boot, level, source, service, text]`. No side effects. */
 import { logLevels, type LogSeries, type WrittenLine } from '../service.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export type StoredLine = Omit<WrittenLine, 'series'>;
 
@@ -13,7 +14,7 @@ export function encodeLine({ atMs, boot, level, source, service = '', text }: St
 
 /** Returns null if the line is damaged or is a checkpoint. */
 export function decodeLine(json: string): StoredLine | null {
-  const fields = parseJson(json);
+  const fields = jsonOrNull(json);
   if (!Array.isArray(fields)) return null;
   const [atMs, boot, word, source, service, text] = fields as unknown[];
   const level = logLevels.find((one) => one === word);
@@ -25,15 +26,6 @@ export function decodeLine(json: string): StoredLine | null {
 
 export function isTime(value: unknown): value is number {
   return Number.isInteger(value) && Number(value) >= 0 && Number(value) <= timeMsMax;
-}
-
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text) as unknown;
-  } catch {
-    // A power failure can tear any line.
-    return null;
-  }
 }
 
 export function truncate(text: string): string {

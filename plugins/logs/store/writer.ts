@@ -3,8 +3,8 @@
  * the sources that it advanced. Lines and cursors therefore survive a crash together or not at all.
  */
 import { randomBytes } from 'node:crypto';
-import { parseJson } from './line.ts';
 import { Segments } from './segments.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 /** A source's key, and its position after the lines. A null position forgets the source. */
 export type Cursor = readonly [key: string, position: string | null];
@@ -33,7 +33,7 @@ export class SeriesWriter {
       const data = await this.segments.read(segment.id).catch(() => Buffer.alloc(0));
       let end = 0;
       for (const { 0: json, index } of data.toString('latin1').matchAll(/^\{.*\}\n/gm)) {
-        this.#advance((parseJson(json) ?? {}) as Record<string, unknown>);
+        this.#advance((jsonOrNull(json) ?? {}) as Record<string, unknown>);
         end = index + json.length;
       }
       if (segment.isOpen) this.segments.shorten(segment, end);

@@ -4,12 +4,12 @@ import { once } from 'node:events';
 import { BlockList, createServer, isIPv6, type AddressInfo, type Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { addAbortSignal } from 'node:stream';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Intake } from '../collect/intake.ts';
 import { lineBytesMax } from '../store/line.ts';
 import { Frames, parseSyslog } from './format.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
 
-export interface ListenerOptions {
+export interface ListenerOptions extends Pick<HostContext, 'clock' | 'timers'> {
   readonly port: number;
   readonly intake: Intake;
   /** The message ID of this environment's own lines. They are ignored, because they would circulate forever. */
@@ -28,7 +28,7 @@ const networksFreshMs = 10_000;
 export async function listenForSyslog(options: ListenerOptions, stop: AbortSignal): Promise<void> {
   const ended = new AbortController();
   const signal = AbortSignal.any([stop, ended.signal]);
-  const senderOf = attachedSenders();
+  const senderOf = attachedSenders(options);
   const senders = new Map<Socket, string>();
   const tcp = createServer({ keepAlive: true, keepAliveInitialDelay: 60_000 }, (socket) => {
     const sender = senderOf(socket.remoteAddress ?? '');
@@ -71,22 +71,22 @@ async function readStream(
   const frames = new Frames(2 * lineBytesMax);
   for await (const chunk of addAbortSignal(signal, socket) as AsyncIterable<Buffer>) {
     for (const message of frames.push(chunk)) {
-      while (!options.intake.hasRoom('system', sender)) await sleep(100, null, { signal });
+      while (!options.intake.hasRoom('system', sender)) await options.timers.sleep(100, signal);
       accept(options, sender, message);
     }
     // Input that yields no lines must not occupy the daemon either.
-    await sleep(10, null, { signal });
+    await options.timers.sleep(10, signal);
   }
   for (const message of frames.end()) accept(options, sender, message);
 }
 
 /** Returns a function that gives the source for an address, or null if the address is in none of this host's networks. */
-function attachedSenders(): (address: string) => string | null {
+function attachedSenders({ clock }: ListenerOptions): (address: string) => string | null {
   let [networks, readMs] = [new BlockList(), -Infinity];
   const familyOf = (address: string) => (isIPv6(address) ? 'ipv6' : 'ipv4');
   return (remote) => {
-    if (performance.now() - readMs > networksFreshMs) {
-      [networks, readMs] = [new BlockList(), performance.now()];
+    if (clock.monotonicMs() - readMs > networksFreshMs) {
+      [networks, readMs] = [new BlockList(), clock.monotonicMs()];
       for (const one of Object.values(networkInterfaces()).flat())
         if (one?.cidr)
           networks.addSubnet(one.address, Number(one.cidr.split('/')[1]), familyOf(one.address));

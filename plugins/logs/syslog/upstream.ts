@@ -1,17 +1,19 @@
 /** Sends this host's log to a syslog server over TCP. The log is the buffer while the server is unreachable. */
+import { z } from 'zod';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { readJson, replaceFile } from '../../shared/atomic-file.ts';
+import { replaceFile } from '../../shared/atomic-file.ts';
 import { gapLine, type Intake } from '../collect/intake.ts';
 import type { SyslogServer } from '../schema.ts';
 import { allSeries, type LogSeries } from '../service.ts';
 import { decodeLine, isForAdmins } from '../store/line.ts';
 import type { LogStore } from '../store/store.ts';
 import { formatSyslog } from './format.ts';
+import { defineState, readState } from '../../shared/state.ts';
+import type { HostContext } from '../../../daemon/plugin.ts';
 
-export interface UpstreamOptions {
+export interface UpstreamOptions extends Pick<HostContext, 'timers' | 'statePlace'> {
   readonly server: SyslogServer;
   readonly store: LogStore;
   readonly intake: Intake;
@@ -19,18 +21,24 @@ export interface UpstreamOptions {
   readonly messageId: string;
 }
 
-type Positions = Partial<Record<LogSeries, { readonly id: string; readonly bytes: number }>>;
-
 export const positionsFile = 'upstream.json';
+const positionsState = defineState({
+  name: positionsFile,
+  shape: z.record(z.string(), z.object({ id: z.string(), bytes: z.number() })).nullable(),
+  empty: null,
+  ifDamaged: { report: 'syslog.upstream may have missed lines, which `trellis logs` still shows' },
+});
 const stallMs = 10_000;
 const linesPerWrite = 500;
 
 /** Forwards new lines, and rejects when the connection fails or the signal aborts. */
 export async function forwardLog(options: UpstreamOptions, signal: AbortSignal): Promise<void> {
-  const { store, server, intake } = options;
+  const { store, server, intake, timers, statePlace } = options;
   const path = (): string => join(store.dir, positionsFile);
-  const positions = (readJson(path()) ??
-    Object.fromEntries(allSeries.map((one) => [one, store.own[one].all().at(-1)]))) as Positions;
+  const saved = readState(positionsState, { ...statePlace('logs'), stateDir: store.dir });
+  const ends = allSeries.map((one) => [one, store.own[one].all().at(-1)] as const);
+  const positions: Partial<Record<string, { id: string; bytes: number }>> =
+    saved ?? Object.fromEntries(ends);
   await replaceFile(path(), JSON.stringify(positions));
   const socket = connect({ ...server, signal, keepAlive: true, keepAliveInitialDelay: stallMs });
   // The loop below throws the socket's error.
@@ -40,7 +48,7 @@ export async function forwardLog(options: UpstreamOptions, signal: AbortSignal):
   });
   try {
     await once(socket, 'connect');
-    for (; socket.writable; await sleep(1_000, null, { signal })) {
+    for (; socket.writable; await timers.sleep(1_000, signal)) {
       for (const series of allSeries) {
         const [files, from = { id: '', bytes: 0 }] = [store.own[series], positions[series]];
         for (const { id, bytes } of files.all().filter((one) => one.id >= from.id)) {
@@ -67,7 +75,7 @@ export async function forwardLog(options: UpstreamOptions, signal: AbortSignal):
 
 async function send(
   socket: Socket,
-  { hostName, messageId }: UpstreamOptions,
+  { hostName, messageId, timers }: UpstreamOptions,
   series: LogSeries,
   data: Buffer,
 ): Promise<void> {
@@ -80,7 +88,7 @@ async function send(
       .map((line) => formatSyslog(line, hostName, messageId))
       .join('');
     const error = await new Promise<Error | null | undefined>((done) => socket.write(text, done));
-    await sleep(10);
+    await timers.pause(10);
     if (error || socket.errored) throw socket.errored ?? error;
   }
 }

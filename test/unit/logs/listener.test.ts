@@ -6,13 +6,19 @@ import type { Intake } from '../../../plugins/logs/collect/intake.ts';
 import { listenForSyslog } from '../../../plugins/logs/syslog/listener.ts';
 import { eventually } from '../../await.ts';
 import { freePort } from '../../conformance/balancer/haproxy.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 /** Returns a function that sends a line on a new connection, and resolves with null if that is refused. */
 async function listen(idleMs: number): Promise<(from?: string) => Promise<Socket | null>> {
   const [port, stop] = [await freePort(), new AbortController()];
   let onLine: () => void;
   const intake = { hasRoom: () => true, append: () => onLine() } as unknown as Intake;
-  const listening = listenForSyslog({ port, intake, ownMessageId: 'own', idleMs }, stop.signal);
+  const time = { clock: systemClock, timers: new Timers(systemClock) };
+  const listening = listenForSyslog(
+    { ...time, port, intake, ownMessageId: 'own', idleMs },
+    stop.signal,
+  );
   onTestFinished(async () => {
     stop.abort();
     await expect(listening).rejects.toMatchObject({ name: 'AbortError' });
