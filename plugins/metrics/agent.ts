@@ -9,7 +9,6 @@ import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts
 import { worldOf } from '../../daemon/operations/leases/lease-view.ts';
 import { serviceStates } from '../../daemon/operations/services/service-states.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { Timer } from '../../daemon/ports.ts';
 import { logsKey } from '../logs/service.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import { hostAvailability, serviceAvailability } from './availability.ts';
@@ -27,7 +26,6 @@ const searchedHostsMax = 50;
 export class MetricsAgent implements MetricsService {
   readonly #context: HostContext;
   readonly #recorders: readonly Recorder[];
-  #timer: Timer | null = null;
   #stopListening = (): void => {};
   /** Null if the cluster has changed since they were computed. */
   #serviceStates: readonly (readonly [string, Availability])[] | null = null;
@@ -48,15 +46,12 @@ export class MetricsAgent implements MetricsService {
 
   stop(): void {
     this.#stopListening();
-    this.#timer?.cancel();
     for (const one of this.#recorders) one.flush();
   }
 
   history(kind: 'host' | 'service', name: string, periodMs: number): Promise<UsageHistory> {
-    const {
-      member: { node },
-      clock,
-    } = this.#context;
+    const { node } = this.#context.member;
+    const { clock } = this.#context;
     const role = node.envView().services.get(name)?.role ?? '';
     const own =
       kind === 'host'
@@ -87,10 +82,10 @@ export class MetricsAgent implements MetricsService {
   }
 
   #schedule(): void {
-    const { clock, log } = this.#context;
+    const { clock, log, timers } = this.#context;
     const sinceMs = clock.monotonicMs();
     // Ticks are aligned with the steps of the records.
-    this.#timer = clock.setTimer(1.5 * tickMs - ((clock.wallMs() + tickMs / 2) % tickMs), () => {
+    timers.after(1.5 * tickMs - ((clock.wallMs() + tickMs / 2) % tickMs), () => {
       const ms = Math.round(clock.monotonicMs() - sinceMs);
       this.#schedule();
       try {
@@ -103,11 +98,8 @@ export class MetricsAgent implements MetricsService {
   }
 
   #sample(ms: number): void {
-    const {
-      member: { node },
-      clock,
-      load,
-    } = this.#context;
+    const { node } = this.#context.member;
+    const { clock, load } = this.#context;
     const { host, services } = load.latest();
     const usage = new Map([...services].map(([name, values]) => [`service/${name}`, values]));
     usage.set(`host/${node.self.host}`, host);
@@ -118,11 +110,8 @@ export class MetricsAgent implements MetricsService {
   }
 
   #observe(): ReadonlyMap<string, Availability> {
-    const {
-      member: { node },
-      clock,
-      leases,
-    } = this.#context;
+    const { node } = this.#context.member;
+    const { clock, leases } = this.#context;
     this.#serviceStates ??= serviceStates(worldOf(node, leases.link)).map((one) => [
       `service/${one.row.name}`,
       serviceAvailability(node, one),
@@ -135,25 +124,16 @@ export class MetricsAgent implements MetricsService {
   }
 
   #publish(): void {
-    const {
-      member: { node },
-      clock,
-      load,
-    } = this.#context;
+    const { node } = this.#context.member;
+    const { clock, load } = this.#context;
     const nowMs = clock.monotonicMs();
     const isScraped = nowMs - this.#scrapedMs < scrapedForMs;
     if (nowMs - this.#publishedMs < publishEveryMs(node) - tickMs / 2) return;
-    if (!isScraped && !usageFacts(node).some(({ fact }) => fact['isScraped'] === true)) return;
+    if (!isScraped && !usageFacts(node).some(({ value }) => value.isScraped)) return;
     this.#publishedMs = nowMs;
     const { host, capacity, services } = load.latest();
     const atMs = Math.round(clock.wallMs());
-    node.publishFact(usageTopic, {
-      v: 1,
-      atMs,
-      isScraped,
-      host,
-      capacity,
-      services: Object.fromEntries(services),
-    });
+    const fact = { v: 1, atMs, isScraped, host, capacity, services: Object.fromEntries(services) };
+    node.publishFact(usageTopic, fact);
   }
 }

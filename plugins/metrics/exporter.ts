@@ -1,5 +1,5 @@
 /** The Prometheus metrics of all hosts and services. Hosts publish their usage only while one of them is scraped. */
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
+import { z } from 'zod';
 import type { Metric, MetricSample } from '../../daemon/api/metrics.ts';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { isInformational } from '../../daemon/health/findings/kinds.ts';
@@ -7,8 +7,19 @@ import type { Situation } from '../../daemon/health/situation.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { isJoining, serviceAvailability } from './availability.ts';
 import type { UsageName } from '../../daemon/operations/hosts/load-answers.ts';
+import { flagOrFalse, recordOf } from '../../crdt/shapes.ts';
+import { defineFact } from '../../crdt/facts/topic.ts';
 
-export const usageTopic = 'usage';
+const amounts = recordOf(z.number());
+export const usageTopic = defineFact(
+  'usage',
+  z.object({
+    isScraped: flagOrFalse,
+    host: amounts,
+    capacity: amounts,
+    services: recordOf(amounts),
+  }),
+);
 
 /** Larger clusters publish less often, because every host receives every fact. */
 export function publishEveryMs(node: NodeApi): number {
@@ -16,15 +27,9 @@ export function publishEveryMs(node: NodeApi): number {
 }
 
 /** Lists the usage facts that are still current. */
-export function usageFacts(
-  node: NodeApi,
-): readonly { readonly owner: string; readonly fact: Readonly<Record<string, unknown>> }[] {
+export function usageFacts(node: NodeApi) {
   const ageMsMax = 3 * publishEveryMs(node);
-  return node
-    .facts(usageTopic)
-    .flatMap(({ owner, value, ageMs }) =>
-      ageMs < ageMsMax ? { owner, fact: fieldsOf(value) } : [],
-    );
+  return node.facts(usageTopic).filter(({ ageMs }) => ageMs < ageMsMax);
 }
 
 const usageMetrics: Readonly<Record<UsageName, readonly [string, string]>> = {
@@ -39,7 +44,7 @@ const usageMetrics: Readonly<Record<UsageName, readonly [string, string]>> = {
 
 type Labels = Readonly<Record<string, string>>;
 
-type Rows = readonly (readonly [Labels, unknown])[];
+type Rows<Value = unknown> = readonly (readonly [Labels, Value])[];
 
 /** Rows without a numeric value are left out. */
 function gauge(name: string, help: string, rows: Rows): Metric {
@@ -49,12 +54,16 @@ function gauge(name: string, help: string, rows: Rows): Metric {
   return { name: `trellis_${name}`, help, type: 'gauge', samples };
 }
 
-function usage(prefix: string, what: string, rows: Rows): readonly Metric[] {
+function usage(
+  prefix: string,
+  what: string,
+  rows: Rows<Record<string, number>>,
+): readonly Metric[] {
   return Object.entries(usageMetrics).map(([field, [name, help]]) =>
     gauge(
       `${prefix}_${name}`,
       `${help} ${what}.`,
-      rows.map(([labels, values]) => [labels, fieldsOf(values)[field]]),
+      rows.map(([labels, values]) => [labels, values[field]]),
     ),
   );
 }
@@ -76,7 +85,7 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
   const names = new Map<string, string>(
     hosts.flatMap((one) => (one.liveness === 'dead' ? [] : [[one.node, one.name]])),
   );
-  const facts = usageFacts(node).flatMap(({ owner, fact }) =>
+  const facts = usageFacts(node).flatMap(({ owner, value: fact }) =>
     names.has(owner) ? { host: names.get(owner)!, fact } : [],
   );
   const services = seen.services.map((one) => ({ ...one, labels: { service: one.row.name } }));
@@ -91,12 +100,12 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
     ...usage(
       'host',
       'that the host uses',
-      facts.map(({ host, fact }) => [{ host }, fact['host']]),
+      facts.map(({ host, fact }) => [{ host }, fact.host]),
     ),
     ...usage(
       'host_capacity',
       'that the host has',
-      facts.map(({ host, fact }) => [{ host }, fact['capacity']]),
+      facts.map(({ host, fact }) => [{ host }, fact.capacity]),
     ),
     gauge(
       'service_up',
@@ -114,7 +123,7 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
       'service',
       'that the service uses on a host',
       facts.flatMap(({ host, fact }) =>
-        Object.entries(fieldsOf(fact['services'])).map(
+        Object.entries(fact.services).map(
           ([service, values]) => [{ host, service }, values] as const,
         ),
       ),

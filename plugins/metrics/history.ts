@@ -1,11 +1,12 @@
 /** Reads the usage and availability of one host or service from the records in the log. */
 import type { HostId } from '../../crdt/ids.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import { sum, usageNames } from '../../daemon/load/usage.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
 import type { UsageHistory, UsageName } from '../../daemon/operations/hosts/load-answers.ts';
 import type { FoundLine, Logs } from '../logs/service.ts';
 import { observer, resolutions, sourceOf, type HistoryRecord, type Resolution } from './records.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Longer periods are read from the hourly records. */
 const fineMsMax = 48 * resolutions['1h'];
@@ -43,10 +44,7 @@ export async function readHistory(
       ...(hosts && { hosts }),
     });
     if (found.isTruncated)
-      throw new ClusterError('CONFLICT', {
-        reason: `that period has more than ${recordsMax} records`,
-        todo: 'choose a shorter one',
-      });
+      refuse(`that period has more than ${recordsMax} records`, 'choose a shorter one');
     for (const name of found.unread) unread.add(name);
     const records = found.lines
       .flatMap(parseRecord)
@@ -84,12 +82,9 @@ export async function readHistory(
 }
 
 function parseRecord({ text, hostId }: FoundLine): readonly Found[] {
-  try {
-    return [{ ...(JSON.parse(text) as HistoryRecord), host: hostId }];
-  } catch {
-    // The log reports a gap as a line of text. The time in it stays unknown.
-    return [];
-  }
+  // The log reports a gap as a line of text. The time in it stays unknown.
+  const record = jsonOrNull(text) as HistoryRecord | null;
+  return record === null ? [] : [{ ...record, host: hostId }];
 }
 
 /** The observer that saw most of the cluster counts, so that a host that was cut off does not report the rest as down. */
