@@ -1,26 +1,32 @@
 /** Sends findings to notification channels. */
-import { rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { z } from 'zod';
 import { reasonOf } from '../../daemon/errors.ts';
 import { findingsIn } from '../../daemon/health/findings/findings.ts';
 import { situationOf } from '../../daemon/health/situation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { readJson, writeFileAtomic } from '../shared/atomic-file.ts';
-import { notificationsTopic } from './ledger.ts';
+import { notificationsTopic, ledgerShape } from './ledger.ts';
 import { channelOperations } from './operations.ts';
 import { Sender, senderKey } from './sender.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { defineState, StateFile } from '../shared/state.ts';
+
+const deliveredState = defineState({
+  name: 'delivered.json',
+  shape: z.object({ channels: z.record(z.string(), ledgerShape) }),
+  empty: { channels: {} },
+  ifDamaged: { report: 'some findings may be sent again, or not be reported as resolved' },
+});
 
 export default definePlugin({
   operations: channelOperations,
   host: (context) => {
-    const { member, store, leases, clock, log } = context;
-    const file = join(store.stateDir, 'plugins', notificationsTopic, 'delivered.json');
+    const { member, leases, clock, log } = context;
+    const file = new StateFile(deliveredState, context.statePlace(notificationsTopic));
+    let stored = deliveredState.empty;
     let saved = Promise.resolve();
     const sender = new Sender({
+      ...context,
       node: member.node,
-      clock,
-      log,
       findings: () =>
         context.isSynced()
           ? findingsIn(situationOf(member.node, clock.wallMs(), leases.link))
@@ -28,8 +34,8 @@ export default definePlugin({
       deliver: async (channel, message) =>
         (await import('./delivery/deliver.ts')).deliver(context, channel, message),
       save: (fact) => {
-        saved = saved
-          .then(() => writeFileAtomic(file, fact))
+        saved = file
+          .replace(fact)
           .catch((error: unknown) =>
             log.warn('notifications.not-saved', { reason: reasonOf(error) }),
           );
@@ -37,11 +43,12 @@ export default definePlugin({
     });
     return {
       plugin: backgroundPlugin(notificationsTopic, {
+        start: () => (stored = file.now),
         stop: () => saved,
-        purge: () => saved.then(() => rm(file, { force: true })),
+        purge: () => file.remove(),
       }),
       services: { [senderKey]: sender },
-      background: { start: () => sender.start(readJson(file)), stop: () => sender.stop() },
+      background: { start: () => sender.start(stored) },
     };
   },
 });

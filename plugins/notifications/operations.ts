@@ -161,10 +161,10 @@ async function test(
     } else {
       // The sender may not have received a change that was made a moment ago.
       const plan = node.committedPlan()!.pointerHash;
-      for (let ms = 0; ms < 5_000 && node.spread(plan).missing.includes(host.id); ms += 100)
-        await new Promise<void>((resolve) => context.clock.setTimer(100, resolve));
+      const hasPlan = (): boolean => !node.spread(plan).missing.includes(host.id);
+      await context.timers.poll({ everyMs: 100, timeoutMs: 5_000 }, hasPlan);
       failures = await runOn(context, host, callOf('channel/test', { name, host: host.name })).then(
-        (answer) => (answer as ChannelTest).errors,
+        (answer) => answer.errors,
         (error: unknown) => [`${host.name}: ${reasonOf(error)}`],
       );
     }

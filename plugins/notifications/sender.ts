@@ -1,9 +1,7 @@
 /** Sends findings to the channels for which this host is a sender, and publishes what it has delivered. */
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { reasonOf } from '../../daemon/errors.ts';
 import type { Finding } from '../../daemon/health/findings/finding.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
-import type { Clock, Log, Timer } from '../../daemon/ports.ts';
 import type { PluginKey } from '../api.ts';
 import {
   shorten,
@@ -14,16 +12,18 @@ import {
 } from './delivery/message.ts';
 import {
   emptyLedger,
-  ledgersIn,
   mergeEntries,
   notificationsTopic,
   publishedLedgers,
   type Entry,
   type Ledger,
+  type NotificationsFact,
 } from './ledger.ts';
 import { ChannelQueue, type Item } from './queue.ts';
 import type { Channel } from './schema.ts';
 import { activeChannels, onlineSenders } from './status.ts';
+import { backoff } from '../timers.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
 
 export const senderKey: PluginKey<Pick<Sender, 'test'>> = 'notification-sender';
 
@@ -40,14 +40,12 @@ const entriesMax = 300;
 /** A host that is no longer a sender keeps its ledger for this long, so that its successor can copy it. */
 const handoverMs = 600_000;
 
-export interface SenderPorts {
+export interface SenderPorts extends Pick<HostContext, 'clock' | 'timers' | 'log'> {
   readonly node: NodeApi;
-  readonly clock: Clock;
-  readonly log: Log;
   /** Returns null until this host knows the state of the cluster. */
   findings(): readonly Finding[] | null;
   deliver(channel: Channel, message: Message): Promise<Failure | null>;
-  save(fact: string): void;
+  save(fact: NotificationsFact): void;
 }
 
 class ChannelState {
@@ -64,21 +62,17 @@ export class Sender {
   readonly #ports: SenderPorts;
   readonly #states = new Map<string, ChannelState>();
   #published = JSON.stringify({ v: 1, channels: {} });
-  #timer: Timer | null = null;
+  #isStarted = false;
 
   constructor(ports: SenderPorts) {
     this.#ports = ports;
   }
 
   /** `stored` is the fact that was last saved. */
-  start(stored: unknown): void {
-    for (const [id, ledger] of ledgersIn(fieldsOf(stored))) this.#stateOf(id).ledger = ledger;
+  start(stored: NotificationsFact): void {
+    this.#isStarted = true;
+    for (const [id, ledger] of Object.entries(stored.channels)) this.#stateOf(id).ledger = ledger;
     this.#schedule(0);
-  }
-
-  stop(): void {
-    this.#timer?.cancel();
-    this.#timer = null;
   }
 
   /** Sends a test message. Returns why that failed, or null. */
@@ -96,8 +90,8 @@ export class Sender {
   }
 
   #schedule(delayMs: number): void {
-    const { clock, log } = this.#ports;
-    this.#timer = clock.setTimer(delayMs, () => {
+    const { clock, log, timers } = this.#ports;
+    timers.after(delayMs, () => {
       const startMs = clock.monotonicMs();
       try {
         this.#tick();
@@ -188,9 +182,10 @@ export class Sender {
     const failure = await this.#deliver(channel, { ...this.#origin(channel), items, isAtLimit });
     state.isSending = false;
     if (failure !== null) {
-      const backoffMs = Math.min(
+      const backoffMs = backoff(
+        ++state.failures,
+        5_000,
         items.length === 0 ? heartbeatMs : 300_000,
-        5_000 * 2 ** state.failures++,
       );
       state.retryAtMs =
         clock.monotonicMs() + Math.max(backoffMs, Math.min(hourMs, failure.retryAfterMs ?? 0));
@@ -237,11 +232,12 @@ export class Sender {
 
   #publish(): void {
     const channels = Object.fromEntries([...this.#states].map(([id, { ledger }]) => [id, ledger]));
-    const text = JSON.stringify({ v: 1, channels });
-    if (text === this.#published || this.#timer === null) return;
+    const fact = { v: 1, channels };
+    const text = JSON.stringify(fact);
+    if (text === this.#published || !this.#isStarted || this.#ports.timers.stopped.aborted) return;
     this.#published = text;
-    this.#ports.save(text);
-    this.#ports.node.publishFact(notificationsTopic, { v: 1, channels });
+    this.#ports.save(fact);
+    this.#ports.node.publishFact(notificationsTopic, fact);
   }
 }
 

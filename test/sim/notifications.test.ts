@@ -12,6 +12,7 @@ import type { Failure, Message } from '../../plugins/notifications/delivery/mess
 import { Sender } from '../../plugins/notifications/sender.ts';
 import { PageWorld } from '../page/world.ts';
 import { testSize } from '../run/test-size.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 function finding(id: string, more: Partial<Finding> = {}): Finding {
   return {
@@ -47,7 +48,7 @@ async function setUp(channels: Record<string, object> = { phone: {} }) {
     });
   // The alarm events of the simulator's setup last for a minute.
   world.setWall(world.clock.wallMs() + 60_000);
-  const senders: Sender[] = [];
+  const timers: Timers[] = [];
   const names = (await world.call<ChannelRow[]>('channel/ls'))[0]!.senders;
   const rig = {
     world,
@@ -62,7 +63,9 @@ async function setUp(channels: Record<string, object> = { phone: {} }) {
       if (!world.sim.isUp(index)) world.sim.start(index);
       const { node, leaseApi } = world.host(index);
       const clock = { ...world.clock, monotonicMs: () => world.sim.nowMs };
-      senders[index] = new Sender({
+      timers[index] = new Timers(clock);
+      const sender = new Sender({
+        timers: timers[index],
         node,
         clock,
         log: { ...silentLog, error: (...all) => expect.fail(JSON.stringify(all)) },
@@ -75,12 +78,12 @@ async function setUp(channels: Record<string, object> = { phone: {} }) {
           if (failure === null) rig.sent.push(message);
           return failure;
         },
-        save: (fact) => (rig.disks[index] = fact),
+        save: (fact) => (rig.disks[index] = JSON.stringify(fact)),
       });
-      senders[index].start(JSON.parse(rig.disks[index] ?? 'null'));
+      sender.start(JSON.parse(rig.disks[index] ?? '{"channels":{}}'));
     },
     crash(index: number) {
-      senders[index]!.stop();
+      timers[index]!.stop();
       world.sim.crash(index, 'power');
     },
     /** Lets time pass, and returns the messages of that time. */

@@ -3,17 +3,16 @@ import { decodeFile } from '../../../crdt/file/file-text.ts';
 import { callOperation, show } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { ChannelAdded } from '../answers.ts';
 import { urlExamples, type ChannelType } from '../schema/channel-types.ts';
 
 export async function run(run: Run): Promise<number> {
   // Check the flags and permissions before asking for the URL.
-  let answer = (await callOperation(run, { ...run.params, dryRun: true })) as ChannelAdded;
+  let answer = await callOperation<'channel/add'>(run, { ...run.params, dryRun: true });
   if (run.params['dryRun'] !== true)
-    answer = (await callOperation(run, {
+    answer = await callOperation<'channel/add'>(run, {
       ...run.params,
       secretUrl: await readUrl(run),
-    })) as ChannelAdded;
+    });
   show(run, answer);
   return answer.test?.deliveredBy === null ? 1 : 0;
 }

@@ -18,12 +18,11 @@ export async function deliver(
   channel: Channel,
   message: Message,
 ): Promise<Failure | null> {
-  const { clock, runDir, member } = context;
+  const { timers, runDir, member } = context;
   const secret = secretOf(channel);
   const read = (): string | null | undefined =>
     context.find(secretSource)?.credential(secret)?.text;
-  for (let ms = 0; ms < secretWaitMs && read() === null; ms += 100)
-    await new Promise<void>((resolve) => clock.setTimer(100, resolve));
+  await timers.poll({ everyMs: 100, timeoutMs: secretWaitMs }, () => read() !== null);
   const text = read();
   if (text === null)
     return { reason: `this host has not received secret ${secret}; run \`trellis secret vault\`` };
@@ -37,7 +36,7 @@ export async function deliver(
     const url = new URL(one.trim());
     failure = await (channel.type === 'mail'
       ? sendMail(url, channel, message, runDir)
-      : sendHttp(formats[channel.type](url, message)));
+      : sendHttp(formats[channel.type](url, message), timers));
     if (failure === null) break;
   }
   return failure;

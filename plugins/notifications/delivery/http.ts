@@ -4,6 +4,7 @@ import { request as httpsRequest } from 'node:https';
 import { getCACertificates } from 'node:tls';
 import type { HttpRequest } from './formats.ts';
 import type { Failure } from './message.ts';
+import type { Timers } from '../../timers.ts';
 
 /** Shorter than a sender's turn, so that a slow receiver causes no duplicate. */
 export const timeoutMs = 10_000;
@@ -16,7 +17,10 @@ const reasons: Readonly<Record<string, string>> = {
   EPROTO: 'the server does not speak TLS on that port',
 };
 
-export async function sendHttp({ url, body }: HttpRequest): Promise<Failure | null> {
+export async function sendHttp(
+  { url, body }: HttpRequest,
+  timers: Timers,
+): Promise<Failure | null> {
   const isTls = url.protocol === 'https:';
   const options = {
     method: body === undefined ? 'GET' : 'POST',
@@ -24,7 +28,7 @@ export async function sendHttp({ url, body }: HttpRequest): Promise<Failure | nu
       'user-agent': 'trellis',
       ...(body !== undefined && { 'content-type': 'application/json' }),
     },
-    signal: AbortSignal.timeout(timeoutMs),
+    signal: timers.timeout(timeoutMs),
     agent: false,
     ...(isTls && { ca: [...new Set([...getCACertificates(), ...getCACertificates('system')])] }),
   };

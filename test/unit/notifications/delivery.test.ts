@@ -7,6 +7,8 @@ import { sendHttp } from '../../../plugins/notifications/delivery/http.ts';
 import { urlError } from '../../../plugins/notifications/schema/channel-types.ts';
 import { createReceivers, receiverPaths } from '../../testbed/receivers.mjs';
 import { messageWith } from './samples.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 async function listen(server: Server): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -24,7 +26,7 @@ test.each(['ntfy', 'slack', 'discord', 'telegram', 'webhook'] as const)(
         new URL(base + receiverPaths[type]),
         messageWith(text.repeat(500), 100),
       );
-      expect(await sendHttp(request)).toBeNull();
+      expect(await sendHttp(request, new Timers(systemClock))).toBeNull();
       expect(texts.at(-1)).toMatch(/s0: .*And 9\d more changes.*reaches 1 of 3 hosts/s);
       expect(texts.at(-1)).not.toContain('\u001B');
     }
@@ -44,7 +46,9 @@ test.each([
       createServer((_, response) => response.writeHead(status, headers).end(body)),
     );
     const reason = `the server responded with ${status} ${text}`;
-    expect(await sendHttp({ url: new URL(`${base}/s3cr3t-token`), body: {} })).toEqual({
+    expect(
+      await sendHttp({ url: new URL(`${base}/s3cr3t-token`), body: {} }, new Timers(systemClock)),
+    ).toEqual({
       reason,
       retryAfterMs,
     });
@@ -61,6 +65,7 @@ test('credentials in an ntfy URL are sent with basic authentication', async () =
   );
   await sendHttp(
     formats.ntfy(new URL(`${base.replace('//', '//:tk_a%2Fb@')}/topic/`), messageWith('x')),
+    new Timers(systemClock),
   );
   expect(seen).toEqual(['/', `Basic ${btoa(':tk_a/b')}`]);
 });
