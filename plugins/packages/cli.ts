@@ -12,6 +12,8 @@ import { planLines } from '../../daemon/cli/views/parts.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
 import { shippedNames } from './names.ts';
+import { Timers } from '../timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
@@ -44,7 +46,7 @@ export async function run(run: Run): Promise<number> {
 /** Makes a dry run, and asks for a role if the daemon cannot choose one. */
 async function preview(run: Run, params: Params): Promise<[Params, ApplyAnswer]> {
   try {
-    return [params, (await callOperation(run, { ...params, dryRun: true })) as ApplyAnswer];
+    return [params, await callOperation<'package/import'>(run, { ...params, dryRun: true })];
   } catch (error) {
     const { roles, reason }: Params = error instanceof ClusterError ? error.details : {};
     if (!Array.isArray(roles) || !run.terminal.isInTty || run.options.isConfirmed) throw error;
@@ -73,7 +75,7 @@ async function read(place: string, isOptional = false): Promise<string | undefin
 
 async function get(url: string, hops = 5): Promise<AsyncIterable<Uint8Array>> {
   if (!/^https:/i.test(url)) throw new Error('packages and their redirects must use HTTPS');
-  const signal = AbortSignal.timeout(60_000);
+  const signal = new Timers(systemClock).timeout(60_000);
   const { status, headers, body } = await fetch(url, { redirect: 'manual', signal });
   if (status === 200 && body !== null) return body;
   await body?.cancel();

@@ -15,6 +15,7 @@ import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';
 import { shippedNames } from './names.ts';
+import { callOf } from '../../daemon/operations/call.ts';
 
 type Uploads = Partial<Record<'content' | 'signature', string | undefined>>;
 export type Given = ParamsOf<typeof commands.import> & Uploads;
@@ -44,10 +45,8 @@ export async function inputOf(context: OperationContext, given: Given): Promise<
   if ((text + hints.text).length > 128 << 10)
     refuse(name, 'a Compose package and its hints are limited to 128 KiB');
   const files = new ExtraFiles([]);
-  const call: ComposeClient['call'] = (operation, params) => {
-    const [group = '', command = ''] = operation.split('/');
-    return context.remote(nodeOf(context).self.host, { group, command, params });
-  };
+  const call: ComposeClient['call'] = (operation, params) =>
+    context.remote(nodeOf(context).self.host, callOf(operation, params));
   const place = { project: { directory: null, services: [], isOthers: false }, refusal: null };
   const client = { params: given, isApplied: true, files, variables, call, placeOf: () => place };
   const file = { text, fileName: name, directory, isPipe: true, isChosen: false, more: [hints] };

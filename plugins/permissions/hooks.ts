@@ -4,7 +4,7 @@ import {
   isAllowedPath,
   normalizePath,
 } from '../../crdt/privileges/host-paths.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../daemon/errors.ts';
 import { editSettings } from '../../daemon/operations/environments/edit-settings.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
@@ -44,10 +44,7 @@ const allowedPaths: EnvSetting = {
       .filter(Boolean);
     const isDefault = ['default', 'off'].includes(items.join());
     const paths = isDefault ? [] : [...new Set(items.map(directoryOf))];
-    if (paths.length > pathsMax)
-      throw new ClusterError('INVALID', {
-        reason: `paths.allow takes at most ${pathsMax} directories`,
-      });
+    if (paths.length > pathsMax) throw invalid(`paths.allow takes at most ${pathsMax} directories`);
     const puts: LeafPut[] = [
       { object: 'settings', pointer: allowedPathsPointer, value: isDefault ? null : paths },
     ];
