@@ -5,7 +5,6 @@ import { reasonOf } from '../../daemon/errors.ts';
 import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { Timer } from '../../daemon/ports.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { OwnBoot } from './own-boot.ts';
 import { bytesSchema, createProof } from './protocol/proof.ts';
@@ -13,6 +12,7 @@ import { acceptedByOthers, conflictOf } from './protocol/rules.ts';
 import type { Boots } from './service.ts';
 import { bootStatuses, drainsDisabledHosts, modeOf } from './status.ts';
 import { networkOf, Witness } from './witness.ts';
+import { backoff } from '../timers.ts';
 
 export const pluginName = 'reboots';
 
@@ -35,8 +35,8 @@ export class BootAgent implements Boots {
   #failed: NodeId[] = [];
   /** Everything that can change a witness's answer. When it changes, all witnesses are asked again. */
   #round = '';
-  #retryMs = retryMsMin;
-  #timer: Timer | null = null;
+  #retries = 0;
+  #cancelRetry: (() => void) | null = null;
   #own: OwnBoot | null = null;
   #stops: (() => void)[] = [];
   #isStopped = false;
@@ -59,6 +59,9 @@ export class BootAgent implements Boots {
     }));
   }
 
+  /** A reconcile follows the end of the startup wait, which no change of the node announces. */
+  readonly onReconcile = (): void => this.update();
+
   start(): void {
     const update = (): void => this.update();
     this.#stops = [this.#node.onChange(update), this.#context.leases.link.onChange(update)];
@@ -69,7 +72,6 @@ export class BootAgent implements Boots {
     if (!this.#isStopped) this.#own?.markStopped();
     this.#isStopped = true;
     for (const stop of this.#stops.splice(0)) stop();
-    this.#timer?.cancel();
   }
 
   purge(): void {
@@ -117,12 +119,12 @@ export class BootAgent implements Boots {
     const conflict = ack && conflictOf(claim, acceptedByOthers(status?.reports ?? [], ack), ack);
     const quarantine = quarantineReason(node, node.self.host);
     const networks = this.#context.member.ownFact.published?.addresses.map(networkOf);
-    const standing = [ack?.atMs ?? 0, conflict, status?.withheld, quarantine];
-    const round = [mode, claim.key, ...standing, ...new Set(networks)].join();
+    const release = [ack?.atMs ?? 0, conflict, status?.withheld, quarantine];
+    const round = [mode, claim.key, ...release, ...new Set(networks)].join();
     if (round !== this.#round) {
-      this.#timer?.cancel();
+      this.#cancelRetry?.();
       [this.#round, this.#asked, this.#failed] = [round, new Set(), []];
-      [this.#timer, this.#retryMs] = [null, retryMsMin];
+      [this.#cancelRetry, this.#retries] = [null, 0];
     }
     for (const witness of [node.self.node, ...voters])
       if (!this.#asked.has(witness) && this.#isReachable(witness))
@@ -174,14 +176,16 @@ export class BootAgent implements Boots {
   async #requestVote(node: NodeId): Promise<Uint8Array | null> {
     const proof = this.#proof(node);
     if (node === this.#node.self.node) return await this.#witness.vote(node, proof);
-    const to = { node, purpose: 'boots', signal: AbortSignal.timeout(requestMsMax) } as const;
-    return (await sendRequest(this.#context.member.network, to, { proof }, replySchema)).vote;
+    const { member, timers } = this.#context;
+    const to = { node, purpose: 'boots', signal: timers.timeout(requestMsMax) } as const;
+    return (await sendRequest(member.network, to, { proof }, replySchema)).vote;
   }
 
   #retryLater(witness: NodeId): void {
     this.#failed.push(witness);
-    this.#timer ??= this.#context.clock.setTimer(this.#retryMs, () => {
-      [this.#timer, this.#retryMs] = [null, Math.min(retryMsMax, this.#retryMs * 2)];
+    const delayMs = backoff(this.#retries + 1, retryMsMin, retryMsMax);
+    this.#cancelRetry ??= this.#context.timers.after(delayMs, () => {
+      [this.#cancelRetry, this.#retries] = [null, this.#retries + 1];
       for (const one of this.#failed.splice(0)) this.#asked.delete(one);
       this.update();
     });

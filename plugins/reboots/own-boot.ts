@@ -1,6 +1,6 @@
 /** This host's boot key, which a reboot erases, and its boot counter, which is on disk. */
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, writeFileSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
@@ -8,7 +8,7 @@ import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../../daemon/crypto.ts';
 import { reasonOf } from '../../daemon/errors.ts';
 import type { KeyPair, Log } from '../../daemon/ports.ts';
-import { readIfExists, writeFileDurablySync } from '../../daemon/store/durable.ts';
+import { writeFileDurablySync } from '../../daemon/store/durable.ts';
 import { bytesSchema } from './protocol/proof.ts';
 import { claimSchema, type Claim } from './protocol/records.ts';
 
@@ -100,6 +100,10 @@ export class OwnBoot {
 }
 
 function read<Value>(path: string, schema: z.ZodType<Value>): Value | undefined {
-  const bytes = readIfExists(path);
-  return bytes === null ? undefined : schema.safeParse(decode(bytes)).data;
+  try {
+    return schema.safeParse(decode(readFileSync(path))).data;
+  } catch {
+    // Without its counter or key, this boot looks older or duplicated, which the witnesses report.
+    return undefined;
+  }
 }

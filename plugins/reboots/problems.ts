@@ -5,7 +5,7 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import type { HostNote } from '../../daemon/operations/hosts/host-answers.ts';
 import type { Check } from '../../daemon/operations/operation-hooks.ts';
 import type { Reboot } from './protocol/records.ts';
-import type { Standing } from './protocol/rules.ts';
+import type { ReleaseStatus } from './protocol/rules.ts';
 import { bootStatuses, drainsDisabledHosts, type BootStatus } from './status.ts';
 import { formatTime, rebootText, withheldText } from './wording.ts';
 import type { HostView } from '../../crdt/model.ts';
@@ -24,7 +24,7 @@ export const rebootChecks: readonly Check[] = [
   { code: 'host-rebooted', severity: 'warn', isAdvisory: true, skipsDoctor: true, find: rebooted },
 ];
 
-function withheldHosts(node: NodeApi, kind: Standing['withheld']): readonly Symptom[] {
+function withheldHosts(node: NodeApi, kind: ReleaseStatus['withheld']): readonly Symptom[] {
   const statuses = [...bootStatuses(node).values()].filter(({ withheld }) => withheld === kind);
   const isDrained = statuses.length > 0 && drainsDisabledHosts(node);
   return statuses.map((status) => ({

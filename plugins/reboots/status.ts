@@ -8,11 +8,10 @@ import { envMembers } from '../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { secretsByRole } from '../../daemon/plan/files/host-secrets.ts';
 import { ackSchema, entriesSchema, noAck, type Ack } from './protocol/records.ts';
-import { standingOf, type Policy, type Report, type Standing } from './protocol/rules.ts';
+import { releaseStatusOf, type Policy, type Report, type ReleaseStatus } from './protocol/rules.ts';
 import { rebootsLevel } from './schema.ts';
 import { bootBeforeUpdate } from '../metal/service.ts';
-
-export const bootsTopic = 'boots';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
 const factSchema = z.object({
   v: z.literal(1),
@@ -21,7 +20,8 @@ const factSchema = z.object({
   entries: entriesSchema,
 });
 
-export type BootsFact = z.infer<typeof factSchema>;
+export const bootsTopic = defineFact('boots', factSchema);
+export type BootsFact = FactOf<typeof bootsTopic>;
 
 /**
  * - `off`: the environment's feature level is too low.
@@ -31,7 +31,7 @@ export type BootsFact = z.infer<typeof factSchema>;
  */
 export type Mode = 'off' | 'local' | 'observed' | 'enforced';
 
-export interface BootStatus extends Standing {
+export interface BootStatus extends ReleaseStatus {
   readonly host: HostView;
   readonly policy: Policy;
   readonly reports: readonly (Report & { readonly witness: string })[];
@@ -55,7 +55,6 @@ export function modeOf(node: NodeApi): Mode {
   return isWanted && envMembers(node).length > 1 ? 'enforced' : 'observed';
 }
 
-const parseFact = memoized((value: object) => factSchema.safeParse(value).data ?? null);
 const parseAck = memoized((leaf: readonly unknown[]) => ackSchema.safeParse(leaf[0]).data ?? noAck);
 
 export function ackOf(view: EnvView, host: string): Ack {
@@ -91,8 +90,7 @@ function collect(node: NodeApi): ReadonlyMap<string, BootStatus> {
   const facts = new Map(
     published.flatMap(({ owner, value }) => {
       const witness = ids.get(owner);
-      const fact = typeof value === 'object' && value !== null ? parseFact(value) : null;
-      return witness === undefined || fact === null ? [] : [[witness, fact] as const];
+      return witness === undefined ? [] : [[witness, value] as const];
     }),
   );
   const all = [...facts].flatMap(([witness, { entries }]) =>
@@ -128,7 +126,7 @@ function statusOf(
       bootBeforeUpdate(node, host.id),
     ack: ackOf(view, host.id),
   };
-  return { ...standingOf(reports, policy), host, policy, reports, currentKey };
+  return { ...releaseStatusOf(reports, policy), host, policy, reports, currentKey };
 }
 
 /**

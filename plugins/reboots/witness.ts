@@ -1,5 +1,4 @@
 /** Checks and records the boots that are presented to this host: as a voter, as a vault host, and its own. */
-import type { HostFact } from '../../crdt/facts/host-fact.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { addressGroup } from '../../daemon/address-group.ts';
@@ -14,7 +13,7 @@ import { isAccepted, Ledger, type Verdict } from './protocol/ledger.ts';
 import { hasQuorum, openProof, voteBytes, type Asker, type Proof } from './protocol/proof.ts';
 import { networksMax, tagOf, type Claim } from './protocol/records.ts';
 import { acceptedByOthers, conflictOf, urgencyOf } from './protocol/rules.ts';
-import { bootStatus, bootsTopic, modeOf, ackOf, type BootsFact } from './status.ts';
+import { bootStatus, bootsTopic, modeOf, ackOf } from './status.ts';
 import { problemText, rebootText, refusalText } from './wording.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
@@ -109,7 +108,7 @@ export class Witness {
     const others = reports.filter(({ witness }) => witness !== node.self.host);
     const from = isSelf ? [] : this.#options.addressesOf(host.node).map(networkOf);
     // A host with several interfaces may connect through another one after its next boot.
-    const fact = node.fact(hostTopic, host.node)?.value as HostFact | undefined;
+    const fact = node.fact(hostTopic, host.node)?.value;
     const networks = [...new Set([...from, ...(fact?.addresses ?? []).map(networkOf)])];
     const boot = { ...claim, networks: networks.slice(0, networksMax) };
     const wallMs = Math.round(clock.wallMs());
@@ -136,11 +135,7 @@ export class Witness {
       .toSorted((a, b) => b.rank - a.rank);
     const chosen = ranked.filter(({ id }, index) => index < publishedMax || id === node.self.host);
     const entries = Object.fromEntries(chosen.map(({ id, entry }) => [id, entry]));
-    node.publishFact(bootsTopic, {
-      v: 1,
-      key: this.#options.ownKey(),
-      entries,
-    } satisfies BootsFact);
+    node.publishFact(bootsTopic, { v: 1, key: this.#options.ownKey(), entries });
   }
 
   #reportTolerated({ id, name }: HostView, { problem }: Verdict): void {

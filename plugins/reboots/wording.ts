@@ -2,7 +2,7 @@
 import { count } from '../../crdt/listed.ts';
 import { isoOf } from '../../daemon/operations/format-time.ts';
 import type { Alarm, Reboot } from './protocol/records.ts';
-import type { Standing } from './protocol/rules.ts';
+import type { ReleaseStatus } from './protocol/rules.ts';
 
 export function formatTime(wallMs: number): string {
   return `${isoOf(wallMs).slice(0, 19).replace('T', ' ')} UTC`;
@@ -23,7 +23,7 @@ export function problemText(name: string, reason: Alarm['reason']): string {
 /** Explains why a host gets no secrets, and what the operator should do. Returns null if nothing is withheld. */
 export function withheldText(
   name: string,
-  { withheld, alarm, reboots }: Standing,
+  { withheld, alarm, reboots }: ReleaseStatus,
 ): { readonly text: string; readonly todo: string } | null {
   const ack = `run \`trellis host ack ${name}\``;
   const last = reboots.at(-1);
@@ -51,7 +51,7 @@ export function withheldText(
 }
 
 /** Like `withheldText`, as one sentence. */
-export function refusalText(name: string, standing: Standing): string | null {
-  const words = withheldText(name, standing);
+export function refusalText(name: string, release: ReleaseStatus): string | null {
+  const words = withheldText(name, release);
   return words === null ? null : `${words.text}: ${words.todo}`;
 }

@@ -5,8 +5,8 @@
 import { decode, encode } from '../../../crdt/codec.ts';
 import type { Storage } from '../../../daemon/ports.ts';
 import { emptyEntry, entriesSchema, type Alarm, type Entry } from './records.ts';
-import { judge, standingOf } from './rules.ts';
-import type { Policy, Report, Request, Standing } from './rules.ts';
+import { judge, releaseStatusOf } from './rules.ts';
+import type { Policy, Report, Request, ReleaseStatus } from './rules.ts';
 
 const fileName = 'boots';
 
@@ -18,7 +18,7 @@ export interface Subject {
   readonly policy: Policy;
 }
 
-export interface Verdict extends Standing {
+export interface Verdict extends ReleaseStatus {
   readonly isChanged: boolean;
   /** What is wrong with the request, even if the policy tolerates it. */
   readonly problem: Alarm['reason'] | null;
@@ -51,8 +51,8 @@ export class Ledger {
     const { entry, problem } = judge(before, others, request, policy);
     const isChanged = entry !== before;
     if (isChanged) this.#entries = { ...this.#entries, [host]: entry };
-    const standing = standingOf([...others, { isOwn: isSelf, entry }], policy);
-    const verdict = { ...standing, isChanged, problem, error: null };
+    const release = releaseStatusOf([...others, { isOwn: isSelf, entry }], policy);
+    const verdict = { ...release, isChanged, problem, error: null };
     if (this.#saved[host] === entry) return done(verdict);
     const written = this.#entries;
     this.#storage.writeFile(fileName, encode(written), (error) => {

@@ -1,5 +1,6 @@
 /** What hosts store and publish about boots. A witness is a host that records another host's boots, or its own. */
 import { z } from 'zod';
+import type { Parsed } from '../../../crdt/shapes.ts';
 
 export const networksMax = 16;
 /** The number of boot keys that an acknowledgment lists. */
@@ -64,12 +65,12 @@ export const ackSchema = z.object({
   retired: tagsSchema,
 });
 
-export type Claim = z.infer<typeof claimSchema>;
-export type Boot = z.infer<typeof bootSchema>;
-export type Reboot = z.infer<typeof rebootSchema>;
-export type Alarm = z.infer<typeof alarmSchema>;
-export type Entry = z.infer<typeof entrySchema>;
-export type Ack = z.infer<typeof ackSchema>;
+export type Claim = Parsed<typeof claimSchema>;
+export type Boot = Parsed<typeof bootSchema>;
+export type Reboot = Parsed<typeof rebootSchema>;
+export type Alarm = Parsed<typeof alarmSchema>;
+export type Entry = Parsed<typeof entrySchema>;
+export type Ack = Parsed<typeof ackSchema>;
 
 export const emptyEntry: Entry = { boot: null, reboots: [], alarm: null };
 export const noAck: Ack = { atMs: 0, operator: '', seen: [], approved: null, retired: [] };

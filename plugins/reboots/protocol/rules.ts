@@ -32,7 +32,7 @@ export interface Request {
   readonly isInWindow: boolean;
 }
 
-export interface Standing {
+export interface ReleaseStatus {
   /** The unacknowledged, unexpected reboots, oldest first. */
   readonly reboots: readonly Reboot[];
   readonly alarm: Alarm | null;
@@ -160,7 +160,7 @@ function rebootsIn(reports: readonly Report[]): readonly Reboot[] {
     .toSorted((a, b) => a.atMs - b.atMs);
 }
 
-export function standingOf(reports: readonly Report[], policy: Policy): Standing {
+export function releaseStatusOf(reports: readonly Report[], policy: Policy): ReleaseStatus {
   const { ack, isEnforced } = policy;
   const unseen = rebootsIn(reports).filter(({ tag }) => !ack.seen.includes(tag));
   const reboots = unseen.filter(({ isExpected }) => !isExpected);
@@ -194,7 +194,7 @@ export function acknowledged(
   const seen = latest([...refused, ...rebootsIn(reports).map(({ tag }) => tag), ...ack.seen]);
   const next = { ...ack, atMs: Math.max(by.atMs, ack.atMs + 1), operator: by.operator, seen };
   const current = boots.filter(({ key }) => key === by.currentKey);
-  if (standingOf(reports, policy).alarm === null || current[0] === undefined) return next;
+  if (releaseStatusOf(reports, policy).alarm === null || current[0] === undefined) return next;
   const networks = [...new Set(current.flatMap((one) => one.networks))].slice(0, networksMax);
   const approved = { ...current[0], networks };
   const tag = tagOf(approved);

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { statusOf } from '../../../daemon/health/status.ts';
 import { findingsOf } from '../../../daemon/operations/overview/alert.ts';
-import { drainsDisabledHosts } from '../../../plugins/reboots/status.ts';
+import { drainsDisabledHosts, bootsTopic } from '../../../plugins/reboots/status.ts';
 import { BootCluster } from './boot-cluster.ts';
 
 const minuteMs = 60_000;
@@ -13,7 +13,7 @@ const alertIds = async (cluster: BootCluster): Promise<string[]> =>
 describe('a reboot', () => {
   it('is the first thing that a cluster without secrets publishes, and is an alert for an hour', async () => {
     const cluster = await BootCluster.create(3);
-    expect(cluster.node.facts('boots')).toEqual([]);
+    expect(cluster.node.facts(bootsTopic)).toEqual([]);
     await cluster.boot('h2');
     const text = 'h2 rebooted at 2030-01-06 12:00:00 UTC without a clean shutdown';
     expect(await cluster.alerts()).toMatchObject([{ id: 'host-rebooted:h2', text }]);
@@ -112,7 +112,7 @@ describe('two unacknowledged reboots', () => {
     const cluster = await BootCluster.create(4, 'volatile');
     await cluster.boot('h4');
     await cluster.boot('h4');
-    cluster.node.setFact('boots', 'h4', { v: 1, key: '', entries: {} });
+    cluster.node.setFact(bootsTopic, 'h4', { v: 1, key: '', entries: {} });
     expect(cluster.withheld('h4')).toContain('disabled');
   });
 

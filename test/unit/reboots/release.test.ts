@@ -8,7 +8,7 @@ import { BootCluster } from './boot-cluster.ts';
 import { encode } from '../../../crdt/codec.ts';
 import type { HostId, NodeId } from '../../../crdt/ids.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
-import type { BootsFact } from '../../../plugins/reboots/status.ts';
+import { type BootsFact, bootsTopic } from '../../../plugins/reboots/status.ts';
 
 const noQuorum = expect.stringContaining('no quorum');
 const second = expect.stringContaining('h2 requested its secrets a second time');
@@ -214,7 +214,7 @@ it('a voter publishes a fact of limited size for 1,000 hosts, which includes tho
     name: `other${index}`,
   }));
   await cluster.boot('h2');
-  const published = (): unknown => node.fact('boots', node.host('h1').node)!.value;
+  const published = (): unknown => node.fact(bootsTopic, node.host('h1').node)!.value;
   const { entries } = published() as BootsFact;
   const entry = entries[node.host('h2').id]!;
   const ledger = { ...entries, ...Object.fromEntries(others.map(({ id }) => [id, entry])) };
@@ -242,7 +242,7 @@ it('nothing is recorded below feature level 7, and the boot that follows is not 
     cluster.node.doc.edit(session.id, 'level', [levelPut(level)]);
   setLevel(6);
   await cluster.boot('h2');
-  expect(cluster.node.facts('boots')).toEqual([]);
+  expect(cluster.node.facts(bootsTopic)).toEqual([]);
   setLevel(7);
   await cluster.addSecret('volatile');
   const boot = cluster.current.get('h2')!;
