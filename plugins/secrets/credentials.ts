@@ -17,7 +17,7 @@ import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
@@ -96,10 +96,7 @@ export function refuseCredentialsInUse(
   for (const secret of names) {
     const role = [...view.roles.values()].find(({ provider }) => provider?.secret === secret);
     if (role !== undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${secret} is used by role ${role.name}`,
-        todo: "remove the role's `provider` first",
-      });
+      refuse(`secret ${secret} is used by role ${role.name}`, "remove the role's `provider` first");
     const [repository] = repositoriesUsing(view.repositories.values(), secret);
     const [kind, user] = repository
       ? ['repository', repository]

@@ -129,10 +129,10 @@ async function compare(
       requestBytesMax,
     )) {
       const call = callOf('secret/compare', { secrets });
-      const results = (await context.remote(host.id, call).catch((error: unknown) => {
+      const results = await context.remote(host.id, call).catch((error: unknown) => {
         context.log.debug('secrets.not-compared', { host: host.name, reason: reasonOf(error) });
         return [];
-      })) as readonly (boolean | null)[];
+      });
       for (const [index, { name }] of secrets.entries())
         if (typeof results[index] === 'boolean') known.set(name, results[index]);
     }

@@ -6,12 +6,13 @@ import type { HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { sendRequest, serveRequests, type Streams } from '../../../daemon/net/requests.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { Clock, Log } from '../../../daemon/ports.ts';
+import type { Log } from '../../../daemon/ports.ts';
 import { needsProofToOpen, withheldReason, type Boots } from '../../reboots/service.ts';
 import { bytesSchema, entryForHost, entrySchema, versionOf, type Entry } from './entry.ts';
 import type { Memory } from './memory.ts';
 import { entriesFor, versionsInUse } from './needs.ts';
 import type { VaultFiles } from './vault-files.ts';
+import type { Timers } from '../../timers.ts';
 
 /** The number of values per request. Even at the size limit, they fit into one message. */
 export const idsMax = 48;
@@ -46,7 +47,7 @@ export type Values = z.infer<typeof valuesSchema>;
 export interface ExchangeOptions {
   readonly node: NodeApi;
   readonly streams: Streams;
-  readonly clock: Clock;
+  readonly timers: Timers;
   readonly log: Log;
   readonly memory: Memory;
   readonly files: VaultFiles;
@@ -72,12 +73,8 @@ export class Exchange {
   async fetch(from: HostView, ids: readonly string[], signal: AbortSignal): Promise<Values> {
     const boot = await this.#options.boots().proofFor(from.node);
     if ('refusal' in boot) return { entries: [], refusal: boot.refusal };
-    return await this.#ask(
-      from.node,
-      { kind: 'values', ids: [...ids], ...boot },
-      valuesSchema,
-      signal,
-    );
+    const request: Request = { kind: 'values', ids: [...ids], ...boot };
+    return await this.#ask(from.node, request, valuesSchema, signal);
   }
 
   /**
@@ -99,33 +96,29 @@ export class Exchange {
   }
 
   async #requireAcceptedBoot(host: NodeId): Promise<void> {
-    const { node, clock } = this.#options;
+    const { node, timers } = this.#options;
     if (host === node.self.node || !needsProofToOpen(node)) return;
-    const endMs = clock.monotonicMs() + votesWaitMs;
-    for (;;) {
-      const reply = await this.#ask(host, { kind: 'proof' }, proofSchema);
-      if ('proof' in reply && this.#options.boots().isProven(host, reply.proof)) return;
-      if (clock.monotonicMs() >= endMs)
-        throw new Error(`no quorum of voters has accepted the boot of node ${host}`);
-      await new Promise<void>((resolve) => clock.setTimer(votesRetryMs, resolve));
-    }
+    const isProven = await timers.poll(
+      { everyMs: votesRetryMs, timeoutMs: votesWaitMs },
+      async () => {
+        const reply = await this.#ask(host, { kind: 'proof' }, proofSchema);
+        return 'proof' in reply && this.#options.boots().isProven(host, reply.proof);
+      },
+    );
+    if (!isProven) throw new Error(`no quorum of voters has accepted the boot of node ${host}`);
   }
 
   async #ask<Reply>(
     node: NodeId,
     request: Request,
     schema: z.ZodType<Reply>,
-    ...signals: readonly AbortSignal[]
+    canceled?: AbortSignal,
   ): Promise<Reply> {
     if (node === this.#options.node.self.node)
       return schema.parse(await this.#answer(node, request));
-    const signal = AbortSignal.any([...signals, AbortSignal.timeout(exchangeMsMax)]);
-    return await sendRequest(
-      this.#options.streams,
-      { node, purpose: 'secrets', signal },
-      request,
-      schema,
-    );
+    const { streams, timers } = this.#options;
+    const signal = timers.timeout(exchangeMsMax, canceled);
+    return await sendRequest(streams, { node, purpose: 'secrets', signal }, request, schema);
   }
 
   async #answer(from: NodeId, request: Request): Promise<unknown> {
@@ -168,10 +161,10 @@ export class Exchange {
   }
 
   #reportLater(asker: HostView, ids: readonly string[]): void {
-    const { node, clock } = this.#options;
+    const { node, timers } = this.#options;
     if (this.#suspects.has(asker.node)) return;
     this.#suspects.add(asker.node);
-    clock.setTimer(reportAfterMs, () => {
+    timers.after(reportAfterMs, () => {
       this.#suspects.delete(asker.node);
       const allowed = this.#allowed(asker, ids);
       const names = ids.flatMap((id) =>

@@ -2,13 +2,14 @@
  * Keeps the decrypted values in a ramfs, which is never swapped out. They survive a restart of the daemon, but not a
  * reboot.
  */
-import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync } from 'node:fs';
-import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync } from 'node:fs';
+import { rmSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { mountProblem } from '../../shared/container.ts';
 import { runTool } from '../../shared/tools.ts';
 import { entrySchema, type Entry } from './entry.ts';
+import { replaceFileSync } from '../../shared/atomic-file.ts';
 
 const ramfsType = 0x858458f6;
 const tmpfsType = 0x01021994;
@@ -79,10 +80,7 @@ export class Memory {
 
   /** Call `prepare` first. */
   put(entry: Entry): void {
-    const path = join(this.#valuesDir, entry.id);
-    mkdirSync(this.#valuesDir, { recursive: true, mode: 0o700 });
-    writeFileSync(`${path}.tmp`, encode(entry), { mode: 0o600 });
-    renameSync(`${path}.tmp`, path);
+    replaceFileSync(join(this.#valuesDir, entry.id), encode(entry));
     this.#ids.add(entry.id);
   }
 

@@ -9,29 +9,29 @@ import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { reasonOf, ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { Timer } from '../../../daemon/ports.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey, withheldReason } from '../../reboots/service.ts';
 import { vaultKey, type Vault, vaultHosts } from '../service.ts';
 import { BootCopies } from './boot-copies.ts';
 import { entryForHost, isAuthentic, versionOf, type Entry } from './entry.ts';
 import { Exchange, idsMax } from './exchange.ts';
-import { exportValues } from './export-values.ts';
 import { Memory } from './memory.ts';
 import { entriesFor, versionsInUse } from './needs.ts';
 import { readersOf, type Readers } from './readers.ts';
 import { HostSecretSource } from './source.ts';
 import {
   digestOf,
-  readSecretsFact,
   hostStatuses,
   namesMax,
   secretsTopic,
   unknownVault,
   type SecretsFact,
+  vaultState,
 } from './status.ts';
 import { VaultFiles, type Amount } from './vault-files.ts';
 import type { Reason } from '../../../crdt/reason.ts';
+import { backoff } from '../../timers.ts';
+import { firstOf, listed } from '../../../crdt/listed.ts';
 
 export const secretStoreKey: PluginKey<SecretStore> = vaultKey as string;
 
@@ -50,10 +50,10 @@ export class SecretStore implements Vault {
   readonly #exchange: Exchange;
   #unusedSinceMs: ReadonlyMap<string, number> = new Map();
   #stops: (() => void)[] = [];
-  #timer: Timer | null = null;
+  #cancelRun = (): void => {};
   #running: Promise<void> | null = null;
   #isDue = false;
-  #retryMs = retryMsMin;
+  #attempts = 0;
   #seen: readonly unknown[] = [];
   /** The IDs of the values that were last saved for the next boot. */
   #saved: string | null = null;
@@ -70,7 +70,8 @@ export class SecretStore implements Vault {
     this.#node = member.node;
     this.#memory = new Memory(runDir, store.identity.nodeId);
     this.#copies = new BootCopies(dir, store.identity.seed, this.#memory);
-    this.#files = new VaultFiles(join(dir, 'vault'), () => this.readers().keys);
+    const place = { ...context.statePlace(secretsTopic), stateDir: join(dir, 'vault') };
+    this.#files = new VaultFiles(place, () => this.readers().keys);
     this.source = new HostSecretSource(this.#memory, this.#copies, member.node);
     this.#exchange = new Exchange({
       ...context,
@@ -98,7 +99,7 @@ export class SecretStore implements Vault {
 
   async stop(): Promise<void> {
     for (const stop of this.#stops.splice(0)) stop();
-    this.#timer?.cancel();
+    this.#cancelRun();
     await this.#running;
   }
 
@@ -141,7 +142,32 @@ export class SecretStore implements Vault {
   }
 
   exportValues(): ReturnType<Vault['exportValues']> {
-    return exportValues(this.#node, this.#memory, this.hosts() ?? []);
+    const [node, vault] = [this.#node, this.hosts() ?? []];
+    const values = [...versionsInUse(node)].flatMap(([version, { isVolatile = false }]) => {
+      const entry = this.#memory.get(version);
+      return entry === null ? [] : { ...entry, isVolatile };
+    });
+    const found = new Set(values.map(({ id }) => id));
+    const absent = [...node.envView().secrets.values()].flatMap(({ name, version }) =>
+      version === undefined || found.has(version) ? [] : name,
+    );
+    const statuses = hostStatuses(node);
+    const holders = statuses.filter(({ isVault, stored }) => isVault || stored > 0);
+    // A value that no host has must not prevent backups of everything else.
+    const isLost = (name: string): boolean =>
+      holders.length > 0 && holders.every(({ lacking }) => lacking.includes(name));
+    const missing = absent.filter((name) => !isLost(name));
+    if (missing.length === 0) return { values, lost: absent };
+    const fail = (reason: string, todo: string): ClusterError =>
+      new ClusterError('VAULT_UNAVAILABLE', { what: 'cannot back up the secrets', reason, todo });
+    if (vaultState(statuses) === 'closed')
+      throw fail('the vault is closed', 'run `trellis login` to open it');
+    if (vault.length > 0 && !vault.some(({ id }) => id === node.self.host))
+      throw fail(
+        'only the vault hosts have all values',
+        `run the command on one of them: ${listed(vault.map(({ name }) => name).toSorted())}`,
+      );
+    throw fail(`this host does not have ${firstOf(missing)}`, 'run `trellis secret vault`');
   }
 
   readers(): Readers {
@@ -208,15 +234,18 @@ export class SecretStore implements Vault {
   }
 
   #request(): void {
-    this.#retryMs = retryMsMin;
+    this.#attempts = 0;
     this.#isDue = true;
     if (this.#running === null) this.#schedule(0);
   }
 
   #schedule(delayMs: number): void {
-    this.#timer?.cancel();
+    this.#cancelRun();
     if (this.#stops.length > 0)
-      this.#timer = this.#context.clock.setTimer(delayMs, () => void (this.#running = this.#run()));
+      this.#cancelRun = this.#context.timers.after(
+        delayMs,
+        () => void (this.#running = this.#run()),
+      );
   }
 
   async #run(): Promise<void> {
@@ -228,8 +257,8 @@ export class SecretStore implements Vault {
     });
     this.#running = null;
     this.#publish();
-    const delayMs = isComplete ? recheckMs : this.#retryMs;
-    this.#retryMs = Math.min(recheckMs, this.#retryMs * 2);
+    this.#attempts++;
+    const delayMs = isComplete ? recheckMs : backoff(this.#attempts, retryMsMin, recheckMs);
     const isUnused =
       !this.#hasPublished && this.#memory.ids().length + this.#files.versions().size === 0;
     if (this.#isDue || !isUnused) this.#schedule(this.#isDue ? 0 : delayMs);
@@ -312,8 +341,8 @@ export class SecretStore implements Vault {
     const enough = [digest, digestOf([...inUse.keys()])];
     const hasAll = async (host: HostView): Promise<boolean> => {
       const reply = await this.#context.askFact(host, secretsTopic);
-      const fact = reply?.isLeaving === false ? readSecretsFact(reply.value) : undefined;
-      return fact !== undefined && enough.includes(fact.digest) && fact.locked === 0;
+      const fact = reply?.isLeaving === false ? reply.value : null;
+      return fact?.locked === 0 && enough.includes(fact.digest);
     };
     // A former vault host keeps its files until all current ones confirm that they have the same values, or all that
     // are in use. A value that it has stored while it was asking is in neither answer.

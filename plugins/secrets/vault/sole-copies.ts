@@ -3,7 +3,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
 import { versionsInUse } from './needs.ts';
-import { digestOf, readSecretsFact, secretsTopic, type SecretsFact } from './status.ts';
+import { digestOf, secretsTopic, type SecretsFact } from './status.ts';
 
 export async function soleSecretCopies(
   host: HostView,
@@ -12,11 +12,9 @@ export async function soleSecretCopies(
   const inUse = versionsInUse(survey.node);
   if (inUse.size === 0) return [];
   const { value, ageMs } = await survey.own(secretsTopic);
-  const own = readSecretsFact(value);
+  const own = value ?? undefined;
   if (own?.stored === 0) return [];
-  const others = (await survey.others(secretsTopic)).flatMap(
-    (one) => readSecretsFact(one.value) ?? [],
-  );
+  const others = (await survey.others(secretsTopic)).flatMap((one) => one.value ?? []);
   const enough = [own?.digest, digestOf([...inUse.keys()])];
   if (others.some(({ digest }) => enough.includes(digest))) return [];
   const lacks = (name: string, { isVault, lacking }: SecretsFact): boolean =>

@@ -5,8 +5,8 @@ import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { olderSecretsCode } from '../../../crdt/older-reasons.ts';
+import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
 
-export const secretsTopic = 'secrets';
 export const namesMax = 100;
 /** The `reason` of a host that cannot tell which hosts keep the vault. */
 export const unknownVault =
@@ -34,18 +34,11 @@ const factSchema = z.object({
   unsaved: z.string().max(500).optional(),
 });
 
-export type SecretsFact = z.infer<typeof factSchema>;
+export const secretsTopic = defineFact('secrets', factSchema);
+export type SecretsFact = FactOf<typeof secretsTopic>;
 
 export interface HostStatus extends SecretsFact {
   readonly host: HostView;
-}
-
-const parsed = new WeakMap<object, SecretsFact | undefined>();
-
-export function readSecretsFact(value: unknown): SecretsFact | undefined {
-  if (typeof value !== 'object' || value === null) return undefined;
-  if (!parsed.has(value)) parsed.set(value, factSchema.safeParse(value).data);
-  return parsed.get(value);
 }
 
 /** Returns the status of each host in the environment that has published one. */
@@ -54,8 +47,7 @@ export function hostStatuses(node: NodeApi): readonly HostStatus[] {
   const hosts = new Map(facts.length === 0 ? [] : envMembers(node).map((one) => [one.node, one]));
   return facts.flatMap(({ owner, value }) => {
     const host = hosts.get(owner);
-    const fact = readSecretsFact(value);
-    return host === undefined || fact === undefined ? [] : { ...fact, host };
+    return host === undefined ? [] : { ...value, host };
   });
 }
 

@@ -8,9 +8,12 @@ import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { hex } from '../../../crdt/ids.ts';
-import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
+import { writeFileAtomic } from '../../shared/atomic-file.ts';
 import { entrySchema, inBatches, type Entry } from './entry.ts';
 import { filesIn } from './memory.ts';
+import type { Parsed } from '../../../crdt/shapes.ts';
+import { defineState, readState } from '../../shared/state.ts';
+import type { StatePlace } from '../../api.ts';
 
 const fileBytesMax = 2 << 20;
 /** Small files are merged when there are more than this, so that a login has few files to decrypt. */
@@ -24,7 +27,15 @@ const indexSchema = z.object({
   bytes: z.number(),
 });
 
-type Index = z.infer<typeof indexSchema>;
+type Index = Parsed<typeof indexSchema>;
+
+/** A file whose index was lost is still offered at login, when its index is rebuilt. */
+const indexState = defineState({
+  name: 'NAME.json',
+  shape: indexSchema,
+  empty: { v: 1, versions: [], recipients: '', bytes: 0 },
+  ifDamaged: { report: 'some secrets may be missing until you run `trellis login` on that host' },
+});
 
 export interface Amount {
   readonly count: number;
@@ -37,19 +48,13 @@ export class VaultFiles {
   readonly #files = new Map<string, Index>();
 
   /** `recipients` returns the public keys of everyone who may currently open the vault. */
-  constructor(dir: string, recipients: () => readonly Uint8Array[]) {
-    this.#dir = dir;
+  constructor(place: StatePlace, recipients: () => readonly Uint8Array[]) {
+    this.#dir = place.stateDir;
     this.#recipients = recipients;
-    const names = filesIn(dir).flatMap((file) =>
-      file.endsWith('.age') ? basename(file, '.age') : [],
-    );
-    // A file whose index was lost in a crash is still offered at login, when its index is rebuilt.
-    const unknown: Index = { v: 1, versions: [], recipients: '', bytes: 0 };
-    for (const name of names)
-      this.#files.set(
-        name,
-        indexSchema.safeParse(readJson(this.#path(name, 'json'))).data ?? unknown,
-      );
+    for (const file of filesIn(this.#dir).filter((one) => one.endsWith('.age'))) {
+      const name = basename(file, '.age');
+      this.#files.set(name, readState({ ...indexState, name: `${name}.json` }, place));
+    }
   }
 
   versions(): ReadonlySet<string> {

@@ -3,7 +3,11 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
-import { unknownVault, type SecretsFact } from '../../../plugins/secrets/vault/status.ts';
+import {
+  unknownVault,
+  type SecretsFact,
+  secretsTopic,
+} from '../../../plugins/secrets/vault/status.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 
 /** The commands run on h1. */
@@ -26,7 +30,7 @@ const problems = () => hooks.checks!.flatMap((check) => check.find(node, 0));
 function publish(...facts: readonly Partial<SecretsFact>[]): void {
   const empty = { v: 1, isVault: true, stored: 0, digest: '', locked: 0, lacking: [], missing: [] };
   for (const [i, fact] of facts.entries())
-    node.setFact('secrets', node.hostList[i]!.name, { ...empty, ...fact });
+    node.setFact(secretsTopic, node.hostList[i]!.name, { ...empty, ...fact });
 }
 
 describe('the last vault host with a value', () => {

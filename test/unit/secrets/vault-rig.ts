@@ -14,6 +14,7 @@ import { Memory } from '../../../plugins/secrets/vault/memory.ts';
 import { SecretStore } from '../../../plugins/secrets/vault/secret-store.ts';
 import type { SecretsFact } from '../../../plugins/secrets/vault/status.ts';
 import { FakeNode } from '../operations/fake-node.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 export function newKey() {
   const seed = randomBytes(32);
@@ -208,24 +209,30 @@ export class VaultRig {
     mkdirSync(stateDir, { recursive: true });
     const chosen = () => ({ chosen: { config: { voters: this.voters } } });
     const status = () => (this.withoutGuard.has(name) ? null : chosen());
+    const clock = {
+      ...systemClock,
+      monotonicMs: () => systemClock.monotonicMs() + this.skippedMs,
+      // Long timers fire early.
+      setTimer: (ms: number, fire: () => void) => {
+        this.timers.set++;
+        return systemClock.setTimer(Math.min(ms, 100), () => {
+          fire();
+          // Count it once the work that it started has had its turn.
+          setImmediate(() => this.timers.fired++);
+        });
+      },
+    };
+    // Requests keep their real timeouts.
+    const real = new Timers(systemClock);
+    const timers = Object.assign(new Timers(clock), { timeout: real.timeout.bind(real) });
     return {
       member: { node: this.#node(name), roster, network: this.streams(name), logins: { onUnlock } },
       leases: { link: { status, facts: () => [{ fact: chosen() }] } },
       store: { pluginDir: () => stateDir, identity: { nodeId: self.node, seed: self.key.seed } },
       runDir: join(this.dir, name, 'run'),
-      clock: {
-        ...systemClock,
-        monotonicMs: () => systemClock.monotonicMs() + this.skippedMs,
-        // Long timers fire early.
-        setTimer: (ms: number, fire: () => void) => {
-          this.timers.set++;
-          return systemClock.setTimer(Math.min(ms, 100), () => {
-            fire();
-            // Count it once the work that it started has had its turn.
-            setImmediate(() => this.timers.fired++);
-          });
-        },
-      },
+      clock,
+      timers,
+      statePlace: () => ({ stateDir, reportDamage: () => undefined }),
       log: silentLog,
       askFact: async ({ node }: { node: string }) =>
         this.#handlers.has(node) ? { value: this.#facts.get(node), isLeaving: false } : null,

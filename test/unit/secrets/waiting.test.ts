@@ -1,12 +1,13 @@
 /** Tests what commands report about secrets and the services that wait for them, in a simulated cluster. */
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { readInstancesFact } from '../../../crdt/facts/instances-fact.ts';
+import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import type { ConflictRow } from '../../../daemon/operations/history/history-answers.ts';
 import type { AlertRow } from '../../../daemon/operations/overview/overview-answers.ts';
 import type { SecretChange } from '../../../plugins/secrets/operations/answers.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 let world: PageWorld;
 
@@ -140,5 +141,5 @@ test.each([
 ])("keeps only the valid names in a host's report %j", (missingSecrets, kept) => {
   const names = { service: 'a', serviceId: 'a', slot: '0', instance: 'a-0' };
   const instances = [{ ...names, state: 'waiting', health: 'none', missingSecrets }];
-  expect(readInstancesFact({ instances })?.instances[0]?.missingSecrets).toEqual(kept);
+  expect(readFact(instancesTopic, { instances })?.instances[0]?.missingSecrets).toEqual(kept);
 });
