@@ -1,71 +1,60 @@
 /** The periodic work of a host: answering network boots, keeping the mirror complete, and updating its own system. */
 import type { Server } from 'node:http';
-import { join } from 'node:path';
 import type { HostContext } from '../../daemon/plugin.ts';
-import type { PluginContext } from '../api.ts';
-import { every } from '../../daemon/every.ts';
+import { type PluginContext, type ItemFailure, PluginError } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
-import { JsonStateFile } from '../shared/state-file.ts';
-import { readJson } from '../shared/atomic-file.ts';
 import { Provisioner } from './netboot/provisioner.ts';
 import { Partitions } from './systems/partitions.ts';
 import { Readiness } from './systems/readiness.ts';
-import { Updater, type UpdateProgress } from './systems/updater.ts';
-import type { MetalFact } from './records.ts';
-import { metalTopic } from './constants.ts';
+import { Updater, updateState } from './systems/updater.ts';
+import { type MetalFact, metalTopic, type UpdateStep } from './records.ts';
 import { mirrorPort } from '../../crdt/privileges/containers.ts';
 import { completeMirror, mirroredVersions, readPackages } from './systems/mirror.ts';
 import { listenHttp, sendFile } from './file-server.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import { StateFile } from '../shared/state.ts';
 
 export class MetalAgent {
   readonly context: HostContext;
   readonly provisioner: Provisioner;
   /** Null unless this host runs a system. */
   readonly partitions: Partitions | null;
-  readonly #stopping = new AbortController();
-  readonly #stops: (() => void)[] = [];
+  readonly #own: PluginContext;
+  #hasUpdater = false;
   #fact: MetalFact = {};
   #mirror: Server | null = null;
   #completed = { versions: '', untilMs: Infinity };
 
   constructor(context: HostContext, own: PluginContext, isInstalled: boolean) {
     this.context = context;
+    this.#own = own;
     this.provisioner = new Provisioner(context, own);
-    this.partitions = isInstalled ? new Partitions() : null;
+    const partitions = (this.partitions = isInstalled ? new Partitions() : null);
     this.#repeat(async () => {
       if (!context.isSynced()) return;
       const provisioner = await this.provisioner.step();
-      if (this.#stopping.signal.aborted) await this.provisioner.remove();
+      if (own.timers.stopped.aborted) await this.provisioner.remove();
       else this.#publish({ provisioner });
     });
     this.#repeat(() => this.#completeMirror());
-    if (this.partitions !== null)
-      this.#startUpdater(this.partitions, join(own.stateDir, 'update.json'));
+    if (partitions !== null)
+      this.#repeat(async () => (this.#mirror ??= await this.#serveMirror(partitions)));
+    this.startUpdater();
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    for (const stop of this.#stops) stop();
     this.#mirror?.close().closeAllConnections();
     await this.provisioner.remove();
   }
 
   #repeat(work: () => Promise<unknown>): void {
-    const { clock, log } = this.context;
-    let [isRunning, last] = [false, ''];
+    const { log } = this.context;
+    let last = '';
     const warn = (error: unknown): void => {
       if (reasonOf(error) !== last)
         log.warn('metal.step-failed', { reason: (last = reasonOf(error)) });
     };
-    this.#stops.push(
-      every(clock, 1_000, () => {
-        if (isRunning) return;
-        isRunning = true;
-        void work()
-          .catch(warn)
-          .finally(() => (isRunning = false));
-      }),
-    );
+    this.#own.timers.loop(1_000, () => work().catch(warn));
   }
 
   #publish(changes: MetalFact): void {
@@ -85,7 +74,7 @@ export class MetalAgent {
       return;
     const rows = await completeMirror(this.context, {
       isThorough: false,
-      signal: this.#stopping.signal,
+      signal: this.#own.timers.stopped,
     });
     const incomplete = rows.flatMap(({ version, missing }) => (missing.length > 0 ? version : []));
     this.#completed = {
@@ -95,35 +84,37 @@ export class MetalAgent {
     this.#publish({ incomplete });
   }
 
-  #startUpdater(partitions: Partitions, file: string): void {
-    const { context } = this;
+  /** Starts the updater unless it runs already. If its state is damaged, the other work continues without it. */
+  startUpdater(): readonly ItemFailure[] {
+    const { context, partitions } = this;
+    if (partitions === null || this.#hasUpdater) return [];
     const { member, clock, blobs } = context;
     const slot = (name: 'a' | 'b') => {
       const found = partitions.versionOn(name);
       return found && { system: found.system, number: found.number, builtMs: found.builtMs };
     };
-    const updater = new Updater({
-      node: member.node,
-      clock,
-      partitions,
-      readiness: new Readiness(context),
-      state: new JsonStateFile<UpdateProgress>(
-        file,
-        { step: null },
-        (readJson(file) as UpdateProgress | null) ?? undefined,
-      ),
-      fetch: async (hash) => {
-        if (blobs.has(hash) && this.#fact.system?.step?.state === 'fetching')
-          await blobs.verify(hash);
-        return await blobs.fetch(hash, {});
-      },
-      report: (step) => {
-        this.#publish({ system: { booted: partitions.booted, a: slot('a'), b: slot('b'), step } });
-        member.ownFact.setDraining('system', step?.state === 'draining' || step?.state === 'trial');
-      },
-    });
-    this.#repeat(() => updater.step(context.isSynced()));
-    this.#repeat(async () => (this.#mirror ??= await this.#serveMirror(partitions)));
+    const fetch = async (hash: Hash): Promise<string> => {
+      if (blobs.has(hash) && this.#fact.system?.step?.state === 'fetching')
+        await blobs.verify(hash);
+      return await blobs.fetch(hash, {});
+    };
+    const report = (step: UpdateStep | null): void => {
+      this.#publish({ system: { booted: partitions.booted, a: slot('a'), b: slot('b'), step } });
+      member.ownFact.setDraining('system', step?.state === 'draining' || step?.state === 'trial');
+    };
+    const [readiness, state] = [new Readiness(context), new StateFile(updateState, this.#own)];
+    try {
+      const { node } = member;
+      const updater = new Updater({ node, clock, partitions, readiness, state, fetch, report });
+      this.#repeat(() => updater.step(context.isSynced()));
+      this.#hasUpdater = true;
+      return [];
+    } catch (error) {
+      if (!(error instanceof PluginError)) throw error;
+      report(null);
+      const { code, message, details } = error;
+      return [{ item: 'system update', code, message, details, isTransient: true }];
+    }
   }
 
   /** Serves the packages of the running version to this host's apt. */

@@ -1,4 +1,3 @@
-export const metalTopic = 'metal';
 export const bootPort = 7443;
 export const kernelOptions =
   'console=ttyS0,115200 console=tty0 quiet panic=5 systemd.gpt_auto=0 systemd.ssh_auto=0';

@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { mountKey, type Mount } from '../../daemon/api/mount.ts';
 import type { MetalAgent } from './agent.ts';
-import { metalTopic } from './constants.ts';
 import { bootOperations } from './operations/boot.ts';
 import { installOperations } from './operations/install.ts';
 import { systemOperations } from './operations/systems.ts';
 import { updateOperations } from './operations/update.ts';
 import { systemBlobs } from './systems/mirror.ts';
+import { metalTopic } from './records.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -46,7 +46,7 @@ export default definePlugin({
           return {
             member: context.member,
             load,
-            reconcile: () => Promise.resolve({ changes: [], failures: [] }),
+            reconcile: async () => ({ changes: [], failures: (await agent)?.startUpdater() ?? [] }),
             stop,
             purge: stop,
           };

@@ -4,7 +4,6 @@ import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
 import { envMembers } from '../../daemon/exclusive/members.ts';
-import { fieldsOf, textOr, numberOr } from '../../crdt/facts/fact-fields.ts';
 import { formatBytes } from '../shared/sizes.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { formatDuration } from '../../crdt/durations.ts';
@@ -142,19 +141,11 @@ export default defineHooks({
     };
   },
   hostDetails: (node, host) => {
-    const { disks } = fieldsOf(node.fact(inventoryTopic, host.node)?.value);
-    const lines = (Array.isArray(disks) ? disks : [])
-      .map(fieldsOf)
-      .map(({ name, sizeBytes, model, contents }) => [
-        `disk ${textOr(name)}`,
-        [
-          formatBytes(numberOr(sizeBytes)),
-          textOr(model),
-          contents === '' ? 'no file system' : textOr(contents),
-        ]
-          .filter(Boolean)
-          .join(', '),
-      ]);
+    const disks = node.fact(inventoryTopic, host.node)?.value.disks ?? [];
+    const lines = disks.map(({ name, sizeBytes, model, contents }) => {
+      const parts = [formatBytes(sizeBytes), model, contents === '' ? 'no file system' : contents];
+      return [`disk ${name}`, parts.filter(Boolean).join(', ')];
+    });
     const status = metalFactOf(node, host).system;
     const running = status?.[status.booted];
     return {

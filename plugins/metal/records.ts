@@ -5,8 +5,10 @@ import type { NodeApi } from '../../daemon/node-api.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import { metalTopic } from './constants.ts';
 import { kernelOptionPattern } from './schema.ts';
+import { parseAs } from '../../crdt/shapes.ts';
+import { defineFact, type Topic } from '../../crdt/facts/topic.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 function fieldSchemas() {
   const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
@@ -187,19 +189,20 @@ export interface Instruction {
 
 let schemas: Schemas | undefined;
 
+export function metalShape<Name extends keyof Schemas>(name: Name): z.ZodLazy<Schemas[Name]> {
+  return z.lazy(() => (schemas ??= createSchemas())[name]);
+}
+
+export const metalTopic = defineFact('metal', metalShape('fact')) as Topic<MetalFact>;
+
 /** Validates a value or its JSON text. Returns null if it is invalid. */
 export function parseMetal<Name extends keyof Schemas>(
   name: Name,
   value: unknown,
 ): Parsed<Name> | null {
   if (value === undefined || value === null) return null;
-  try {
-    return (schemas ??= createSchemas())[name].parse(
-      typeof value === 'string' ? JSON.parse(value) : value,
-    ) as Parsed<Name>;
-  } catch {
-    return null;
-  }
+  const data = typeof value === 'string' ? jsonOrNull(value) : value;
+  return parseAs(metalShape(name), data) as Parsed<Name> | null;
 }
 
 /** The keys are 'all' or a MAC address for windows, a host ID for rescues, a machine ID, and 'SYSTEM:NUMBER'. */
@@ -229,11 +232,8 @@ export function recordPut<Kind extends RecordKind>(
   };
 }
 
-const factIn = memoized((value: object): MetalFact => parseMetal('fact', value) ?? {});
-
 export function metalFactOf(node: NodeApi, host: HostView): MetalFact {
-  const value = node.fact(metalTopic, host.node)?.value;
-  return typeof value === 'object' && value !== null ? factIn(value) : {};
+  return node.fact(metalTopic, host.node)?.value ?? {};
 }
 
 export function versionName({ system, number }: Pick<SystemVersion, 'system' | 'number'>): string {

@@ -1,5 +1,5 @@
 /** Checks that unpacking a bundle's archive creates nothing that its content hash does not cover. */
-import { launch } from '../shared/launcher.ts';
+import { runTool } from '../shared/tools.ts';
 
 /** The entries that a host adds to an installed build. */
 export const addedEntries: readonly string[] = ['bundle.tar.gz', 'cache'];
@@ -10,7 +10,7 @@ const linePattern = /^(.)(\S{9}) +\d+\/\d+ +(\S+) \S+ \S+ +(.*)$/;
 /** Returns why an archive must not be unpacked, or null. It asks tar, because another parser could see other entries. */
 export async function archiveProblem(file: string, signal: AbortSignal): Promise<string | null> {
   const options = { signal, env: { LC_ALL: 'C' }, timeoutMs: 300_000, charsMax: 4 << 20 };
-  const { stdout, code } = await launch('tar', ['--numeric-owner', '-tvzf', file], options);
+  const { stdout, code } = await runTool('tar', ['--numeric-owner', '-tvzf', file], options);
   if (code !== 0) return 'the archive is incomplete or damaged';
   const seen = new Set<string>();
   for (const line of stdout.replace(/\n$/, '').split('\n')) {

@@ -1,57 +1,65 @@
 /** Identifies builds, and parses the status that each host publishes about its own. */
-import { enumOr, fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
+import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import {
+  textOrEmpty,
+  numberOrZero,
+  flagOrFalse,
+  textOrNull,
+  optional,
+  orNull,
+  parseAs,
+  type Parsed,
+} from '../../crdt/shapes.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
-export const upgradeTopic = 'upgrade';
+export const hashPattern = /^[0-9a-f]{64}$/;
 
-export interface BuildId {
-  readonly version: string;
+/** The version and the hash are safe to use in a directory name. */
+export const buildShape = z.object({
+  version: z.string().regex(/^[A-Za-z0-9][A-Za-z0-9.+-]{0,63}$/),
   /** The hash in the bundle's `bundle.json`. */
-  readonly content: string;
+  content: z.string().regex(hashPattern),
   /** The highest feature level that the build supports, if its `bundle.json` says so. */
-  readonly level?: number;
-}
+  level: optional(z.number().positive()),
+});
+export type BuildId = Parsed<typeof buildShape>;
 
 const stepStates = ['preparing', 'waiting', 'switching', 'observing', 'done', 'failed'] as const;
 
 /** A host's progress with one request. */
-export interface Step {
-  readonly request: string;
+export const stepShape = z.object({
+  request: z.string(),
   /** The `atMs` of the request. */
-  readonly atMs: number;
+  atMs: numberOrZero,
   /** The content hash of the build that the request installs on this host. */
-  readonly content: string;
-  readonly state: (typeof stepStates)[number];
-  readonly details: string;
-}
+  content: textOrEmpty,
+  state: z.enum(stepStates).catch('switching'),
+  details: textOrEmpty,
+});
+export type Step = Parsed<typeof stepShape>;
 
-export interface UpgradeFact {
-  readonly version: string;
-  readonly content: string | null;
-  readonly arch: string;
-  readonly installedBy: string;
+const factShape = z.object({
+  version: textOrEmpty,
+  content: textOrNull,
+  arch: textOrEmpty,
+  installedBy: textOrEmpty,
   /** Whether the installer has set up this build as a systemd service. */
-  readonly isService: boolean;
+  isService: flagOrFalse,
   /** The version of the guard process, or null if the daemon is not connected to one. */
-  readonly guard: string | null;
+  guard: orNull(z.string().min(1)),
   /** Whether the guard process belongs to the same build as the daemon. */
-  readonly isGuardCurrent: boolean;
-  readonly previous: BuildId | null;
-  readonly step: Step | null;
-}
-
-export const hashPattern = /^[0-9a-f]{64}$/;
-
-/** Returns null unless both fields are valid, and therefore safe to use in a directory name. */
-export function parseBuildId(value: unknown): BuildId | null {
-  const fields = fieldsOf(value);
-  const [version, content] = [textOr(fields['version']), textOr(fields['content'])];
-  const isValid = /^[A-Za-z0-9][A-Za-z0-9.+-]{0,63}$/.test(version) && hashPattern.test(content);
-  const level = numberOr(fields['level']);
-  return isValid ? { version, content, ...(level > 0 && { level }) } : null;
-}
+  isGuardCurrent: flagOrFalse,
+  previous: orNull(buildShape),
+  step: orNull(stepShape),
+});
+export const upgradeTopic = defineFact(
+  'upgrade',
+  factShape.transform((fact) => ({ ...fact, content: parseAs(buildShape, fact)?.content ?? null })),
+);
+export type UpgradeFact = FactOf<typeof upgradeTopic>;
 
 /** The feature levels of the releases whose bundles do not state one. */
 const earlyLevels: ReadonlyMap<string, number> = new Map([
@@ -75,42 +83,17 @@ export function formatBuild({
   return content === null ? version : `${version} (${content.slice(0, 8)})`;
 }
 
-export function parseStep(value: unknown): Step | null {
-  const fields = fieldsOf(value);
-  if (typeof fields['request'] !== 'string') return null;
-  return {
-    request: fields['request'],
-    atMs: numberOr(fields['atMs']),
-    content: textOr(fields['content']),
-    state: enumOr(fields['state'], stepStates, 'switching'),
-    details: textOr(fields['details']),
-  };
-}
-
 export function isSwitching(step: Step | null | undefined): boolean {
   return step?.state === 'switching' || step?.state === 'observing';
 }
 
 export function versionOf(node: NodeApi, host: HostView): string {
-  return textOr(fieldsOf(node.fact(hostTopic, host.node)?.value)['version'], 'unknown');
+  return node.fact(hostTopic, host.node)?.value.version ?? 'unknown';
 }
 
 /** Returns null if the host's release does not publish this status. */
 export function upgradeFactOf(node: NodeApi, host: HostView): UpgradeFact | null {
-  const fields = fieldsOf(node.fact(upgradeTopic, host.node)?.value);
-  const version = versionOf(node, host);
-  const step = parseStep(fields['step']);
+  const fact = node.fact(upgradeTopic, host.node)?.value ?? null;
   // The status can outlive a downgrade to such a release. During a switch, the two versions differ briefly.
-  if (fields['version'] !== version && !isSwitching(step)) return null;
-  return {
-    version: textOr(fields['version']),
-    content: parseBuildId(fields)?.content ?? null,
-    arch: textOr(fields['arch']),
-    installedBy: textOr(fields['installedBy']),
-    isService: fields['isService'] === true,
-    guard: textOr(fields['guard']) || null,
-    isGuardCurrent: fields['isGuardCurrent'] === true,
-    previous: parseBuildId(fields['previous']),
-    step,
-  };
+  return fact?.version === versionOf(node, host) || isSwitching(fact?.step) ? fact : null;
 }

@@ -12,7 +12,7 @@ export default definePlugin({
     plugin: {
       name: upgradeTopic,
       start: (own) => {
-        const agent = new UpgradeAgent(context, own.stateDir);
+        const agent = new UpgradeAgent(context, own);
         return Promise.resolve({
           // A reconcile follows the end of the startup wait, which no change of the node announces.
           reconcile: () => {

@@ -1,17 +1,25 @@
 /** Reads and writes the upgrade request, which names the hosts in order and the build for each. */
+import { z } from 'zod';
 import { createHash } from 'node:crypto';
-import { fieldsOf, numberOr, textOr } from '../../crdt/facts/fact-fields.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
-import { hashPattern, parseBuildId, type BuildId } from './builds.ts';
+import { hashPattern, buildShape } from './builds.ts';
 import { approvedPointer, requestPointer } from './schema.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import {
+  textOrEmpty,
+  numberOrZero,
+  flagOrFalse,
+  optional,
+  orNull,
+  parseAs,
+  type Parsed,
+} from '../../crdt/shapes.ts';
 
-export interface Target extends BuildId {
-  /** The hash of the bundle's archive. Omitted for a rollback, which uses the build that the host has kept. */
-  readonly blob?: string;
-}
+/** `blob` is the hash of the bundle's archive. A rollback omits it, and uses the build that the host has kept. */
+const targetShape = buildShape.extend({ blob: optional(z.string().regex(hashPattern)) });
+export type Target = Parsed<typeof targetShape>;
 
 export interface Request {
   /** The time of the request, which is always later than that of the request before it. */
@@ -48,25 +56,21 @@ export function requestId(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 32);
 }
 
+const storedShape = z.object({
+  atMs: numberOrZero,
+  operator: textOrEmpty,
+  isRollback: flagOrFalse,
+  observeMs: z.number().min(0).catch(0),
+  builds: orNull(targetShape).array(),
+  hosts: z.tuple([textOrEmpty, z.number()], z.unknown()).array(),
+});
+
 /** Returns null if the text is not a valid request. */
 export function parseRequest(text: string): Request | null {
-  const fields = fieldsOf(jsonOrNull(text));
-  const { builds, hosts } = fields;
-  if (!Array.isArray(builds) || !Array.isArray(hosts)) return null;
-  const targets = new Map<string, Target>();
-  for (const entry of hosts as unknown[]) {
-    const listed: unknown = builds[numberOr(fieldsOf(entry)[1], -1)];
-    const [build, blob] = [parseBuildId(listed), textOr(fieldsOf(listed)['blob'])];
-    if (build === null) return null;
-    targets.set(textOr(fieldsOf(entry)[0]), hashPattern.test(blob) ? { ...build, blob } : build);
-  }
-  return {
-    atMs: numberOr(fields['atMs']),
-    operator: textOr(fields['operator']),
-    isRollback: fields['isRollback'] === true,
-    observeMs: Math.max(0, numberOr(fields['observeMs'])),
-    targets,
-  };
+  const stored = parseAs(storedShape, jsonOrNull(text));
+  if (!stored?.hosts.every(([, index]) => stored.builds[index])) return null;
+  const { builds, hosts, ...rest } = stored;
+  return { ...rest, targets: new Map(hosts.map(([id, index]) => [id, builds[index]!])) };
 }
 
 const parsed = new WeakMap<EnvView, Upgrade | null>();

@@ -1,19 +1,21 @@
 /** The health check of a new build or system, which compares the host with its condition before the switch. */
+import { z } from 'zod';
 import { readlinkSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
-import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 import { hostNames } from '../../daemon/host-names.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
+import type { Parsed } from '../../crdt/shapes.ts';
 
-/** Later releases read this from disk, so it may only gain fields. */
-export interface Baseline {
-  readonly aliveHosts: number;
+/** Later releases read this from disk, so it may only gain optional fields. */
+export const baselineShape = z.object({
+  aliveHosts: z.number(),
   /** The subjects of the host's problems. */
-  readonly faults: readonly string[];
-  readonly hasQuorum: boolean;
-  readonly canFence: boolean;
-}
+  faults: z.string().array(),
+  hasQuorum: z.boolean(),
+  canFence: z.boolean(),
+});
+export type Baseline = Parsed<typeof baselineShape>;
 
 export function baselineOf(context: HostContext): Baseline {
   const guard = context.leases.link.status();
@@ -38,7 +40,7 @@ export function healthReport(
   const now = baselineOf(context);
   const level = node.envView().needs ?? knownLevel;
   if (level > knownLevel) return `this release does not support feature level ${level}`;
-  const isReady = fieldsOf(node.fact(hostTopic, node.self.node)?.value)['isReady'] === true;
+  const isReady = node.fact(hostTopic, node.self.node)?.value.isReady === true;
   if (!isReady || !context.isSynced()) return `${daemon} has not become ready`;
   if (now.aliveHosts < before.aliveHosts)
     return `${daemon} sees ${now.aliveHosts} hosts online instead of ${before.aliveHosts}`;

@@ -29,7 +29,8 @@ const host = (index: number) => lan.cluster.bed.host(index);
 const refused = (line: string, text: string) => expect(lan.trellis(line)).rejects.toThrow(text);
 
 async function offersTo(address: string): Promise<OtherServers> {
-  const script = `console.log(JSON.stringify(await (await import('${probe}')).findDhcpServers({ address: '${client.ip}', mac: '${address}' })))`;
+  const timers = '{ pause: timers.promises.setTimeout }';
+  const script = `import timers from 'node:timers'; console.log(JSON.stringify(await (await import('${probe}')).findDhcpServers({ address: '${client.ip}', mac: '${address}' }, ${timers})))`;
   return JSON.parse(await client.mustExec(['node', '--input-type=module', '-e', script]));
 }
 

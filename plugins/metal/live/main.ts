@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { codeBytes, provenKeyOf, writeCode } from '../../../daemon/trust/codes.ts';
 import {
   cleanSerial,
@@ -79,7 +78,7 @@ async function serve(provisioners: Provisioners): Promise<void> {
     }
   };
   progress('hardware audit complete');
-  for (let isRescue = false; ; await pause(1_000)) {
+  for (let isRescue = false; ; await provisioners.timers.pause(1_000)) {
     if (existsSync(join(liveDir, 'repaired'))) progress('repaired; rebooting', 'installed');
     const { state } = report;
     const answer = await provisioners

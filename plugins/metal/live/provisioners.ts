@@ -5,11 +5,12 @@ import type { IncomingMessage } from 'node:http';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import type { SystemVersion } from '../records.ts';
 import { bootPort, liveDir } from '../constants.ts';
 import { runSlow } from '../../shared/run-slow.ts';
+import { Timers } from '../../timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 export interface LiveConfig {
   readonly clusterId: ClusterId;
@@ -22,6 +23,7 @@ export interface LiveConfig {
 
 export class Provisioners {
   readonly config: LiveConfig;
+  readonly timers = new Timers(systemClock);
   #current = 0;
 
   constructor(config: LiveConfig) {
@@ -38,7 +40,7 @@ export class Provisioners {
         servername,
         path,
         method: body ? 'POST' : 'GET',
-        signal: AbortSignal.timeout(10_000),
+        signal: this.timers.timeout(10_000),
       });
       const [response] = (await once(sent.end(body && JSON.stringify(body)), 'response')) as [
         IncomingMessage,
@@ -54,19 +56,9 @@ export class Provisioners {
   async download(hash: string, dir: string): Promise<string> {
     if (existsSync(join(liveDir, hash))) return join(liveDir, hash);
     const path = join(dir, hash);
+    const options = ['-fsS', '-C-', '-y10', '--connect-timeout', '5', '--create-dirs', '-o', path];
     await this.#retry(({ host }) =>
-      runSlow(
-        'curl',
-        '-fsS',
-        '-C-',
-        '-y10',
-        '--connect-timeout',
-        '5',
-        '--create-dirs',
-        '-o',
-        path,
-        `http://${host}:${bootPort}/files/${hash}`,
-      ),
+      runSlow('curl', ...options, `http://${host}:${bootPort}/files/${hash}`),
     );
     return path;
   }
@@ -80,7 +72,7 @@ export class Provisioners {
       } catch (error) {
         if (failures === 30) throw error;
         this.#current = (index + 1) % servers.length;
-        await pause(2_000);
+        await this.timers.pause(2_000);
       }
     }
   }

@@ -3,7 +3,6 @@ import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import { type Netboot, netbootError } from '../schema.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import {
@@ -22,11 +21,8 @@ import { count } from '../../../crdt/listed.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 export function interfacesOf(node: NodeApi, host: HostView): InventoryFact['interfaces'] {
-  const { interfaces } = fieldsOf(node.fact(inventoryTopic, host.node)?.value);
-  const all = Array.isArray(interfaces) ? (interfaces as InventoryFact['interfaces']) : [];
-  return all.filter(
-    (one) => Array.isArray(fieldsOf(one)['addresses']) && /^[\da-f:]{17}$/.test(String(one.mac)),
-  );
+  const all = node.fact(inventoryTopic, host.node)?.value.interfaces ?? [];
+  return all.filter(({ mac }) => /^[\da-f:]{17}$/.test(mac ?? ''));
 }
 
 export interface ProvisionerPlace {
@@ -57,13 +53,7 @@ export function provisionersOf(node: NodeApi): readonly ProvisionerPlace[] {
         (host) =>
           interfacesOf(node, host)
             .flatMap(({ name, mac, addresses }) =>
-              addresses.map((one) => ({
-                netboot,
-                host,
-                link: name,
-                mac: mac!,
-                address: String(fieldsOf(one)['address']),
-              })),
+              addresses.map(({ address }) => ({ netboot, host, link: name, mac: mac!, address })),
             )
             .find(({ address }) => isInSpan(subnetSpan(netboot.subnet), address)) ?? [],
       );

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { createSocket, type Socket } from 'node:dgram';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { OtherServers } from '../answers.ts';
+import type { Timers } from '../../timers.ts';
 
 async function bound(address: string, port: number): Promise<Socket> {
   const socket = createSocket({ type: 'udp4', reuseAddr: true });
@@ -48,18 +48,12 @@ function optionsIn(packet: Buffer): ReadonlyMap<number, Buffer> {
 }
 
 /** Takes six seconds, because servers ping an address before they offer it. */
-export async function findDhcpServers({
-  address,
-  mac,
-}: {
-  readonly address: string;
-  readonly mac: string;
-}): Promise<OtherServers> {
-  const [transaction, addressServers, bootServers] = [
-    randomBytes(4),
-    new Set<string>(),
-    new Set<string>(),
-  ];
+export async function findDhcpServers(
+  { address, mac }: { readonly address: string; readonly mac: string },
+  timers: Timers,
+): Promise<OtherServers> {
+  const transaction = randomBytes(4);
+  const [addressServers, bootServers] = [new Set<string>(), new Set<string>()];
   // Listen only to broadcasts, so that this host's own DHCP client still receives its renewals.
   await using listener = await bound('255.255.255.255', 68);
   listener.on('message', (packet, from) => {
@@ -80,7 +74,7 @@ export async function findDhcpServers({
       for (const architecture of [undefined, 0, 7])
         await send(sender, discoverPacket(transaction, mac, architecture), 67, '255.255.255.255');
     }
-    await pause(waitMs);
+    await timers.pause(waitMs);
   }
   return {
     addressServers: [...addressServers].toSorted(),
@@ -95,10 +89,13 @@ export function neighbors(): ReadonlyMap<string, string> {
 }
 
 /** Returns the addresses that answer ARP requests. */
-export async function addressesInUse(addresses: readonly string[]): Promise<readonly string[]> {
+export async function addressesInUse(
+  addresses: readonly string[],
+  timers: Timers,
+): Promise<readonly string[]> {
   await using socket = await bound('0.0.0.0', 0);
   for (const address of addresses) await send(socket, Buffer.alloc(0), 9, address);
-  await pause(2_500);
+  await timers.pause(2_500);
   const found = neighbors();
   return addresses.filter((address) => found.has(address));
 }

@@ -104,7 +104,7 @@ export class Provisioner {
     if (place === undefined) throw new Error('this host is not a provisioner yet');
     this.#network = await readHostNetwork(place);
     if (addresses.length === 0) {
-      const found = await findDhcpServers(place);
+      const found = await findDhcpServers(place, this.#context.timers);
       const isOther = (one: string): boolean =>
         one === place.address || this.server.places.every(({ address }) => address !== one);
       this.#probed = {
@@ -114,12 +114,8 @@ export class Provisioner {
       };
     }
     const { addressServers = [], bootServers = [] } = this.#probed ?? {};
-    const used =
-      addresses.length === 0
-        ? []
-        : await addressesInUse(
-            addresses.filter((one) => isInSpan(subnetSpan(place.netboot.subnet), one)),
-          );
+    const inside = addresses.filter((one) => isInSpan(subnetSpan(place.netboot.subnet), one));
+    const used = addresses.length === 0 ? [] : await addressesInUse(inside, this.#context.timers);
     return {
       addressServers,
       bootServers,

@@ -1,13 +1,13 @@
 /** What the operations of this plugin share. */
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { versionName, metalRecords, type SystemVersion } from '../records.ts';
-import { approvalMs, metalTopic } from '../constants.ts';
+import { versionName, metalRecords, type SystemVersion, metalTopic } from '../records.ts';
+import { approvalMs } from '../constants.ts';
 import type { PluginKey } from '../../api.ts';
 import type { MetalAgent } from '../agent.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { refuse, invalid } from '../../../daemon/errors.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectIds } from '../../../daemon/operations/object-ids.ts';
@@ -79,9 +79,7 @@ const plain = (text: string): string => text.toLowerCase().replaceAll(/[\s_:.-]/
 /** Accepts the spellings of Linux, Windows and switches. */
 export function parseMac(text: string): string {
   if (/^[\da-f]{12}$/.test(plain(text))) return plain(text).match(/../g)!.join(':');
-  throw new ClusterError('INVALID', {
-    reason: `${text} is not a MAC address such as 52:54:00:12:34:56`,
-  });
+  throw invalid(`${text} is not a MAC address such as 52:54:00:12:34:56`);
 }
 
 /** Finds a machine by ID, MAC address, serial number or host name. The current boot wins over an earlier installation. */
@@ -127,7 +125,7 @@ export async function probeFrom(
 ): Promise<SegmentProbe> {
   const call = callOf('hw/probe', { addresses });
   // A host closes its connections when its addresses change, and a probe is safe to repeat.
-  return (await runOn(context, host, call).catch(() => runOn(context, host, call))) as SegmentProbe;
+  return await runOn(context, host, call).catch(() => runOn(context, host, call));
 }
 
 /** Withdraws the invitation of a machine that has not joined. */

@@ -20,7 +20,7 @@ import { type KnownMachine, knownMachines, machineRow, membersByMac } from '../n
 import { type MachineApproval, metalRecords, recordPut, versionName } from '../records.ts';
 import { approvalMs } from '../constants.ts';
 import { networkFor } from './choose-address.ts';
-import type { InstallAnswer, MetalAnswer } from '../answers.ts';
+import type { InstallAnswer } from '../answers.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
 
 interface Installation {
@@ -28,7 +28,7 @@ interface Installation {
   readonly approval: Omit<MachineApproval, 'invite' | 'atMs'>;
   readonly roles: readonly string[];
   /** The member that this machine was until now. */
-  readonly former: HostView | undefined;
+  readonly previous: HostView | undefined;
   readonly lines: readonly string[];
   readonly target: Target;
 }
@@ -92,7 +92,7 @@ async function install(
   for (const { approval, target } of all)
     for (const disk of target.pools) {
       const call = callOf('pool/add', { host: approval.name, disk });
-      done.push(...((await context.remote(node.self.host, call)) as MetalAnswer).plan);
+      done.push(...(await context.remote(node.self.host, call)).plan);
     }
   return { machines, plan: done };
 }
@@ -144,29 +144,31 @@ async function prepare(
   assertWaiting(machine, state);
   const { key, macs, memoryBytes } = machine.sighting!.report!;
   if (memoryBytes < 1.5 * 2 ** 30) refuse(`${id} has ${hardware}`, 'a host needs 2 GiB of memory');
-  const former = membersByMac(node).get(mac);
-  if (former && (former.liveness !== 'dead' || former.env !== node.env))
+  const previous = membersByMac(node).get(mac);
+  if (previous && (previous.liveness !== 'dead' || previous.env !== node.env))
     refuse(
-      `${mac} belongs to the running host ${former.name}`,
+      `${mac} belongs to the running host ${previous.name}`,
       'reinstall it once `trellis host ls` shows it as dead',
     );
-  if (former) await removeFormer(context, former, { dryRun: true });
+  if (previous) await removePrevious(context, previous, { dryRun: true });
   const records = [...metalRecords(node.envView()).machines.values()];
   const earlier = records.find((one) => one.mac === mac);
   const others = [
     ...records.filter((one) => one !== earlier),
     ...batch.all.map(({ approval }) => approval),
   ];
-  const roles = (given.roles.length === 0 && former?.roles) || rolesToGive(node, given.roles);
+  const roles = (given.roles.length === 0 && previous?.roles) || rolesToGive(node, given.roles);
   const taken = new Set(
-    [...envMembers(node).filter((one) => one.id !== former?.id), ...others].map((one) => one.name),
+    [...envMembers(node).filter((one) => one.id !== previous?.id), ...others].map(
+      (one) => one.name,
+    ),
   );
   const numbered = Array.from(
     { length: taken.size + 1 },
     (_, index) => `${roles[0]?.slice(0, 58) ?? 'host'}-${String(index + 1).padStart(3, '0')}`,
   );
   const name =
-    given.name ?? former?.name ?? earlier?.name ?? numbered.find((one) => !taken.has(one))!;
+    given.name ?? previous?.name ?? earlier?.name ?? numbered.find((one) => !taken.has(one))!;
   if (taken.has(name)) refuse(`the name ${name} is taken`, 'choose another with --name');
   const version = findVersion(node, given.system ?? earlier?.version.system ?? 'default');
   const target = chooseTarget(context, given, { ...batch, machine, name });
@@ -178,12 +180,12 @@ async function prepare(
   const lines = [
     `${name} (${id}) gets ${given.clone ? '' : `${versionName(version)} on `}${target.text}${network ? `, with address ${network.address}` : ''}.${target.untouched}`,
     ...target.notes,
-    ...(former ? [`The host ${former.name} is removed, and its key revoked.`] : []),
+    ...(previous ? [`The host ${previous.name} is removed, and its key revoked.`] : []),
   ];
   return {
     machine,
     roles,
-    former,
+    previous,
     lines,
     target,
     approval: {
@@ -202,7 +204,7 @@ async function prepare(
 }
 
 /** Fails as `trellis host remove` does, for example if the disk that would be erased has the only copy of some data. */
-async function removeFormer(
+async function removePrevious(
   context: OperationContext,
   { id }: HostView,
   { dryRun }: { readonly dryRun: boolean },
@@ -214,7 +216,7 @@ async function removeFormer(
 async function approve(
   tools: HostTools,
   context: OperationContext,
-  { machine, approval, roles, former, target: { volume } }: Installation,
+  { machine, approval, roles, previous, target: { volume } }: Installation,
 ): Promise<void> {
   const { member } = tools.plugin(metalKey);
   const [{ node }, atMs, session] = [
@@ -223,7 +225,7 @@ async function approve(
     sessionOf(context, 'installing a machine').id,
   ];
   const replaced = knownMachines(node).filter((one) => one.approval && one.mac === machine.mac);
-  if (former) await removeFormer(context, former, { dryRun: false });
+  if (previous) await removePrevious(context, previous, { dryRun: false });
   for (const one of replaced) await revokeApproval(context, one);
   const invite = createInvite({
     clusterId: node.clusterId,
@@ -236,14 +238,14 @@ async function approve(
     nowWallMs: atMs,
     hostName: approval.name,
     // A voter that needs other hosts to boot could keep the cluster from starting.
-    meta: { ...former?.meta, machine: machine.id, ...(volume && { voter: 'never' }) },
+    meta: { ...previous?.meta, machine: machine.id, ...(volume && { voter: 'never' }) },
     isProven: true,
     codeKey: unhex(approval.key)!,
   });
   const [message, puts] = [
     `install machine ${machine.id} as ${approval.name}`,
     [
-      ...(former ? [recordPut('rescue', former.id, null)] : []),
+      ...(previous ? [recordPut('rescue', previous.id, null)] : []),
       ...replaced.map(({ id }) => recordPut('machine', id, null)),
       recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
       ...(volume ? [volume.put] : []),

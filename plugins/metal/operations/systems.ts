@@ -13,8 +13,7 @@ import { removalPuts } from '../../../daemon/operations/desired/remove-objects.t
 import { formatBytes } from '../../shared/sizes.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { agentOf, creationPuts, findVersion, save } from './common.ts';
-import { metalFactOf, metalRecords, recordPut, versionName } from '../records.ts';
-import { metalTopic } from '../constants.ts';
+import { metalFactOf, metalRecords, recordPut, versionName, metalTopic } from '../records.ts';
 import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
 import { knownMachines } from '../netboot/machines.ts';
@@ -156,9 +155,7 @@ function mirrorCheck(tools: HostTools): Operation {
           : `skipping ${host.name}, which is not responding`,
       );
       if (host.liveness === 'alive')
-        rows.push(
-          ...((await runOn(context, host, callOf('mirror/check', { here: true }))) as MirrorRow[]),
-        );
+        rows.push(...(await runOn(context, host, callOf('mirror/check', { here: true }))));
     }
     const lost = versions
       .map(versionName)

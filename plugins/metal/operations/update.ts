@@ -18,7 +18,7 @@ import { agentOf, findVersion, save } from './common.ts';
 import { metalFactOf, versionName, type SystemVersion, type SystemUpdate } from '../records.ts';
 import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
-import type { MetalAnswer, SystemChanges } from '../answers.ts';
+import type { MetalAnswer } from '../answers.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import { callOf } from '../../../daemon/operations/call.ts';
@@ -52,8 +52,7 @@ export function updateOperations(tools: HostTools): readonly Operation[] {
       const host = name === undefined ? selfHost(node) : findHost(node, name);
       const row =
         systemStatus(node).hosts.find((one) => one.name === host.name) ?? notInstalled(host);
-      if (host.id !== node.self.host)
-        return (await runOn(context, host, callOf('system/show', {}))) as SystemChanges;
+      if (host.id !== node.self.host) return await runOn(context, host, callOf('system/show', {}));
       const partitions = (await agentOf(tools)).partitions ?? notInstalled(host);
       return {
         ...row,
@@ -99,13 +98,9 @@ async function consequences(
   hosts: readonly HostView[],
   { keep }: SystemVersion,
 ): Promise<readonly string[]> {
-  const { answers, unheard } = await askHosts(
-    context,
-    hosts,
-    callOf('system/show', { keep }),
-    30_000,
-  );
-  const dropped = (answers as SystemChanges[]).flatMap(({ name, packages, files }) =>
+  const call = callOf('system/show', { keep });
+  const { answers, unheard } = await askHosts(context, hosts, call, 30_000);
+  const dropped = answers.flatMap(({ name, packages, files }) =>
     packages.length + files.length === 0
       ? []
       : `${name} loses its local changes: ${firstOf([...packages.map((one) => one.name), ...files], 8)}`,

@@ -1,12 +1,10 @@
 /** Builds a version of a system with mmdebstrap, and stores its files and packages as blobs. */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
 import { copyFile, mkdir, readdir, readFile, rm, stat, statfs, writeFile } from 'node:fs/promises';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { defaultConfig } from '../../../daemon/config.ts';
 import { type SystemDefinition, debianArchive } from '../schema.ts';
 import type { SystemVersion } from '../records.ts';
@@ -21,14 +19,12 @@ import { requireProgram } from '../../shared/installation.ts';
 import { packageManager } from '../../shared/packages.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { startProgram } from '../../shared/start-program.ts';
 
 type BuildContext = Pick<OperationContext, 'blobs' | 'progress' | 'signal'>;
 
 const [workBytes, imageBytesMax] = [4 * 2 ** 30, 2.5 * 2 ** 30];
 let isBuilding = false;
-
-const failure = (reason: string, todo: string): ClusterError =>
-  new ClusterError('CONFLICT', { reason, todo });
 
 /** With `offline`, the packages of that version replace the archive. `dir` is created and removed. */
 export async function buildSystem(
@@ -38,7 +34,7 @@ export async function buildSystem(
   offline?: SystemVersion,
 ): Promise<Pick<SystemVersion, 'files' | 'sizeBytes'>> {
   if (isBuilding)
-    throw failure('this host is already building a system', 'wait for it, or use another host');
+    refuse('this host is already building a system', 'wait for it, or use another host');
   isBuilding = true;
   try {
     await rm(dir, { recursive: true, force: true });
@@ -61,7 +57,7 @@ export async function buildSystem(
     ]);
     const { size: sizeBytes } = await stat(join(dir, 'out/root.squashfs'));
     if (sizeBytes > imageBytesMax)
-      throw failure(
+      refuse(
         `the image has ${formatBytes(sizeBytes)}, and the limit is ${formatBytes(imageBytesMax)}`,
         'move packages to `available`',
       );
@@ -92,7 +88,7 @@ function aptSources({ archive, release }: SystemDefinition): readonly string[] {
 
 async function prepareHost({ progress }: BuildContext, dir: string): Promise<void> {
   if (process.arch !== 'x64' || packageManager() !== 'apt-get' || !canInstall())
-    throw failure(
+    refuse(
       'building a system needs a daemon that runs as root on Debian or Ubuntu on x86-64',
       'run this command on such a host',
     );
@@ -114,7 +110,7 @@ async function copyInputs(
   const locate = async (name: string): Promise<string> => {
     const path = resolve(isAbsolute(source) ? dirname(source) : '/', name);
     if ((await stat(path).catch(() => null))?.isFile() === true) return path;
-    throw failure(
+    return refuse(
       `this host has no file ${path}`,
       'copy it here, or build on the host that has it',
     );
@@ -125,7 +121,7 @@ async function copyInputs(
     const path = await locate(name);
     const { code, stdout } = await runTool('dpkg-deb', ['--field', path, 'Architecture']);
     if (!/^(all|amd64)\n$/.test(stdout))
-      throw failure(
+      refuse(
         `${path} is ${code === 0 ? `for ${stdout.trim()}` : 'not a Debian package'}`,
         'use a package for amd64',
       );
@@ -136,7 +132,7 @@ async function copyInputs(
   const text = (await readFile(await locate(script), 'latin1'))
     .replace(/^ï»¿/, '')
     .replaceAll(/\r\n?/g, '\n');
-  if (text.includes('\0')) throw failure(`${script} is binary or UTF-16`, 'save it as UTF-8 text');
+  if (text.includes('\0')) refuse(`${script} is binary or UTF-16`, 'save it as UTF-8 text');
   await writeFile(
     join(dir, 'script'),
     text.startsWith('#!') ? text : `#!/bin/sh -e\n${text}`,
@@ -165,26 +161,13 @@ async function runBuild(
   signal.throwIfAborted();
   // A unit of its own frees the build from the daemon's system call filter and its protection against the OOM killer.
   const unit = hasSystemd() ? ['systemd-run', '--quiet', '--pipe', '--collect', '--same-dir'] : [];
-  const isolation = [
-    'nice',
-    'unshare',
-    '--mount',
-    '--pid',
-    '--fork',
-    '--kill-child',
-    '--mount-proc',
-  ];
-  const [program, ...words] = [
-    ...unit,
-    ...isolation,
-    'env',
-    'LC_ALL=C',
-    `MIRROR=http://127.0.0.1:${mirrorPort}/`,
-    'sh',
-    scriptPath('build'),
-    ...args,
-  ];
-  const child = spawn(program!, words, { cwd: dir, stdio: ['pipe', 'ignore', 'pipe'] });
+  const isolation = ['unshare', '--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
+  const env = ['env', 'LC_ALL=C', `MIRROR=http://127.0.0.1:${mirrorPort}/`];
+  const [program, ...words] = [...unit, 'nice', ...isolation, ...env, 'sh', scriptPath('build')];
+  const { child, ended } = startProgram(program!, [...words, ...args], {
+    cwd: dir,
+    stdio: ['pipe', 'ignore', 'pipe'],
+  });
   const cancel = (): void => void child.stdin.destroy();
   signal.addEventListener('abort', cancel);
   let lines: string[] = [];
@@ -193,15 +176,15 @@ async function runBuild(
       progress(line.slice(3).replace(/\.+$/, ''));
     else if (!line.startsWith('I: ')) lines = [...lines.slice(-200), line.slice(0, 300)];
   });
-  const [code] = await once(child, 'close').finally(() =>
-    signal.removeEventListener('abort', cancel),
-  );
+  const { code, stderr, isMissing } = await ended;
+  signal.removeEventListener('abort', cancel);
+  if (isMissing) throw new Error(stderr);
   if (code === 0) return;
   for (const line of lines.slice(-15)) progress(line);
   const cause =
     lines.find((line) => /^(E|Error): /.test(line)) ?? lines.at(-1) ?? `exit code ${code}`;
   const isKeyMissing = lines.some((line) => /NO_PUBKEY|Missing key/.test(line));
-  throw failure(
+  refuse(
     `the build failed: ${cause.replace(/^\w+: /, '')}`,
     isKeyMissing
       ? 'install a current debian-archive-keyring on this host'

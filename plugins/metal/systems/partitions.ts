@@ -6,11 +6,11 @@ import type { Hash } from '../../../crdt/ids.ts';
 import { dataMount } from '../constants.ts';
 import { type SystemSlot, diskCommand, writeSlot } from '../scripts/run.ts';
 import { runSlow } from '../../shared/run-slow.ts';
-import { type SystemVersion, parseMetal } from '../records.ts';
-import { readJson } from '../../shared/atomic-file.ts';
+import { type SystemVersion, metalShape } from '../records.ts';
 import type { SystemChanges } from '../answers.ts';
 import { packageChanges, readPackages } from './mirror.ts';
 import { keptPaths } from './contents.ts';
+import { readState } from '../../shared/state.ts';
 
 const overlayType = 0x79_4c_76_30;
 /** What the system itself, or the packages that are listed separately, write. */
@@ -39,7 +39,8 @@ export class Partitions {
   }
 
   versionOn(slot: SystemSlot): SystemVersion | null {
-    return parseMetal('version', readJson(join(dataMount, slot, 'version.json')));
+    const file = { name: 'version.json', shape: metalShape('version'), empty: null };
+    return readState({ ...file, ifDamaged: 'recompute' }, { stateDir: join(dataMount, slot) });
   }
 
   async write(version: SystemVersion, fetch: (hash: Hash) => Promise<string>): Promise<void> {
@@ -82,17 +83,8 @@ export class Partitions {
 
   async changes(keep: readonly string[]): Promise<Pick<SystemChanges, 'packages' | 'files'>> {
     const status = 'var/lib/dpkg/status';
-    const found = await runSlow(
-      'find',
-      join(dataMount, this.booted, 'upper'),
-      '-maxdepth',
-      '6',
-      '!',
-      '-type',
-      'd',
-      '-printf',
-      '/%P\\n',
-    );
+    const search = ['-maxdepth', '6', '!', '-type', 'd', '-printf', '/%P\\n'];
+    const found = await runSlow('find', join(dataMount, this.booted, 'upper'), ...search);
     return {
       packages: packageChanges(
         readPackages(`/run/trellis-image/${status}`),

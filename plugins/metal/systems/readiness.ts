@@ -88,7 +88,7 @@ export class Readiness {
   /** The guard does not report changes that only depend on time. */
   async #refresh(): Promise<void> {
     const { link } = this.#context.leases;
-    if (link.status() !== null) await link.look(AbortSignal.timeout(5_000));
+    if (link.status() !== null) await link.look(this.#context.timers.timeout(5_000));
   }
 
   async #failedChecks() {

@@ -1,26 +1,35 @@
 /** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
+import { z } from 'zod';
 import { asClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { JsonStateFile } from '../../shared/state-file.ts';
 import type { Partitions } from './partitions.ts';
-import type { Readiness, SystemBaseline } from './readiness.ts';
-import { type SystemUpdate, type UpdateStep } from '../records.ts';
+import type { Readiness } from './readiness.ts';
+import { type SystemUpdate, type UpdateStep, metalShape } from '../records.ts';
 import { activeUpdate, hostAhead, isUpdating, hasFailed, systemStatus } from './status.ts';
 import { slotFiles } from '../constants.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import type { SystemSlot } from '../scripts/run.ts';
 import type { Clock } from '../../../daemon/ports.ts';
+import { baselineShape } from '../../upgrade/service.ts';
+import { type StateFile, defineState } from '../../shared/state.ts';
 
-export interface UpdateProgress {
-  readonly step: UpdateStep | null;
-  /** The partition on trial, the boot that started the trial, and the host's condition at that time. */
-  readonly trial?: {
-    readonly slot: SystemSlot;
-    readonly fromBoot: string;
-    readonly baseline: SystemBaseline;
-  };
-}
+/** The partition on trial, the boot that started the trial, and the host's condition at that time. */
+const trialShape = z.object({
+  slot: z.enum(['a', 'b']),
+  fromBoot: z.string(),
+  baseline: baselineShape.extend({ failedChecks: z.string().array() }),
+});
+
+/** Starting over during a trial would commit an untested system, and overwrite the one that works. */
+export const updateState = defineState({
+  name: 'update.json',
+  shape: z
+    .object({ step: metalShape('step').nullable(), trial: trialShape.optional() })
+    .refine(({ step, trial }) => step?.state !== 'trial' || trial !== undefined),
+  empty: { step: null },
+  ifDamaged: { refuse: 'reboot the host to end any trial of a new system, then delete the file' },
+});
+export type UpdateProgress = typeof updateState.empty;
 
 export interface UpdaterParts {
   readonly node: NodeApi;
@@ -30,7 +39,7 @@ export interface UpdaterParts {
     'booted' | 'other' | 'bootId' | 'trialLeftMs' | 'write' | 'reboot' | 'commit' | 'wouldDrop'
   >;
   readonly readiness: Pick<Readiness, keyof Readiness>;
-  readonly state: Pick<JsonStateFile<UpdateProgress>, 'now' | 'save'>;
+  readonly state: Pick<StateFile<UpdateProgress>, 'now' | 'save'>;
   readonly fetch: (hash: Hash) => Promise<string>;
   /** Publishes the step, and drains the host while the step requires it. */
   readonly report: (step: UpdateStep | null) => void;

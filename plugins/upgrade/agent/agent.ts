@@ -1,14 +1,12 @@
 /** Carries out this host's part of an upgrade, and publishes its build and its progress. */
-import { rm, writeFile } from 'node:fs/promises';
+import { z } from 'zod';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Hash } from '../../../crdt/ids.ts';
-import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { Timer } from '../../../daemon/ports.ts';
 import { runningBuild } from '../../../daemon/running-build.ts';
-import { readJson, writeFileAtomic } from '../../shared/atomic-file.ts';
-import { isSwitching, parseStep, upgradeTopic, type Step, type UpgradeFact } from '../builds.ts';
+import { isSwitching, upgradeTopic, type Step, stepShape } from '../builds.ts';
 import { latestUpgrade, type Target, type Upgrade } from '../request.ts';
 import { turnBlocker, upgradeStatus } from '../status.ts';
 import {
@@ -16,35 +14,45 @@ import {
   healthReport,
   quorumBlocker,
   runsThisBuild,
-  type Baseline,
+  baselineShape,
 } from '../service.ts';
 import { Installation } from './installation.ts';
+import { defineState, StateFile } from '../../shared/state.ts';
+import type { Timers } from '../../timers.ts';
+import type { PluginContext } from '../../api.ts';
 
 const pollMs = 200;
 
+export const stepState = defineState({
+  name: 'step.json',
+  shape: z
+    .object({ step: stepShape.nullable(), baseline: baselineShape.optional() })
+    .refine(({ step, baseline }) => !isSwitching(step) || baseline !== undefined),
+  empty: { step: null },
+  ifDamaged: { report: 'the host may repeat its last upgrade; check `trellis upgrade status`' },
+});
+
 export class UpgradeAgent {
   readonly #context: HostContext;
-  readonly #file: string;
+  readonly #timers: Timers;
+  readonly #file;
   readonly #build = runningBuild();
   readonly #installation = new Installation(this.#build.home);
   readonly #unsubscribe: readonly (() => void)[];
   #step: Step | null;
-  #baseline: Baseline;
   #guardPid: number | undefined;
   /** The last time at which it was not yet this host's turn. */
   #turnSinceMs = 0;
   /** Set while this host has something to do. An idle host has no timer. */
-  #timer: Timer | null = null;
+  #isScheduled = false;
   /** Aborts the current step. */
   #abort = new AbortController();
-  #isStopped = false;
 
-  constructor(context: HostContext, stateDir: string) {
+  constructor(context: HostContext, own: PluginContext) {
     this.#context = context;
-    this.#file = join(stateDir, 'step.json');
-    const stored = fieldsOf(readJson(this.#file));
-    this.#step = parseStep(stored['step']);
-    this.#baseline = stored['baseline'] as Baseline;
+    this.#timers = own.timers;
+    this.#file = new StateFile(stepState, own);
+    this.#step = this.#file.now.step;
     const { member, leases } = context;
     this.#unsubscribe = [
       member.node.onChange(() => this.wake()),
@@ -56,30 +64,28 @@ export class UpgradeAgent {
   }
 
   stop(): void {
-    this.#isStopped = true;
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
-    this.#timer?.cancel();
     this.#abort.abort();
   }
 
   async purge(): Promise<void> {
     this.stop();
-    await rm(this.#file, { force: true });
+    await this.#file.remove();
   }
 
   /** Schedules the next step, if there is one. */
   wake(): void {
-    const { clock, log } = this.#context;
+    const { log } = this.#context;
     const pending = this.#pending();
     if (this.#step?.state === 'preparing' && pending?.id !== this.#step.request)
       this.#abort.abort();
-    if (this.#isStopped || this.#timer !== null) return;
-    if (pending === null && !isSwitching(this.#step)) return;
-    this.#timer = clock.setTimer(pollMs, () => {
+    if (this.#isScheduled || (pending === null && !isSwitching(this.#step))) return;
+    this.#isScheduled = true;
+    this.#timers.after(pollMs, () => {
       this.#advance()
         .catch((error: unknown) => log.warn('upgrade.step-failed', { reason: reasonOf(error) }))
         .finally(() => {
-          this.#timer = null;
+          this.#isScheduled = false;
           this.wake();
         });
     });
@@ -99,8 +105,8 @@ export class UpgradeAgent {
   async #advance(): Promise<void> {
     const { link } = this.#context.leases;
     // Refresh the cached status, because the guard does not report changes that only depend on time.
-    if (link.status() !== null) await link.look(AbortSignal.timeout(5_000));
-    if (this.#isStopped) return;
+    if (link.status() !== null) await link.look(this.#timers.timeout(5_000));
+    if (this.#timers.stopped.aborted) return;
     if (this.#step !== null && isSwitching(this.#step)) return await this.#followSwitch(this.#step);
     const upgrade = this.#pending();
     const target = upgrade?.targets.get(this.#context.member.node.self.host);
@@ -141,9 +147,11 @@ export class UpgradeAgent {
     const blocker = early ?? quorumBlocker(this.#context, nowMs - this.#turnSinceMs);
     if (blocker !== null) return this.#report({ ...step, state: 'waiting', details: blocker });
     const isFirst = upgrade.targets.keys().next().value === node.self.host;
-    this.#baseline = baselineOf(this.#context);
+    const baseline = baselineOf(this.#context);
     await this.#installation.clearFailure();
-    await this.#save({ ...step, state: 'switching', details: 'restarting the daemon' });
+    const switching: Step = { ...step, state: 'switching', details: 'restarting the daemon' };
+    await this.#file.save({ step: switching, baseline });
+    this.#report(switching);
     await this.#installation.startSwitch(
       target,
       isFirst ? upgrade.observeMs : 0,
@@ -168,7 +176,7 @@ export class UpgradeAgent {
     // The host may still be switching for a request that a second run of the command has replaced.
     const canceled = member.node.envView().upgrade?.canceled;
     const isCanceled = [step.request, latestUpgrade(member.node)?.id].includes(canceled ?? '');
-    const health = healthReport(this.#context, this.#baseline);
+    const health = healthReport(this.#context, this.#file.now.baseline!);
     await writeFile(join(runDir, 'upgrade-health'), isCanceled ? 'cancel' : health);
     if (health === 'ok') this.#report({ ...step, state: 'observing', details: '' });
     else this.#report({ ...step, details: health === 'daemon' ? 'waiting for the guard' : health });
@@ -191,12 +199,7 @@ export class UpgradeAgent {
     });
     // Report first, because the cause of a failure may be a full disk.
     this.#report(ended);
-    await this.#save(ended);
-  }
-
-  async #save(step: Step): Promise<void> {
-    await writeFileAtomic(this.#file, JSON.stringify({ step, baseline: this.#baseline }));
-    this.#report(step);
+    await this.#file.save({ step: ended });
   }
 
   #report(step: Step): void {
@@ -206,12 +209,13 @@ export class UpgradeAgent {
   }
 
   #publish(): void {
-    if (this.#isStopped) return;
+    if (this.#timers.stopped.aborted) return;
     const guard = this.#context.leases.link.status();
     const { home: _, ...build } = this.#build;
     const isService = this.#installation.isService();
     this.#guardPid = guard?.pid;
-    const fact: UpgradeFact = {
+    const fact = {
+      v: 1,
       ...build,
       isService,
       guard: guard?.version ?? null,
@@ -219,6 +223,6 @@ export class UpgradeAgent {
       previous: isService ? this.#installation.previous() : null,
       step: this.#step,
     };
-    this.#context.member.node.publishFact(upgradeTopic, { v: 1, ...fact });
+    this.#context.member.node.publishFact(upgradeTopic, fact);
   }
 }

@@ -5,17 +5,25 @@ import { basename, dirname, join } from 'node:path';
 import { contentHash } from '../../../bootstrap/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { freeBytes } from '../../../daemon/load/free-bytes.ts';
-import { readJson, readText } from '../../shared/atomic-file.ts';
-import { launch } from '../../shared/launcher.ts';
+import { readText } from '../../shared/atomic-file.ts';
 import { runTool } from '../../shared/tools.ts';
 import { addedEntries, archiveProblem } from '../archive-listing.ts';
-import { formatBuild, parseBuildId, type BuildId } from '../builds.ts';
+import { formatBuild, type BuildId, buildShape } from '../builds.ts';
+import { defineState, readState } from '../../shared/state.ts';
 
 const installedPrefix = '/usr/local/lib/trellis';
 const script = 'share/install-upgrade.sh';
 const unit = 'trellis-upgrade';
 /** The same minimum as for the installer. A build takes about two thirds of it. */
 const freeBytesMin = 400 << 20;
+
+/** A build with a damaged manifest is downloaded again. */
+const manifestState = defineState({
+  name: 'bundle.json',
+  shape: buildShape.nullable(),
+  empty: null,
+  ifDamaged: 'recompute',
+});
 
 export class Installation {
   readonly #home: string;
@@ -36,7 +44,7 @@ export class Installation {
   previous(): BuildId | null {
     const name = this.#previousName();
     if (name === null || !existsSync(join(this.#prefix, name, script))) return null;
-    return parseBuildId(readJson(join(this.#prefix, name, 'bundle.json')));
+    return readState(manifestState, { stateDir: join(this.#prefix, name) });
   }
 
   /** Makes sure that the build is on disk, intact and able to run. `download` returns the path of its archive. */
@@ -122,7 +130,7 @@ function directoryName({ version, content }: BuildId): string {
 }
 
 async function isIntact(dir: string, { content }: BuildId): Promise<boolean> {
-  const listed = parseBuildId(readJson(join(dir, 'bundle.json')))?.content;
+  const listed = readState(manifestState, { stateDir: dir })?.content;
   const added = ['bundle.json', ...addedEntries];
   return listed === content && (await contentHash(dir, added)) === content;
 }
@@ -142,8 +150,7 @@ async function run(
   [program = '', ...args]: readonly string[],
   signal: AbortSignal,
 ): Promise<void> {
-  const limits = { signal, timeoutMs: 300_000, charsMax: 64 << 20 };
-  const { code, stderr } = await launch(program, args, limits);
+  const { code, stderr } = await runTool(program, args, { signal, timeoutMs: 300_000 });
   if (code === 0) return;
   const lines = stderr.trim().split('\n');
   const reason = lines.find((line) => /^\w*Error\b/.test(line)) ?? lines[0] ?? '';

@@ -1,14 +1,15 @@
 /** Starts an upgrade or a rollback, and follows it, also while this host's own daemon restarts. */
 import { resolve } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
 import { callOperation, progressHooks, show } from '../../../daemon/cli/show.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
-import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../../daemon/errors.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
-import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
+import type { UpgradeStatus } from '../answers.ts';
 import { observeMsDefault, stallMsDefault } from '../limits.ts';
 import { statusView } from './views.ts';
+import { Timers } from '../../timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 const pollMs = 500;
 
@@ -17,11 +18,11 @@ export async function run(given: Run): Promise<number> {
   const isUpgrade = given.command.words.length === 1;
   const params = isUpgrade ? { ...rest, to: (to as string[]).map((file) => resolve(file)) } : rest;
   const run = { ...given, params };
-  const preview = (await callOperation(run, { ...params, dryRun: true })) as UpgradeAnswer;
+  const preview = await callOperation<'upgrade/start'>(run, { ...params, dryRun: true });
   for (const line of preview.warnings) progressHooks(run).onProgress(`${warningMark}${line}`);
   const isStarting = rest['dryRun'] !== true && preview.plan.length > 0;
   if (isStarting) await askForConfirmation(run, preview.plan);
-  const answer = isStarting ? ((await callOperation(run, params)) as UpgradeAnswer) : preview;
+  const answer = isStarting ? await callOperation<'upgrade/start'>(run, params) : preview;
   const exit = answer.warnings.length > 0 ? 1 : 0;
   if (answer.id === null || detach === true) {
     show(run, answer);
@@ -52,14 +53,11 @@ async function follow(
 ): Promise<UpgradeStatus> {
   const printed = new Map<string, string>();
   let deadlineMs = performance.now() + stallMs;
-  for (; performance.now() < deadlineMs; await pause(pollMs)) {
+  for (; performance.now() < deadlineMs; await new Timers(systemClock).pause(pollMs)) {
     const status = await currentStatus(run);
     if (status === null) continue;
     if (status.id !== id)
-      throw new ClusterError('CONFLICT', {
-        reason: 'a newer request has replaced this one',
-        todo: 'follow it with `trellis upgrade status`',
-      });
+      refuse('a newer request has replaced this one', 'follow it with `trellis upgrade status`');
     for (const { name, target, state, details, build } of status.hosts) {
       const more = state === 'done' ? `running ${build}` : details;
       const line = `${name}: ${state}${more === '' ? '' : `, ${more}`}`;
@@ -80,7 +78,7 @@ async function follow(
 /** Returns null while the daemon is restarting. */
 async function currentStatus({ client, params: { env } }: Run): Promise<UpgradeStatus | null> {
   try {
-    return (await client.call('upgrade/status', { env }, { timeoutMs: 10_000 })) as UpgradeStatus;
+    return await client.call('upgrade/status', { env }, { timeoutMs: 10_000 });
   } catch (error) {
     // A daemon that stops in the middle of a response causes INTERNAL.
     const restarting = ['DAEMON_UNREACHABLE', 'DAEMON_STARTING', 'INTERNAL'];

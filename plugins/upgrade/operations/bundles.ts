@@ -5,19 +5,19 @@ import { isAbsolute, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/archive.ts';
 import { BundleSource } from '../../../bootstrap/bundle-source.ts';
 import { convertBundle, otherArch, otherRuntime } from '../../../bootstrap/other-architecture.ts';
-import { fieldsOf, textOr } from '../../../crdt/facts/fact-fields.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { runningBuild } from '../../../daemon/running-build.ts';
 import { readText } from '../../shared/atomic-file.ts';
-import { launch } from '../../shared/launcher.ts';
 import { archiveProblem } from '../archive-listing.ts';
-import { parseBuildId } from '../builds.ts';
+import { buildShape } from '../builds.ts';
 import { bundleBytesMax } from '../limits.ts';
 import type { Target } from '../request.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { textOrEmpty, parseAs } from '../../../crdt/shapes.ts';
+import { runTool } from '../../shared/tools.ts';
 
 const tarLimits = { timeoutMs: 120_000, charsMax: 64 << 10 };
 
@@ -53,7 +53,7 @@ export async function addConverted(
   const source = await archiveOf(first, dir);
   const file = join(dir, `converted-${first.build.content}.tar.gz`);
   if (!existsSync(file)) {
-    const { code } = await launch('tar', ['-tzf', source, `trellis/${otherRuntime}`], tarLimits);
+    const { code } = await runTool('tar', ['-tzf', source, `trellis/${otherRuntime}`], tarLimits);
     if (code !== 0) return;
     context.progress(`creating the bundle for ${otherArch(first.arch)}`);
     await convertBundle(source, file).catch((error: unknown) => {
@@ -65,7 +65,7 @@ export async function addConverted(
 
 function ownBundle(): Bundle {
   const own = runningBuild();
-  const build = parseBuildId({ ...own, level: knownLevel });
+  const build = parseAs(buildShape, { ...own, level: knownLevel });
   if (build !== null && own.installedBy === 'bundle') return { build, arch: own.arch, file: null };
   throw new ClusterError('CONFLICT', {
     reason: 'this host was not installed from a bundle, so it has none to give to other hosts',
@@ -76,8 +76,8 @@ function ownBundle(): Bundle {
 async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   const invalid = (reason: string) => new ClusterError('FILE_INVALID', { file, reason });
   if (!isAbsolute(file)) throw invalid('the path must be absolute');
-  const info = await stat(file).catch((error: unknown) => {
-    const isMissing = fieldsOf(error)['code'] === 'ENOENT';
+  const info = await stat(file).catch((error: NodeJS.ErrnoException) => {
+    const isMissing = error.code === 'ENOENT';
     throw invalid(isMissing ? 'no such file; --to takes a bundle on this host' : reasonOf(error));
   });
   if (!info.isFile() || info.size > bundleBytesMax)
@@ -86,13 +86,14 @@ async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   const sum = await readText(`${file}.sha256`);
   if (sum !== null && /\b[0-9a-f]{64}\b/.exec(sum.toLowerCase())?.[0] !== sha256)
     throw invalid(`it does not match the checksum in ${file}.sha256`);
-  const { stdout } = await launch('tar', ['-xzOf', file, 'trellis/bundle.json'], tarLimits);
-  const manifest = jsonOrNull(stdout);
-  const build = parseBuildId(manifest);
-  if (build === null) throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
+  const { stdout } = await runTool('tar', ['-xzOf', file, 'trellis/bundle.json'], tarLimits);
+  const manifest = parseAs(buildShape.extend({ arch: textOrEmpty }), jsonOrNull(stdout));
+  if (manifest === null)
+    throw invalid('expected a bundle, such as trellis-VERSION-linux-x64.tar.gz');
   const problem = await archiveProblem(file, signal);
   if (problem !== null) throw invalid(problem);
-  return { build: { ...build, blob: sha256 }, arch: textOr(fieldsOf(manifest)['arch']), file };
+  const { arch, ...build } = manifest;
+  return { build: { ...build, blob: sha256 }, arch, file };
 }
 
 /** Stores the bundle's archive as a blob, and returns its hash. */

@@ -8,8 +8,8 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { requireProgram } from '../../shared/installation.ts';
-import { launch } from '../../shared/launcher.ts';
 import { bundleBytesMax } from '../limits.ts';
+import { runTool } from '../../shared/tools.ts';
 
 interface Download {
   /** The directory of the running build. */
@@ -76,11 +76,8 @@ async function download(
   const file = join(dir, basename(url));
   const limits = ['--connect-timeout', '15', '--speed-time', '30', '--max-filesize', `${bytesMax}`];
   const args = ['-q', '-fsSL', ...limits, '--create-dirs', '-o', file, url];
-  const { code, stderr } = await launch('curl', args, {
-    signal,
-    timeoutMs: 540_000,
-    charsMax: 4_096,
-  });
+  const options = { signal, timeoutMs: 540_000, charsMax: 4_096 };
+  const { code, stderr } = await runTool('curl', args, options);
   if (code === 0) return file;
   throw new ClusterError('CONFLICT', {
     reason: `cannot download ${url}: ${stderr.trim()}`,

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
 import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
@@ -75,9 +75,7 @@ async function start(
   const node = memberOf(context, given);
   const { all, hosts = [], to, release } = given;
   if (all && hosts.length > 0)
-    throw new ClusterError('INVALID', {
-      reason: 'specify either hosts or --all, and name a bundle with --to',
-    });
+    throw invalid('specify either hosts or --all, and name a bundle with --to');
   if (release !== undefined && to.length > 0)
     throw new ClusterError('INVALID', { reason: 'specify either --release or --to' });
   await waitUntilStarted(context);
@@ -270,15 +268,9 @@ async function approve(
   const node = memberOf(context, given);
   const { id, state, hosts } = upgradeStatus(node);
   if (id !== given.id || state !== 'awaiting-approval')
-    throw new ClusterError('CONFLICT', {
-      reason: `no upgrade with ID ${given.id} awaits approval`,
-      todo: 'run `trellis upgrade status`',
-    });
+    refuse(`no upgrade with ID ${given.id} awaits approval`, 'run `trellis upgrade status`');
   if (latestUpgrade(node)?.operator === sessionOf(context, 'upgrade approve').operator)
-    throw new ClusterError('CONFLICT', {
-      reason: 'you requested this upgrade yourself',
-      todo: 'ask a second operator to approve it',
-    });
+    refuse('you requested this upgrade yourself', 'ask a second operator to approve it');
   const plan = hosts.flatMap(({ name, build, target }) =>
     target === null ? [] : `${name}: ${build} -> ${target}`,
   );

@@ -3,13 +3,15 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { MachineList } from '../../../plugins/metal/answers.ts';
 import hooks from '../../../plugins/metal/hooks.ts';
 import { admissionOf } from '../../../plugins/metal/netboot/machines.ts';
-import { metalRecords, recordPut } from '../../../plugins/metal/records.ts';
+import { metalRecords, recordPut, metalTopic } from '../../../plugins/metal/records.ts';
 import { bootBeforeUpdate, latestSystemUpdate } from '../../../plugins/metal/service.ts';
 import { metalWorld } from '../../page/metal-world.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
 import { selfHost } from '../../../daemon/operations/find-host.ts';
 import { interfacesOf } from '../../../plugins/metal/netboot/machines.ts';
+import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
+import { readFact } from '../../../crdt/facts/topic.ts';
 
 let world: PageWorld;
 const apply = (text: string, operator = 'anna') =>
@@ -117,10 +119,13 @@ test('does not install over a dead member that has the only copy of some data', 
   const { node } = fresh.host(1);
   // The waiting machine is h2, booted from the network.
   const { node: provisioner } = fresh.host(0);
-  const seen = JSON.stringify(provisioner.fact('metal', provisioner.self.node)?.value);
+  const seen = JSON.stringify(provisioner.fact(metalTopic, provisioner.self.node)?.value);
   const mac = interfacesOf(node, selfHost(node))[0]!.mac!;
-  provisioner.publishFact('metal', JSON.parse(seen.replaceAll('52:54:00:00:00:09', mac)));
-  node.publishFact('storage', { v: 1, storage: [], left: [{ storage: 'a', path: '/srv/old' }] });
+  provisioner.publishFact(metalTopic, JSON.parse(seen.replaceAll('52:54:00:00:00:09', mac)));
+  node.publishFact(
+    storageTopic,
+    readFact(storageTopic, { v: 1, storage: [], left: [{ storage: 'a', path: '/srv/old' }] }),
+  );
   fresh.pass(3_000);
   fresh.sim.crash(1, 'power');
   fresh.pass(30_000);

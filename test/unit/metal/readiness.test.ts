@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { Readiness } from '../../../plugins/metal/systems/readiness.ts';
+import { Timers } from '../../../plugins/timers.ts';
+import { systemClock } from '../../../daemon/clock.ts';
 
 test('a new system counts as worse only if it fails a self-test check that did not fail before', async () => {
   const results: Record<string, string> = { clock: 'fail', engine: 'ok' };
@@ -14,6 +16,7 @@ test('a new system counts as worse only if it fails a self-test check that did n
   const readiness = new Readiness({
     member: { node },
     leases: { link: { status: () => guard, look: async () => undefined } },
+    timers: new Timers(systemClock),
     faults: () => [],
     isSynced: () => true,
     selfTest: async () => ({
