@@ -127,3 +127,34 @@ class LineReader {
     return new TextDecoder().decode(result.masked, { stream: this.#leftOut > 0 });
   }
 }
+
+/** Splits a stream of short text records into lines. The last one may be incomplete. */
+export async function* splitLines(stream: NodeJS.ReadableStream): AsyncGenerator<string> {
+  let rest = '';
+  for await (const chunk of stream) {
+    const lines = (rest + String(chunk)).split('\n');
+    rest = lines.pop() ?? '';
+    if (rest.length > 1 << 20) throw new Error('a line from the container engine is too long');
+    yield* lines;
+  }
+  if (rest !== '') yield rest;
+}
+
+/** Docker splits a long line into entries of this size. A shorter entry lacks its line feed only at the end of a run. */
+const entryBytesMax = 16 << 10;
+
+/** Adds the missing line feeds to a Docker log without timestamps. Output from a TTY has no entries, and is unchanged. */
+export async function* separateRuns(pieces: AsyncIterable<LogPiece>): AsyncGenerator<LogPiece> {
+  /** The size of each stream's last entry, or 0 if it ended its line. */
+  const openBytes = { stdout: 0, stderr: 0 };
+  for await (const piece of pieces) {
+    const { stream, bytes, isFirst } = piece;
+    if (isFirst === true) {
+      if (openBytes[stream] > 0 && openBytes[stream] < entryBytesMax)
+        yield { stream, bytes: Uint8Array.of(lineFeed) };
+      openBytes[stream] = 0;
+    }
+    openBytes[stream] = bytes.at(-1) === lineFeed ? 0 : openBytes[stream] + bytes.length;
+    yield piece;
+  }
+}

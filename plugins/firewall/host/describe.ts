@@ -4,9 +4,9 @@ import { reasonOf } from '../../shared/reason.ts';
 import { connectionsOf } from './connections.ts';
 import type { ActiveRules, Parts } from './reconciler.ts';
 import { listenersOf, sshPortsOf } from './listeners.ts';
-import { policyOf, type HostState } from './policy.ts';
+import { policyOf } from './policy.ts';
 import { countsOf, droppingChains } from './counters.ts';
-import { blockedCallerRows, rowsOf, wouldRefuseRows, type ReportInput } from './report.ts';
+import { blockedCallerRows, rowsOf, type ReportInput, refusedRows } from './report.ts';
 import type { FirewallReport } from './report-types.ts';
 import { filterOf } from './verdict.ts';
 import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
@@ -19,9 +19,9 @@ export async function describeActive(
   active: ActiveRules | null,
 ): Promise<Listed> {
   const { machine, state, table } = parts;
-  const around = active?.around ?? (await surroundingsOf(parts, desired));
   const sshPorts = await orNone(parts, sshPortsOf(machine));
-  const policy = active?.policy ?? policyOf(desired, around);
+  const local = active?.local ?? { ...parts.inspector.known(desired), sshPorts };
+  const policy = active?.policy ?? policyOf(desired, local);
   const isTried = active?.trial != null && active.trial.leftMs() > 0;
   const found: ReportInput = {
     desired: active?.desired ?? desired,
@@ -30,8 +30,8 @@ export async function describeActive(
       ...policy,
       neverClosed: [...new Set([...policy.neverClosed, ...(active?.kept == null ? sshPorts : [])])],
     },
-    around: { ...around, sshPorts: [...around.sshPorts, ...sshPorts] },
-    wall: (isTried ? active.trial?.wall : active?.kept) ?? null,
+    local: { ...local, sshPorts: [...local.sshPorts, ...sshPorts] },
+    allowlist: (isTried ? active.trial?.allowlist : active?.kept) ?? null,
     isClosing: active !== null,
     taken: state.now.taken ?? [],
     listeners: await orNone(parts, listenersOf(machine)),
@@ -48,28 +48,29 @@ export async function describeActive(
  */
 export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
   const { machine, state } = parts;
-  const around = await surroundingsOf(parts, desired);
-  const policy = policyOf(desired, around);
+  const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const local = { ...parts.inspector.known(desired), sshPorts };
+  const policy = policyOf(desired, local);
   const listeners = await listenersOf(machine);
   const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
-  const wall = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
+  const allowlist = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
   const isClosing = desired.policy !== 'off';
   const { opened } = state.now;
-  const found = { desired, policy, around, wall, isClosing, taken, listeners, opened, counts: {} };
-  const admits = filterOf(policy, wall, around.interfaces);
-  const seen = isClosing ? await connectionsOf(machine, null) : [];
-  const refused = wouldRefuseRows(
-    found,
-    seen.filter((one) => !admits(one)),
-  );
-  return { rows: rowsOf(found), refused, others: [], sshPorts: around.sshPorts };
-}
-
-async function surroundingsOf(parts: Parts, desired: DesiredFirewall): Promise<HostState> {
-  return {
-    ...parts.lookout.known(desired),
-    sshPorts: await orNone(parts, sshPortsOf(parts.machine)),
+  const found = {
+    desired,
+    policy,
+    local,
+    allowlist,
+    isClosing,
+    taken,
+    listeners,
+    opened,
+    counts: {},
   };
+  const admits = filterOf(policy, allowlist, local.interfaces);
+  const seen = isClosing ? await connectionsOf(machine, null) : [];
+  const blocked = seen.filter((one) => !admits(one));
+  return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };
 }
 
 /** Falls back to an empty list, so that a report still shows everything else when a tool is missing. */

@@ -60,7 +60,7 @@ export function firewallPlugin(
         machine,
         state,
         table: new KernelTable(context, machine),
-        lookout: new HostInspector(context, machine, ports, state),
+        inspector: new HostInspector(context, machine, ports, state),
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
@@ -83,7 +83,6 @@ export class RunningFirewall implements RunningPlugin {
    * waiting.
    */
   readonly #inTurn = oneAtATime();
-  #isStopped = false;
   #isBusy = false;
   #retries = 0;
   /** The nftables tables that this machine created under previous host IDs. */
@@ -98,18 +97,15 @@ export class RunningFirewall implements RunningPlugin {
   reconcile(view: DesiredView): Promise<ReconcileOutcome> {
     return this.#serialized(async () => {
       const outcome = { changes: [] as string[], failures: [] as ItemFailure[] };
-      if (this.#isStopped) return outcome;
+      if (this.#parts.context.timers.stopped.aborted) return outcome;
       // Do not build rules right after the daemon starts: until the other hosts have reported their addresses, the
       // rules would block them.
       if (view.isEarly === true && this.#reconciler.activeRules === null) return this.#whileEarly();
       this.#desired = view.firewall;
       if (!this.#parts.machine.hasRight)
         return { changes: [], failures: unprivilegedFailures(view.firewall) };
-      if (view.firewall !== undefined) this.#mark = this.#parts.lookout.mark(view.firewall);
-      const step = async (
-        item: keyof typeof consequences,
-        work: Promise<readonly string[]>,
-      ): Promise<ItemFailure | null> => {
+      if (view.firewall !== undefined) this.#mark = this.#parts.inspector.mark(view.firewall);
+      const step = async (item: keyof typeof consequences, work: Promise<readonly string[]>) => {
         try {
           outcome.changes.push(...(await work));
           return null;
@@ -165,7 +161,8 @@ export class RunningFirewall implements RunningPlugin {
   keep(): Promise<Kept> {
     return this.#serialized(async () => {
       const { trials, context } = this.#parts;
-      if (this.#isStopped || (trials.running === null && !trials.hasLapsed)) return 'nothing';
+      if (context.timers.stopped.aborted || (trials.running === null && !trials.hasLapsed))
+        return 'nothing';
       if (await this.#reconciler.isEverySessionCut()) {
         const reason =
           'cannot confirm the new rules because every SSH session on this host uses a port that they close';
@@ -195,7 +192,6 @@ export class RunningFirewall implements RunningPlugin {
 
   /** Stops the plugin. The nftables table stays loaded, and unconfirmed rules expire on their own. */
   async stop(): Promise<void> {
-    this.#isStopped = true;
     await this.#serialized(() => Promise.resolve(this.#parts.table.stop()));
   }
 
@@ -235,13 +231,13 @@ export class RunningFirewall implements RunningPlugin {
   }
 
   #tick(): void {
-    const { context, lookout, trials, witness } = this.#parts;
+    const { context, inspector, trials, witness } = this.#parts;
     witness.answer();
     if (this.#fault === null) this.#retries = 0;
     else if (this.#fault.code === 'COMMAND_FAILED' && !this.#isBusy && this.#retries++ < retriesMax)
       context.requestReconcile('trying again to load the firewall rules');
     if (this.#desired === undefined || this.#reconciler.activeRules === null) return;
-    const mark = lookout.mark(this.#desired);
+    const mark = inspector.mark(this.#desired);
     if (mark !== this.#mark || trials.running !== null)
       context.requestReconcile(
         'cluster members or containers changed, or new firewall rules are waiting for confirmation',
@@ -293,9 +289,9 @@ export class RunningFirewall implements RunningPlugin {
    * confirmed automatically once another host connects are not reported.
    */
   #trialFailures(): readonly ItemFailure[] {
-    const { running, hasLapsed, doubt } = this.#parts.trials;
+    const { running, hasLapsed, risk } = this.#parts.trials;
     if (hasLapsed) {
-      const why = doubt === null ? '' : `: ${doubt.reason}`;
+      const why = risk === null ? '' : `: ${risk.reason}`;
       const remedy = blocksMore(this.#desired?.outgoing?.limits, this.#parts.state.now.outgoing)
         ? 'allow the networks that this host needs with `trellis env set outgoing.allow`'
         : 'allow the port with `trellis firewall allow PORT`';
@@ -303,9 +299,9 @@ export class RunningFirewall implements RunningPlugin {
       const reason = `new firewall rules were reverted because they were not confirmed${why}`;
       return [conflict('firewall-trial', reason, todo)];
     }
-    if (running === null || doubt?.mayPass !== false) return [];
+    if (running === null || risk?.mayPass !== false) return [];
     const todo = 'log in again, and run `trellis firewall keep` in the new session';
-    const reason = `new firewall rules will be reverted unless they are confirmed: ${doubt.reason}`;
+    const reason = `new firewall rules will be reverted unless they are confirmed: ${risk.reason}`;
     return [conflict('firewall-trial', reason, todo)];
   }
 

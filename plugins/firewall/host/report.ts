@@ -4,12 +4,11 @@
  */
 import { portRangeText, hasPort } from '../schema/settings.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
-import type { Connection } from './connections.ts';
 import type { Opening } from './files.ts';
 import type { Callee, Policy, Rule, HostState } from './policy.ts';
 import type { Counted, Counts } from './counters.ts';
 import type { FirewallRow, RefusedRow } from './report-types.ts';
-import { filterOf } from './verdict.ts';
+import { filterOf, type Attempt } from './verdict.ts';
 import { unmanagedListeners, rangeOf } from './allowlist.ts';
 import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
@@ -17,9 +16,9 @@ import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 export interface ReportInput {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
-  readonly around: HostState;
+  readonly local: HostState;
   /** The allowlist that is currently active. */
-  readonly wall: Allowlist;
+  readonly allowlist: Allowlist;
   /** False if no table is loaded, so that all ports are open to everyone. */
   readonly isClosing: boolean;
   readonly taken: readonly Listener[];
@@ -41,12 +40,12 @@ export function rowsOf(found: ReportInput): readonly FirewallRow[] {
   return [
     ...neverClosedRows(found),
     ...found.policy.rules.filter(isListed).map((rule) => counted(ruleRow(rule, found))),
-    ...(found.wall ?? []).map((entry) => counted(allowlistRow(entry, found))),
+    ...(found.allowlist ?? []).map((entry) => counted(allowlistRow(entry, found))),
     ...listenerRows(found).map(counted),
   ].toSorted((a, b) => Number.parseInt(a.port) - Number.parseInt(b.port));
 }
 
-function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[] {
+function neverClosedRows({ policy, local }: ReportInput): readonly FirewallRow[] {
   const row = (port: string, owner: string): FirewallRow => ({
     kind: 'never-closed',
     port,
@@ -55,7 +54,7 @@ function neverClosedRows({ policy, around }: ReportInput): readonly FirewallRow[
   });
   return [
     ...policy.neverClosed.map((port) =>
-      row(`${port}/tcp`, around.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'),
+      row(`${port}/tcp`, local.sshPorts.includes(port) || port === 22 ? 'SSH' : 'Trellis'),
     ),
     ...(policy.tunnel === undefined ? [] : [row(`${tunnelPort}/udp`, 'Trellis')]),
   ];
@@ -93,33 +92,28 @@ function allowlistRow(entry: AllowlistEntry, { desired, taken, policy }: ReportI
   if (declared === undefined)
     return { kind: 'taken-over', port, from, askedBy: `taken over: ${programOf(listener)}` };
   const isOnePort = entry.protocol === 'tcp' && entry.first === entry.last;
+  const row = { kind: 'allowed', port, from, askedBy: declared.askedBy } as const;
   if (isOnePort && policy.neverClosed.includes(entry.first))
-    return {
-      kind: 'allowed',
-      port,
-      from: everybody,
-      askedBy: `${declared.askedBy}, has no effect`,
-    };
-  const askedBy =
-    declared.from === false ? `${declared.askedBy}, not confirmed yet` : declared.askedBy;
-  return { kind: 'allowed', port, from, askedBy };
+    return { ...row, from: everybody, askedBy: `${row.askedBy}, has no effect` };
+  return declared.from === false ? { ...row, askedBy: `${row.askedBy}, not confirmed yet` } : row;
 }
 
-function listenerRows({ listeners, policy, wall, desired }: ReportInput): readonly FirewallRow[] {
+function listenerRows({
+  listeners,
+  policy,
+  allowlist,
+  desired,
+}: ReportInput): readonly FirewallRow[] {
   return unmanagedListeners(listeners, policy)
-    .filter((one) => !(wall ?? []).some((entry) => hasPort(entry, one)))
+    .filter((one) => !(allowlist ?? []).some((entry) => hasPort(entry, one)))
     .map((one) => {
       const port = portRangeText(rangeOf(one));
       const declared = desired.hostPorts.find((word) => portRangeText(word) === port);
       const askedBy = `not managed by Trellis: ${programOf(one)}`;
-      return wall === null
-        ? { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` }
-        : {
-            kind: 'closed',
-            port,
-            from: [],
-            askedBy: `${askedBy}, ${declared?.askedBy ?? 'not allowed'}`,
-          };
+      if (allowlist === null)
+        return { kind: 'foreign', port, from: everybody, askedBy: `${askedBy}, left open` };
+      const why = declared?.askedBy ?? 'not allowed';
+      return { kind: 'closed', port, from: [], askedBy: `${askedBy}, ${why}` };
     });
 }
 
@@ -176,36 +170,27 @@ function latestOf(all: readonly Counted[]): string | undefined {
  * filtered out, because the kernel still remembers them.
  */
 export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
-  const admits = filterOf(found.policy, found.wall, found.around.interfaces);
+  const admits = filterOf(found.policy, found.allowlist, found.local.interfaces);
   const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
     const [source = '', destination = ''] = addresses;
     const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
-    const isAdmitted = admits({ protocol, source, destination, port: Number.parseInt(port) });
-    return isAdmitted ? [] : [{ port, source, destination, tries }];
+    const attempt = { protocol, source, destination, port: Number.parseInt(port), tries } as const;
+    return admits(attempt) ? [] : [attempt];
   });
   return refusedRows(found, held);
 }
 
-/** Lists the existing `connections` that the policy would block. */
-export function wouldRefuseRows(
-  found: ReportInput,
-  connections: readonly Connection[],
-): readonly RefusedRow[] {
-  return refusedRows(
-    found,
-    connections.map((one) => ({ ...one, port: `${one.port}/${one.protocol}` })),
-  );
-}
-
-function refusedRows(
-  { desired, policy, around }: ReportInput,
-  all: readonly { port: string; source: string; destination: string; tries?: number }[],
+/** Groups blocked connections by their source and destination. */
+export function refusedRows(
+  { desired, policy, local }: ReportInput,
+  all: readonly (Attempt & { readonly tries?: number })[],
 ): readonly RefusedRow[] {
   const rows = new Map<string, RefusedRow>();
-  for (const { port, source, destination, tries } of all) {
-    const instance = around.containers.find(({ address }) => address === source)?.instance;
+  for (const { protocol, port: number, source, destination, tries } of all) {
+    const port = `${number}/${protocol}`;
+    const instance = local.containers.find(({ address }) => address === source)?.instance;
     const member = desired.members.find(({ host }) =>
-      around.memberAddresses[host]?.includes(source),
+      local.memberAddresses[host]?.includes(source),
     );
     const from = desired.inside?.instances[instance ?? ''] ?? member?.name ?? source;
     const isMeant = (one: Callee): boolean =>
@@ -213,11 +198,7 @@ function refusedRows(
       (port === `${one.port}/${one.protocol}` && one.addresses.includes(destination));
     const to = policy.callees?.find(isMeant)?.name ?? port;
     const before = rows.get(`${from} ${to}`)?.tries ?? 0;
-    rows.set(`${from} ${to}`, {
-      from,
-      to,
-      ...(tries === undefined ? {} : { tries: before + tries }),
-    });
+    rows.set(`${from} ${to}`, { from, to, ...(tries !== undefined && { tries: before + tries }) });
     if (rows.size >= refusedRowsMax) break;
   }
   return [...rows.values()];

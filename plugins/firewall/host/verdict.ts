@@ -14,6 +14,7 @@ export interface Attempt {
   readonly port: number;
 }
 
+export type Port = Pick<Attempt, 'protocol' | 'port'>;
 export type ConnectionFilter = (attempt: Attempt) => boolean;
 
 /**
@@ -22,7 +23,7 @@ export type ConnectionFilter = (attempt: Attempt) => boolean;
  */
 export function filterOf(
   policy: Policy,
-  wall: Allowlist,
+  allowlist: Allowlist,
   interfaces: readonly Interface[],
 ): ConnectionFilter {
   const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
@@ -37,7 +38,7 @@ export function filterOf(
   const isContainer = networksOf(isContainerBridge);
   const isOurContainer = networksOf((name) => policy.bridges.includes(name));
   const serviceAddresses = new Set(policy.serviceAddresses);
-  const [inside, outside] = [containerFilter(policy, own), portFilter(policy, wall)];
+  const [inside, outside] = [containerFilter(policy, own), portFilter(policy, allowlist)];
   return (attempt) => {
     const { source, destination } = attempt;
     if (own.has(source) || source.startsWith('127.') || source === '::1') return true;
@@ -66,10 +67,16 @@ function containerFilter(
   };
 }
 
-function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): ConnectionFilter {
+function portFilter(
+  { neverClosed, rules, groups }: Policy,
+  allowlist: Allowlist,
+): ConnectionFilter {
   const byKey = new Map(rules.map((rule) => [ruleKey(rule), rule]));
   const inGroup = groups.map(matcherOf);
-  const doors = wall?.map((door) => ({ ...door, has: door.from && matcherOf(door.from) }));
+  const entries = allowlist?.map((entry) => ({
+    ...entry,
+    has: entry.from && matcherOf(entry.from),
+  }));
   const admits = ({ from }: Rule, source: string): boolean =>
     from === null || inGroup[from.group]?.(source) === true || matcherOf(from.networks)(source);
   return ({ protocol, source, destination, port }) => {
@@ -78,35 +85,32 @@ function portFilter({ neverClosed, rules, groups }: Policy, wall: Allowlist): Co
       byKey.get(ruleKey({ protocol, port, at: destination })) ??
       byKey.get(ruleKey({ protocol, port, at: null }));
     if (rule !== undefined) return admits(rule, source);
-    if (doors === undefined || (protocol === 'udp' && openUdpPorts.includes(port))) return true;
-    return doors.some(
-      (door) => hasPort(door, { protocol, port }) && (door.has === null || door.has(source)),
+    if (entries === undefined || (protocol === 'udp' && openUdpPorts.includes(port))) return true;
+    return entries.some(
+      (entry) => hasPort(entry, { protocol, port }) && (entry.has === null || entry.has(source)),
     );
   };
 }
 
 /** Returns the ports on which `after` may block a client that `before` accepted. */
-export function changedPorts(
-  before: Policy,
-  after: Policy,
-): readonly Pick<Attempt, 'protocol' | 'port'>[] {
+export function changedPorts(before: Policy, after: Policy): readonly Port[] {
   const groups = new Map<string, number>();
-  const linesOf = (policy: Policy): Map<string, Pick<Attempt, 'protocol' | 'port'>> => {
+  const linesOf = (policy: Policy): Map<string, Port> => {
     const places = policy.groups.map((networks) => {
       const place = groups.get(networks.join()) ?? groups.size;
       groups.set(networks.join(), place);
       return place;
     });
-    const lines = new Map<string, Pick<Attempt, 'protocol' | 'port'>>();
+    const lines = new Map<string, Port>();
     for (const rule of policy.rules) {
       const from = rule.from && `${places[rule.from.group]} ${rule.from.networks.join()}`;
       lines.set(`${ruleKey(rule)} ${from}`, rule);
     }
-    for (const { protocol, number, port, addresses, callers } of policy.callees ?? [])
-      for (const one of number === null ? [port] : [port, number])
-        lines.set(`${protocol} ${one} ${addresses.join()} < ${callers.join()}`, {
+    for (const { protocol, number, port: inner, addresses, callers } of policy.callees ?? [])
+      for (const port of number === null ? [inner] : [inner, number])
+        lines.set(`${protocol} ${port} ${addresses.join()} < ${callers.join()}`, {
           protocol,
-          port: one,
+          port,
         });
     return lines;
   };

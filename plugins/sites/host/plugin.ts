@@ -17,7 +17,6 @@ import { PluginError, type PluginKey } from '../../api.ts';
 import type {
   DesiredView,
   ItemFailure,
-  Plugin,
   PluginContext,
   ReconcileOutcome,
   RunningPlugin,
@@ -53,16 +52,6 @@ interface BalancerPorts {
 
 export const balancerKey: PluginKey<RunningBalancer> = balancerTopic;
 
-export function balancerPlugin(ports: BalancerPorts): Plugin {
-  return {
-    name: balancerKey,
-    start: async (context) => {
-      await mkdir(context.stateDir, { recursive: true, mode: 0o700 });
-      return new RunningBalancer(context, ports);
-    },
-  };
-}
-
 const watchMs = 2_000;
 /**
  * A shorter poll interval for right after a change, when health checks are still settling and a user may be waiting for
@@ -77,7 +66,7 @@ export class RunningBalancer implements RunningPlugin {
   readonly #control: Control;
   readonly #generations: Generations;
   readonly #process: BalancerProcess;
-  readonly #administrator: AdoptedHaproxy;
+  readonly #adopted: AdoptedHaproxy;
   readonly #installation: Installation;
   readonly #applier: ConfigApplier;
   readonly #streaks = new ErrorStreaks();
@@ -105,7 +94,7 @@ export class RunningBalancer implements RunningPlugin {
     const control = (this.#control = new Control(ports.runDir));
     const generations = (this.#generations = new Generations(stateDir));
     const process = (this.#process = new BalancerProcess({ stateDir, runDir: ports.runDir }));
-    this.#administrator = new AdoptedHaproxy(stateDir);
+    this.#adopted = new AdoptedHaproxy(stateDir);
     this.#installation = new Installation(context, {
       program: 'haproxy',
       purpose: 'serve sites',
@@ -157,7 +146,7 @@ export class RunningBalancer implements RunningPlugin {
    */
   async #stampOf({ adopted }: DesiredBalancer): Promise<string> {
     if (adopted === null) return `${programStamp('haproxy')}`;
-    return `${programStamp('haproxy')} ${await fileStamp(adopted)} ${await this.#administrator.filesStamp(adopted)}`;
+    return `${programStamp('haproxy')} ${await fileStamp(adopted)} ${await this.#adopted.filesStamp(adopted)}`;
   }
 
   /**
@@ -181,14 +170,14 @@ export class RunningBalancer implements RunningPlugin {
     const taken = await this.#taken(listenedPorts(balancer.sites), running, adopted);
     this.#pid = running?.pid;
     const certificates = this.#ports.certificates.stamp;
-    const wish = await this.#buildInput(balancer, program, new Set(taken.keys()));
+    const input = await this.#buildInput(balancer, program, new Set(taken.map(({ port }) => port)));
     const read = adopted === null ? { text: '' } : await readAdopted(adopted);
-    const config = 'text' in read ? read.text : (wish.lastGood ?? '');
+    const config = 'text' in read ? read.text : (input.lastGood ?? '');
     for (const directory of socketDirectories(config)) await mkdir(directory, { recursive: true });
     await this.#process.prepare(chrootedLogSocket(config));
-    const { draft, changes, waitMs } = await this.#applier.carry(running, wish, signal);
+    const { draft, changes, waitMs } = await this.#applier.carry(running, input, signal);
     const failures = [
-      ...[...taken].map(([port, by]) =>
+      ...taken.map(({ port, by }) =>
         failure(`port ${port}`, describePortConflict(port, by, hostName)),
       ),
       ...refusalFailures(draft, adopted),
@@ -201,10 +190,10 @@ export class RunningBalancer implements RunningPlugin {
       return { changes, failures, pending: ['haproxy reload pending'] };
     }
     this.#activeCertificates = draft.secure.certificates;
-    await this.#administrator.keepGood(draft.adopted);
+    await this.#adopted.keepGood(draft.adopted);
     const isFirst = changes.length > 0 || this.#fact.state !== 'running';
     const hasStoppedExisting =
-      adopted !== null && isFirst && (await this.#administrator.stopExisting(adopted));
+      adopted !== null && isFirst && (await this.#adopted.stopExisting(adopted));
     const now = changes.length === 0 ? running : await this.#control.running();
     if (now !== null && now.pid !== running?.pid) await this.#applier.follow(now, balancer);
     this.#pid = now?.pid;
@@ -217,7 +206,7 @@ export class RunningBalancer implements RunningPlugin {
       adopted: adopted ?? '',
       plan: balancer.plan,
       certificates,
-      taken: [...taken].map(([port, by]) => ({ port, by })).slice(0, balancerListMax),
+      taken: taken.slice(0, balancerListMax),
       leftOut: [...(adopted === null ? [] : [adopted]), ...balancer.sites.map(({ name }) => name)]
         .map((site) => ({ site, reason: draft.refusals.get(site) ?? '' }))
         .filter(({ reason }) => reason !== '')
@@ -242,11 +231,7 @@ export class RunningBalancer implements RunningPlugin {
     return { ...checks, failing };
   }
 
-  #taken(
-    wanted: readonly number[],
-    running: Running | null,
-    adopted: string | null,
-  ): Promise<ReadonlyMap<number, string>> {
+  #taken(wanted: readonly number[], running: Running | null, adopted: string | null) {
     const { ports } = parseFingerprint(running?.description ?? '');
     return takenPorts(wanted, { ports, runDir: this.#ports.runDir, adopted });
   }
@@ -261,17 +246,17 @@ export class RunningBalancer implements RunningPlugin {
     const hasIpv6 = (await readFile('/proc/net/if_inet6', 'utf8').catch(() => '')) !== '';
     return {
       balancer,
-      ground: { ...program, socket: this.#control.socket, hasIpv6, taken, caPem },
+      machine: { ...program, socket: this.#control.socket, hasIpv6, taken, caPem },
       program:
         balancer.adopted === null
           ? program.stamp
-          : `${program.stamp} ${await this.#administrator.filesStamp(balancer.adopted)}`,
+          : `${program.stamp} ${await this.#adopted.filesStamp(balancer.adopted)}`,
       held: {
         pem: (file, id) => certificates.held.get(id)?.pem ?? active.get(file) ?? null,
         thumbprint: certificates.account?.thumbprint ?? null,
         isHere,
       },
-      lastGood: balancer.adopted === null ? null : await this.#administrator.lastGood(),
+      lastGood: balancer.adopted === null ? null : await this.#adopted.lastGood(),
     };
   }
 
@@ -280,7 +265,7 @@ export class RunningBalancer implements RunningPlugin {
     if (this.#fact !== balancerOff) this.#publish(balancerOff);
     if (!existsSync(this.#generations.current) && !this.#process.isSetUp) return [];
     await this.#process.remove();
-    const isBack = await this.#administrator.giveBack();
+    const isBack = await this.#adopted.giveBack();
     for (const name of await readdir(stateDir))
       await rm(join(stateDir, name), { recursive: true, force: true });
     this.#activeCertificates = null;
@@ -324,7 +309,7 @@ export class RunningBalancer implements RunningPlugin {
       this.#applier.isSwapDue ||
       running?.pid !== this.#pid ||
       (await this.#stampOf(wanted)) !== this.#stamp ||
-      (await this.#taken(held, running, wanted.adopted)).size < held.length;
+      (await this.#taken(held, running, wanted.adopted)).length < held.length;
     if (isOther)
       return this.#context.requestReconcile("the load balancer's process, files or ports changed");
     await this.#process.limitLog();
@@ -351,10 +336,7 @@ export class RunningBalancer implements RunningPlugin {
   ): Promise<{ readonly isInstalled: boolean; readonly taken: BalancerFact['taken'] }> {
     const running = await this.#control.running();
     const taken = await this.#taken(ports, running, this.#wanted?.adopted ?? null);
-    return {
-      isInstalled: programStamp('haproxy') !== null,
-      taken: [...taken].map(([port, by]) => ({ port, by })),
-    };
+    return { isInstalled: programStamp('haproxy') !== null, taken };
   }
 
   tryOut(trial: Trial): Promise<BalancerTrial> {
