@@ -598,7 +598,7 @@ describe('service names on unusual hosts', () => {
     const { outcomes } = await callNames(h2, { action: 'reconcile', view });
     expect(outcomes[0]?.failures).toEqual([]);
     expect(await h2.mustExec('cat /tmp/hosts')).toContain('site.prod.internal');
-    expect(await h2.mustExec('ls /etc | grep -c trellis-new || true')).toBe('0\n');
+    expect(await h2.mustExec("ls /etc | grep -c '^hosts.*[.]tmp$' || true")).toBe('0\n');
     await callNames(h2, { action: 'purge', view });
     expect(await h2.mustExec('cat /tmp/hosts')).not.toContain('site.prod.internal');
   });

@@ -5,6 +5,7 @@
  * Start reading at `policy.ts` and `table-text.ts`. `reconciler.ts` loads the table, `trial.ts` and `witness.ts` prevent
  * lockouts, and `report.ts` builds the report for users.
  */
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { PluginError, type PluginKey } from '../../api.ts';
 import type {
@@ -17,7 +18,6 @@ import type {
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { describeActive, describePreview } from './describe.ts';
-import { readText } from '../../shared/atomic-file.ts';
 import { bootRulesName, firewallState, type State } from './files.ts';
 import { FirewallReconciler, type Parts } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
@@ -64,8 +64,7 @@ export function firewallPlugin(
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
-      const keptRules = await readText(join(context.stateDir, bootRulesName));
-      return new RunningFirewall(parts, keptRules !== null);
+      return new RunningFirewall(parts, existsSync(join(context.stateDir, bootRulesName)));
     },
   };
 }

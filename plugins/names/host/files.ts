@@ -1,19 +1,9 @@
 /** Reads and writes /etc/hosts, which Trellis shares with other programs. */
-import { randomBytes } from 'node:crypto';
 import { constants, existsSync } from 'node:fs';
-import {
-  chmod,
-  chown,
-  open,
-  readFile,
-  realpath,
-  rename,
-  rm,
-  stat,
-  writeFile,
-} from 'node:fs/promises';
+import { chown, open, readFile, realpath, stat } from 'node:fs/promises';
 import { selinuxDir } from '../../shared/selinux.ts';
 import { runTool } from '../../shared/tools.ts';
+import { writeDurably } from '../../shared/atomic-file.ts';
 
 /** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
 const sharedEncoding = 'latin1';
@@ -41,18 +31,13 @@ export async function replaceShared(path: string, text: string): Promise<void> {
   const old = await stat(real).catch(() => null);
   const mode = (old?.mode ?? 0o644) & 0o7777;
   const bytes = Buffer.from(text, sharedEncoding);
-  // Use a unique temporary name, because several daemons may share this machine and this file.
-  const temporary = `${real}.${randomBytes(4).toString('hex')}.trellis-new`;
   try {
-    await writeFile(temporary, bytes, { mode, flush: true });
-    // Set the mode explicitly, because the umask may have cleared bits.
-    await chmod(temporary, mode);
-    if (old) await chown(temporary, old.uid, old.gid);
-    if (existsSync(`${selinuxDir}/enforce`))
-      await runTool('chcon', ['--reference', real, temporary]);
-    await rename(temporary, real);
+    await writeDurably(real, bytes, mode, async (temporary) => {
+      if (old) await chown(temporary, old.uid, old.gid);
+      if (existsSync(`${selinuxDir}/enforce`))
+        await runTool('chcon', ['--reference', real, temporary]);
+    });
   } catch (error) {
-    await rm(temporary, { force: true });
     const code = (error as NodeJS.ErrnoException).code ?? '';
     if (old === null || !['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS'].includes(code)) throw error;
     await rewriteInPlace(real, bytes);

@@ -93,13 +93,12 @@ export class Forwarding {
       ...one,
       isLetOut: hasForeignRule(one.name, tables.filter.rules),
     }));
-    const served = new Set(state.now.fixed);
     const nameServers = await refreshNameServers(state.now.nameServers);
     const checked = await fixed.look(openPortsOf(routes), {
       hostName: view.hostName,
       advertise: view.advertise,
       bridges,
-      served,
+      served: new Set(state.now.fixed),
       engineTarget: (key) => engineTarget(key, tables),
     });
     const isOpen = new Set(checked.open.map(({ key }) => key));
@@ -127,13 +126,12 @@ export class Forwarding {
     };
     await this.#keepRestore(inputs);
     const rules = renderRules(inputs);
-    const last = state.now.rules;
+    const { rules: last, hasEngineRules: hadEngineRules } = state.now;
     const { applied, hasChanged } = await applyRules(iptables, rules, { last, tables }, signal);
     // Enable `route_localnet` only after the rules are in place that keep containers from reaching the host's
     // loopback-only listeners.
     for (const name of loopbackBridges(inputs)) await enableRouteLocalnet(name);
     await fixed.hold(checked.open, view.advertise);
-    const hadEngineRules = state.now.hasEngineRules;
     const isMissing = hadEngineRules && !hasEngineRules(tables);
     const isEngineFlushed = isMissing && !(await hasOwnTables(signal));
     await state.save({

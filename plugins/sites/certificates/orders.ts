@@ -3,7 +3,7 @@
  * copy the result. It holds a lease while ordering, so that the two sides of a partition do not both order. Without a
  * quorum nothing is ordered, which is tolerable because renewal starts weeks before expiry.
  */
-import { balancerTopic, type BalancerFact } from '../schema/balancer-fact.ts';
+import { balancerTopic } from '../schema/balancer-fact.ts';
 import { attemptsMax, type OrderAttempt } from '../schema/certificates-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { certificateName, isOrdered } from '../schema/certificate-id.ts';
@@ -144,7 +144,7 @@ export class Orders {
   }
 
   #shouldOrder(status: CertificateStatus): boolean {
-    const { clock, self } = this.#parts;
+    const { node, clock, self } = this.#parts;
     const nowMs = clock.wallMs();
     if (nowMs < Math.max(orderDueMs(status, this.#settings), this.#ownNextMs(status))) {
       this.#dueSinceMs.delete(status.id);
@@ -157,7 +157,9 @@ export class Orders {
       clock.monotonicMs() - sinceMs - balancers.findIndex(({ id }) => id === self) * rankStepMs;
     if (waitedMs < 0) return false;
     if (!this.#ensureAccount(waitedMs < readyMsMax)) return false;
-    const isInstalling = balancers.some((host) => this.#balancerFact(host)?.state === 'installing');
+    const isInstalling = balancers.some(
+      (host) => node.fact(balancerTopic, host.node)?.value.state === 'installing',
+    );
     return (
       balancers.every((host) => this.#isReady(host)) || (waitedMs >= readyMsMax && !isInstalling)
     );
@@ -196,14 +198,10 @@ export class Orders {
     return (need?.hosts ?? []).flatMap((id) => hosts.find((host) => host.id === id) ?? []);
   }
 
-  #balancerFact(host: HostView): BalancerFact | undefined {
-    return this.#parts.node.fact(balancerTopic, host.node)?.value;
-  }
-
   /** Whether a load balancer has loaded the current sites and the ACME account, so that it can answer HTTP challenges. */
   #isReady(host: HostView): boolean {
     const { node, store } = this.#parts;
-    const balancer = this.#balancerFact(host);
+    const balancer = node.fact(balancerTopic, host.node)?.value;
     const { stamp, account } = reportsOf(node).find((one) => one.host.id === host.id)?.fact ?? {};
     return (
       balancer?.plan === node.committedPlan()?.pointerHash &&

@@ -50,10 +50,8 @@ export async function tryOut(stateDir: string, trial: Trial): Promise<BalancerTr
   const refusals = (errors?.split('\n') ?? []).slice(0, refusalsMax).map((message) => {
     const blamed = blamedSite(message, config, sites);
     if (blamed !== null) return { site: blamed.site.name, reason: blamed.reason };
-    return {
-      site: null,
-      reason: withOriginalLineNumbers(message, config, text ?? '').slice(0, 300),
-    };
+    const reason = withOriginalLineNumbers(message, config, text ?? '').slice(0, 300);
+    return { site: null, reason };
   });
   return { ...outcome, refusals };
 }

@@ -24,7 +24,7 @@ import { until } from '../../../daemon/operations/until.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
 import { namesInDns } from './dns-records.ts';
-import { newService, serviceNameFor, type NewService, usage } from './new-service.ts';
+import { newService, serviceNameFor, usage } from './new-service.ts';
 import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStatuses, siteName } from './site-rows.ts';
@@ -103,17 +103,7 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
  * Generates the file to apply. `was` describes the current site, so that only the fields given in the command are
  * written.
  */
-async function generateFile(
-  context: OperationContext,
-  name: string,
-  given: Given,
-): Promise<{
-  text: string;
-  was: string;
-  service: string;
-  made: NewService | null;
-  notes: readonly string[];
-}> {
+async function generateFile(context: OperationContext, name: string, given: Given) {
   const view = nodeOf(context).envView();
   const present = view.sites.get(name);
   const { image } = given;

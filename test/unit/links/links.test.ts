@@ -23,6 +23,7 @@ import { serveOperations } from '../../../plugins/links/serve.ts';
 import { pullBlobs, pullFeed } from '../../../plugins/links/service.ts';
 import { certificateFor, startWorld } from '../api/world.ts';
 import { newCluster, type TestCluster } from '../trust/cluster.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 let production: TestCluster;
 let development: TestCluster;
@@ -50,6 +51,7 @@ function hostOf({ founding, roster, session }: TestCluster) {
     caller: { via: 'socket', session },
     may: () => true,
     clock: systemClock,
+    timers: new Timers(systemClock),
     signal: new AbortController().signal,
     progress: () => {},
     blobs: new BlobTransfer({
