@@ -29,6 +29,7 @@ import type { Clock, Log } from '../../ports.ts';
 import type { AuditEntry, AuditHead, AuditLine } from './audit-line.ts';
 import { isUnauthenticated, UnauthenticatedLog } from './unauthenticated-log.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { readBytes } from '../../store/durable.ts';
 
 const fileBytesMax = 4 << 20;
 const filesMax = 8;
@@ -188,7 +189,7 @@ export class AuditLog {
 
 function readTail(path: string): { head: AuditHead | null; goodBytes: number } {
   if (!existsSync(path)) return { head: null, goodBytes: 0 };
-  const bytes = readFileSync(path);
+  const bytes = readBytes(path);
   let end = bytes.lastIndexOf(10) + 1;
   while (end > 0) {
     const start = bytes.lastIndexOf(10, end - 2) + 1;
