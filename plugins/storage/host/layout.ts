@@ -36,6 +36,7 @@ import {
 } from './state.ts';
 import { existsSync } from 'node:fs';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { reasonOf } from '../../shared/reason.ts';
 
 /**
  * The information needed to decide whether it is an error that a primary's directory is missing, and to word that
@@ -496,7 +497,9 @@ export class Layout {
 
   /** Reads the state, or returns null if the file exists but cannot be parsed. */
   async #load(): Promise<StorageState | null> {
-    const text = await orNull(readFile(this.#stateFile, 'utf8'));
+    const text = await orNull(readFile(this.#stateFile, 'utf8')).catch((error: unknown) => {
+      throw new Error(`cannot read ${this.#stateFile}: ${reasonOf(error)}`, { cause: error });
+    });
     return text === null ? freshState(this.#id) : parseState(text);
   }
 

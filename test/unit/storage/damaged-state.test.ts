@@ -52,7 +52,7 @@ describe.each([
   test('a storage is not opened, counts as a possible replica, and keeps its snapshots', async () => {
     const path = join(dir, 'db');
     damage('.db.trellis/state.json');
-    await expect(new Layout(path, 'a').open()).rejects.toThrow();
+    await expect(new Layout(path, 'a').open()).rejects.toThrow('.db.trellis/state.json');
     const { replicas } = await findLeftovers([{ path, id: 'a', sinceMs: 0 }]);
     expect(replicas).toEqual([{ storage: 'a', path, atMs: 0 }]);
     const snapshot = join(dir, 'subvolumes/snapshots/last');
