@@ -19,17 +19,17 @@ export interface BaseParts {
   readonly context: PluginContext;
   readonly config: DockerConfig;
   readonly network: Network;
-  readonly formerLife: PreviousIdentity;
+  readonly previousIdentity: PreviousIdentity;
   readonly images: Images;
   readonly hosts: HostsFiles;
-  readonly surroundings: ContainerResources;
+  readonly resources: ContainerResources;
   readonly volumes: Volumes;
-  readonly turns: StartOrder;
+  readonly startOrder: StartOrder;
   readonly gates: Gates;
-  readonly lastEnds: LastExits;
-  readonly past: RunHistory;
+  readonly lastExits: LastExits;
+  readonly history: RunHistory;
   readonly forwarding: () => PortForwarding | null;
-  readonly tries: TrialRecords;
+  readonly trials: TrialRecords;
   /** Called when the status of an instance may have changed. */
   readonly onChange: () => void;
   /** Returns the most recently observed state of the containers. */

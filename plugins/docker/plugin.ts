@@ -140,25 +140,25 @@ async function start(
     engineState: () => engine.state,
     logFiles: () => logFilesOf(engine, observer),
     removePreviousMembership: async () => {
-      await parts.formerLife.end();
-      return parts.formerLife.ended;
+      await parts.previousIdentity.end();
+      return parts.previousIdentity.ended;
     },
-    formerHosts: () => parts.formerLife.hosts,
+    formerHosts: () => parts.previousIdentity.hosts,
     addresses: () => parts.network.addresses,
-    sharedBridges: () => parts.surroundings.networks.bridges,
+    sharedBridges: () => parts.resources.networks.bridges,
     exclusive: parts.containers.exclusive.control({
       view: () => view,
       seen: (instance) => observer.containerOf(instance),
-      missingSecrets: (instance) => parts.surroundings.given.missingSecrets(instance),
-      faultOf: (instance) => parts.containers.situations.faultOf(instance),
-      failingMs: (instance) => parts.containers.situations.failingMs(instance),
+      missingSecrets: (instance) => parts.resources.files.missingSecrets(instance),
+      faultOf: (instance) => parts.containers.tracker.faultOf(instance),
+      failingMs: (instance) => parts.containers.tracker.failingMs(instance),
       onGates: () => observer.gatesChanged(),
     }),
     reconcile: async (desired, signal) => {
       view = desired;
       parts.gates.setView(desired);
       observer.setView(desired);
-      parts.surroundings.follow(desired);
+      parts.resources.follow(desired);
       prefetchImages(parts, desired);
       return await parts.containers.reconcile(desired, signal);
     },
@@ -193,8 +193,8 @@ async function open(
   const gates = new Gates();
   const onChange = (): void => observer.changed();
   const isClosed = (id: string): boolean => gates.mayBeFrozen(observer.labelsOf(id) ?? {});
-  const lastEnds = new LastExits({
-    lastWords: (id) => lastOutput(engine, id),
+  const lastExits = new LastExits({
+    lastOutput: (id) => lastOutput(engine, id),
     wallMs: () => context.clock.wallMs(),
     onChange,
     own: new IntendedStops(context),
@@ -203,20 +203,20 @@ async function open(
     ...stores,
     network,
     gates,
-    lastEnds,
+    lastExits,
     onChange,
     seen: () => observer,
-    surroundings: new ContainerResources({ ...stores, ownNetwork: network.name, labels }),
-    formerLife: new PreviousIdentity(base),
-    tries: new TrialRecords(context),
-    turns: new StartOrder({
+    resources: new ContainerResources({ ...stores, ownNetwork: network.name, labels }),
+    previousIdentity: new PreviousIdentity(base),
+    trials: new TrialRecords(context),
+    startOrder: new StartOrder({
       context,
       factOf: (name) => observer.fact().instances.find((fact) => fact.instance === name) ?? null,
     }),
-    past: new RunHistory({
+    history: new RunHistory({
       dir: join(stateDir, 'past'),
       context,
-      howOf: (id, exitCode) => lastEnds.howOf(id, exitCode),
+      howOf: (id, exitCode) => lastExits.howOf(id, exitCode),
       read: (id, options) => outputLines(linesOf(engine, id, options, isClosed(id))),
     }),
   };
@@ -292,16 +292,16 @@ async function collectGarbage(parts: Parts): Promise<void> {
         replacement?.nextImage?.clusterImage?.manifest === manifest,
     );
   const removed = images.pulls.isBusy ? [] : await images.local.collect({ isWanted, imageIds });
-  await parts.surroundings.networks.keepOnly(desired());
-  await parts.surroundings.carried.keepOnly(desired(), paths);
-  await parts.surroundings.networkVolumes.keepOnly(desired());
+  await parts.resources.networks.keepOnly(desired());
+  await parts.resources.deployed.keepOnly(desired(), paths);
+  await parts.resources.networkVolumes.keepOnly(desired());
   if (removed.length > 0) parts.context.log.info('docker.images-removed', { removed });
   const isHere = (instance: string): boolean =>
     desired().some((one) => one.instance === instance) ||
     view()?.keep.includes(instance) === true ||
     observer.instances().includes(instance);
   await parts.hosts.keepOnly((place) => isHere(instanceOf(place)));
-  await parts.past.keepOnly(isHere);
+  await parts.history.keepOnly(isHere);
 }
 
 /**
@@ -314,14 +314,14 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   if ((await engine.ping()) !== 'ok') throw unreachable(engine.endpoint, engine.reason);
   await parts.containers.purge(signal);
   await removeLeftoverHelpers(engine, self, { isLeaving: true });
-  await parts.surroundings.networks.keepOnly([]);
-  await parts.surroundings.networkVolumes.keepOnly([]);
+  await parts.resources.networks.keepOnly([]);
+  await parts.resources.networkVolumes.keepOnly([]);
   await parts.network.remove();
   await parts.images.local.purge();
-  await parts.lastEnds.intended.forget();
-  await parts.turns.written();
-  await parts.tries.written();
-  await parts.past.forget();
+  await parts.lastExits.intended.forget();
+  await parts.startOrder.written();
+  await parts.trials.written();
+  await parts.history.forget();
   const files = [
     'volumes.json',
     'volume-beginnings.json',
@@ -352,7 +352,7 @@ async function* linesOf(
 }
 
 function runtimeOf(parts: Parts): ContainerRuntime {
-  const { engine, context, images, observer, volumes, past, isClosed } = parts;
+  const { engine, context, images, observer, volumes, history, isClosed } = parts;
   return {
     logs: (containerId, options) => {
       const output = logs(engine, containerId, options, isClosed(containerId));
@@ -374,10 +374,10 @@ function runtimeOf(parts: Parts): ContainerRuntime {
           if (!(error instanceof PluginError) || error.code !== 'NOT_FOUND') throw error;
         }
       };
-      const former = () => maskLines(past.lines(instance), engine.masker());
+      const former = () => maskLines(history.lines(instance), engine.masker());
       return newestLines({ read, former }, span);
     },
-    runs: (instance) => past.runs(instance),
+    runs: (instance) => history.runs(instance),
     startedAt: async (containerId) =>
       isClosed(containerId) ? null : await startedAt(engine, containerId),
     exec: async (containerId, options) => {

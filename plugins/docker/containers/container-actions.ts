@@ -48,7 +48,7 @@ export class ContainerActions {
   }
 
   async #change(action: Changing, view: DesiredView): Promise<string> {
-    const { replacement, drift, exclusive, situations, lifecycle } = this.#parts;
+    const { replacement, drift, exclusive, tracker, lifecycle } = this.#parts;
     const { instance } = action.wanted;
     const name = instance.containerName;
     switch (action.kind) {
@@ -70,7 +70,7 @@ export class ContainerActions {
         const restored = await (state === 'running'
           ? repair()
           : exclusive.beforeStart(instance, repair));
-        situations.settle(instance.instance, null);
+        tracker.settle(instance.instance, null);
         // Reconcile again, because the repaired container may now be ready to start.
         exclusive.scheduleRecheck();
         return `repaired ${name} (${restored.join(', ')})`;
@@ -102,7 +102,7 @@ export class ContainerActions {
       await this.#create(instance, view, { old });
       return `recreated ${containerName} (the engine could not restart the container after it was killed)`;
     }
-    this.#parts.situations.settle(instance.instance, null);
+    this.#parts.tracker.settle(instance.instance, null);
     return `started ${containerName}`;
   }
 
@@ -115,42 +115,42 @@ export class ContainerActions {
     view: DesiredView,
     target: { old: Observed | null; place?: string },
   ): Promise<void> {
-    const { situations, places, inPlace, turns, exclusive } = this.#parts;
+    const { tracker, addressKeys, inPlace, startOrder, exclusive } = this.#parts;
     const name = instance.instance;
-    const { old, place = places.of(name) } = target;
+    const { old, place = addressKeys.of(name) } = target;
     // During a retry, keep reporting the previous failure until the retry makes progress. Otherwise the instance would
     // briefly appear to be fine on every attempt.
-    const problem = problemOf(situations.of(name)?.reason);
-    const isRetry = situations.isTriedAgain(instance);
-    if (!isRetry) situations.settle(name, { state: 'pulling' });
+    const problem = problemOf(tracker.of(name)?.reason);
+    const isRetry = tracker.isTriedAgain(instance);
+    if (!isRetry) tracker.settle(name, { state: 'pulling' });
     // Fetch the files and the image first, so that the old container keeps running until its replacement can be
     // created.
     assertSecretValues(instance, this.#parts.context.secrets);
-    await this.#parts.surroundings.given.fetch(instance);
+    await this.#parts.resources.files.fetch(instance);
     const imageId = await this.#parts.images.pulls.resolve(
       instance,
       () => {
         // On a full disk, the retry downloads everything again and fails the same way.
-        if (isRetry && problem !== 'disk-full') situations.settle(name, { state: 'pulling' });
+        if (isRetry && problem !== 'disk-full') tracker.settle(name, { state: 'pulling' });
       },
       (progress) => {
-        if (situations.of(name)?.state === 'pulling')
-          situations.settle(name, { state: 'pulling', progress });
+        if (tracker.of(name)?.state === 'pulling')
+          tracker.settle(name, { state: 'pulling', progress });
       },
     );
-    if (situations.faultOf(name) === null) situations.settle(name, { state: 'waiting' });
-    const isBeside = place !== places.of(name);
+    if (tracker.faultOf(name) === null) tracker.settle(name, { state: 'waiting' });
+    const isBeside = place !== addressKeys.of(name);
     await this.#parts.before.run(instance, old !== null || isBeside, async () => {
-      const free = old === null ? place : (places.free(name) ?? place);
+      const free = old === null ? place : (addressKeys.free(name) ?? place);
       return (await this.#describe(instance, view, { imageId, place: free })).options;
     });
     if (old !== null && !(await inPlace.removeOld(instance, old, view))) return;
     if (old === null && !isBeside) await inPlace.fillGap(instance);
     const { options, isAhead } = await this.#describe(instance, view, { imageId, place });
-    const waits = turns.waitsFor(instance, null, view);
+    const waits = startOrder.waitsFor(instance, null, view);
     // Create the container now, but start it only when its dependencies are ready. A job that has already finished on
     // another host is not started.
-    const isDue = waits === null && !isAhead && turns.endOf(instance, view) === null;
+    const isDue = waits === null && !isAhead && startOrder.endOf(instance, view) === null;
     const due = isDue ? instance : { ...instance, isEnabled: false };
     if (instance.exclusive === undefined) await this.#parts.lifecycle.create(due, options);
     else await exclusive.create(due, options);
@@ -158,8 +158,8 @@ export class ContainerActions {
     // Reconcile again so that the new container is monitored as soon as the engine lists it.
     if (old === null ? inPlace.isStarting(name) : instance.replacement !== undefined)
       exclusive.scheduleRecheck();
-    if (waits === null) situations.settle(name, null);
-    else situations.wait(name, waits);
+    if (waits === null) tracker.settle(name, null);
+    else tracker.wait(name, waits);
   }
 
   /**
@@ -171,11 +171,11 @@ export class ContainerActions {
     view: DesiredView,
     { imageId, place }: { readonly imageId: string; readonly place: string },
   ): Promise<{ readonly options: ContainerCreateOptions; readonly isAhead: boolean }> {
-    const { engine, network, hosts, places, surroundings, volumes } = this.#parts;
+    const { engine, network, hosts, addressKeys, resources, volumes } = this.#parts;
     const address = network.addressOf(place);
     if (address === null) throw new Error(`${instance.instance} has no address`);
     const owner = namesOwner(instance, view);
-    const hostsFile = hosts.pathOf(owner === instance.instance ? place : places.of(owner));
+    const hostsFile = hosts.pathOf(owner === instance.instance ? place : addressKeys.of(owner));
     const containers =
       joinedServices(instance.settings).length === 0 ? [] : await listContainers(engine);
     const joined = joinedIds(instance, view, listedId(containers));
@@ -186,15 +186,15 @@ export class ContainerActions {
     const isAhead = containers.some(
       ({ id, state }) => state !== 'running' && [...joined.values()].includes(id),
     );
-    const complete = await surroundings.complete(instance, imageId);
+    const complete = await resources.complete(instance, imageId);
     const made = createOptions(complete, {
       view,
       network: network.name,
       address,
-      shared: await surroundings.networks.atCreation(instance),
+      shared: await resources.networks.atCreation(instance),
       joined,
       hostsFile,
-      networkVolumes: await surroundings.networkVolumes.mounts(instance),
+      networkVolumes: await resources.networkVolumes.mounts(instance),
       ...(place === instance.instance ? {} : { key: place }),
       imageId,
       cgroupParent:

@@ -9,7 +9,7 @@ import { unpublished } from '../network/published.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
 import { nameOf } from '../engine/calls.ts';
 
-type Parts = Pick<ReconcilerParts, 'context' | 'network' | 'hosts' | 'situations'>;
+type Parts = Pick<ReconcilerParts, 'context' | 'network' | 'hosts' | 'tracker'>;
 
 export class ContainerFailures {
   readonly #parts: Parts;
@@ -50,7 +50,7 @@ export class ContainerFailures {
   }
 
   toFailure(item: string, error: unknown): ItemFailure {
-    const { network, hosts, context, situations } = this.#parts;
+    const { network, hosts, context, tracker } = this.#parts;
     network.doubt();
     hosts.doubt();
     const reason = reasonOf(error);
@@ -60,7 +60,7 @@ export class ContainerFailures {
     const said = typeof details['said'] === 'string' ? { said: details['said'] } : {};
     context.log.debug('docker.item-failed', { item, failure: code, reason: message, ...said });
     if (item !== 'engine')
-      situations.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
+      tracker.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
     return { item, code, message, details, isTransient: !permanentCodes.has(code) };
   }
 }

@@ -33,8 +33,8 @@ interface Parts extends EngineParts {
 
 export class ContainerResources {
   readonly networks: SharedNetworks;
-  readonly carried: DeployedFiles;
-  readonly given: MountedFiles;
+  readonly deployed: DeployedFiles;
+  readonly files: MountedFiles;
   readonly networkVolumes: NetworkVolumes;
   readonly #parts: Parts;
   readonly #storage: StorageParts;
@@ -49,11 +49,11 @@ export class ContainerResources {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.networks = new SharedNetworks(parts);
-    this.carried = new DeployedFiles(parts.context);
-    this.given = new MountedFiles(parts.context);
-    this.networkVolumes = new NetworkVolumes({ ...parts, carried: this.carried });
-    this.#storage = new StorageParts({ ...parts, carried: this.carried });
-    this.#sources = [this.carried, this.#storage, this.given];
+    this.deployed = new DeployedFiles(parts.context);
+    this.files = new MountedFiles(parts.context);
+    this.networkVolumes = new NetworkVolumes({ ...parts, deployed: this.deployed });
+    this.#storage = new StorageParts({ ...parts, deployed: this.deployed });
+    this.#sources = [this.deployed, this.#storage, this.files];
   }
 
   /** Applies the desired state. Call this before any container is created or started. */

@@ -59,8 +59,8 @@ export class Containers {
   readonly #tasks: Tasks;
   readonly #lifecycle: Lifecycle;
   readonly #actions: ContainerActions;
-  readonly #faults: ContainerFailures;
-  readonly situations: ProgressTracker;
+  readonly #failures: ContainerFailures;
+  readonly tracker: ProgressTracker;
   /** Containers that the last reconcile left unchanged for now, for example because the daemon had just started. */
   #postponed: readonly string[] = [];
   /** The most recent reconcile, which may still be running after it was aborted. */
@@ -68,9 +68,9 @@ export class Containers {
   readonly exclusive: Exclusive;
   readonly joined: SharedNamespaces;
   readonly drift: Drift;
-  readonly places: AddressKeys;
+  readonly addressKeys: AddressKeys;
   readonly inPlace: InPlaceReplacement;
-  readonly arrivals: IncomingInstances;
+  readonly incoming: IncomingInstances;
   readonly departures: Departures;
   readonly #replacement: Replacement;
   readonly #drains: Drains;
@@ -79,22 +79,22 @@ export class Containers {
   constructor(parts: BaseParts) {
     const { context } = parts;
     this.#parts = parts;
-    this.situations = new ProgressTracker(context.clock, parts.onChange);
+    this.tracker = new ProgressTracker(context.clock, parts.onChange);
     this.#lifecycle = new Lifecycle(parts);
-    this.places = new AddressKeys(context.self);
+    this.addressKeys = new AddressKeys(context.self);
     this.#tasks = new Tasks({
-      toFailure: (item, error) => this.#faults.toFailure(item, error),
+      toFailure: (item, error) => this.#failures.toFailure(item, error),
       onLateEnd: (item) =>
         context.requestReconcile(`a background container operation on ${item} finished`),
     });
     const shared: ReconcilerParts = {
       ...parts,
-      places: this.places,
-      situations: this.situations,
+      addressKeys: this.addressKeys,
+      tracker: this.tracker,
       lifecycle: this.#lifecycle,
       traffic: new Traffic(parts),
     };
-    this.#faults = new ContainerFailures(shared);
+    this.#failures = new ContainerFailures(shared);
     this.joined = new SharedNamespaces(context);
     this.drift = new Drift(shared);
     this.exclusive = new Exclusive({
@@ -106,7 +106,7 @@ export class Containers {
     this.#replacement = new Replacement(shared);
     this.#drains = new Drains(shared);
     this.#reloads = new Reloads(shared);
-    this.arrivals = new IncomingInstances(shared);
+    this.incoming = new IncomingInstances(shared);
     this.departures = new Departures(shared);
     this.#actions = new ContainerActions({
       ...shared,
@@ -130,9 +130,9 @@ export class Containers {
 
   async reconcile(view: DesiredView, signal: AbortSignal): Promise<ReconcileOutcome> {
     const batch = newBatch();
-    this.situations.follow(view.instances);
-    this.#parts.tries.follow(view.instances);
-    this.arrivals.follow(view.instances);
+    this.tracker.follow(view.instances);
+    this.#parts.trials.follow(view.instances);
+    this.incoming.follow(view.instances);
     this.#postponed = [];
     this.#lifecycle.hostName = view.hostName;
     this.#parts.network.advertise = view.advertise;
@@ -141,7 +141,7 @@ export class Containers {
       this.#last = work.catch(() => undefined);
       await orAbort(work, signal);
     } catch (error) {
-      if (!signal.aborted) batch.failures.push(this.#faults.toFailure('engine', error));
+      if (!signal.aborted) batch.failures.push(this.#failures.toFailure('engine', error));
     }
     this.#tasks.close(batch);
     const pending = [...this.#tasks.busy(), ...this.#postponed, ...this.#reloads.pending()];
@@ -166,7 +166,7 @@ export class Containers {
       ours.map((container) => this.#lifecycle.remove(container, null, signal)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
-    await this.#parts.surroundings.given.purge();
+    await this.#parts.resources.files.purge();
   }
 
   /**
@@ -192,25 +192,25 @@ export class Containers {
   }
 
   async #work(view: DesiredView, batch: Batch, signal: AbortSignal): Promise<void> {
-    const { engine, network, formerLife, context } = this.#parts;
+    const { engine, network, previousIdentity, context } = this.#parts;
     if (engine.state !== 'ok' && (await engine.ping()) !== 'ok') {
       // A missing engine is not an error on a host that has nothing to run.
       if (view.instances.length === 0 && !network.hasBeenUsed) return;
       throw unreachable(engine.endpoint, engine.reason);
     }
-    await formerLife.end();
-    formerLife.report(batch);
+    await previousIdentity.end();
+    previousIdentity.report(batch);
     if (await network.ensure()) batch.changes.push(`network ${network.name} created`);
     if (view.instances.some(({ settings }) => settings?.networks !== undefined))
-      await this.#parts.surroundings.networks.learnBridges();
+      await this.#parts.resources.networks.learnBridges();
     const busy = new Set([...this.#tasks.busy(), ...this.departures.ending()]);
     const containers = await listContainers(engine);
     await this.#parts.volumes.adopt(containers);
-    this.places.follow(containers);
-    this.#parts.surroundings.networks.learnAddresses(containers, view);
+    this.addressKeys.follow(containers);
+    this.#parts.resources.networks.learnAddresses(containers, view);
     const keys = [
-      ...view.instances.flatMap((instance) => this.places.all(instance)),
-      ...view.keep.map((instance) => this.places.of(instance)),
+      ...view.instances.flatMap((instance) => this.addressKeys.all(instance)),
+      ...view.keep.map((instance) => this.addressKeys.of(instance)),
     ];
     await network.allocate(keys, claimsOf(containers, context.self));
     signal.throwIfAborted();
@@ -218,7 +218,7 @@ export class Containers {
     // Record the new configuration only for idle containers. A task in progress still works with the configuration that
     // it started with.
     for (const { instance, containerName, spec } of view.instances)
-      if (!this.#tasks.isBusy(containerName)) this.situations.take(instance, spec);
+      if (!this.#tasks.isBusy(containerName)) this.tracker.take(instance, spec);
     const isBusy = (name: string): boolean => busy.has(name) || this.#tasks.isBusy(name);
     const pass = { view, containers, batch, isBusy };
     const work = this.#startTasks(pass, hosts).then(() => this.#finishHosts(hosts, batch));
@@ -238,8 +238,10 @@ export class Containers {
     const write = async (instance: string): Promise<void> => {
       const of = described.get(instance);
       const { gateway } = this.#parts.network;
-      const peers = await this.#parts.surroundings.networks.peerAddresses(of, view);
-      for (const place of of === undefined ? [this.places.of(instance)] : this.places.all(of)) {
+      const peers = await this.#parts.resources.networks.peerAddresses(of, view);
+      for (const place of of === undefined
+        ? [this.addressKeys.of(instance)]
+        : this.addressKeys.all(of)) {
         const address = this.#parts.network.addressOf(place);
         if (address !== null)
           await this.#parts.hosts.keep(view, place, { of, address, gateway, hasRules, peers });
@@ -262,7 +264,7 @@ export class Containers {
         await written;
       } catch (error) {
         if (!batch.failures.some(({ item }) => item === instance))
-          batch.failures.push(this.#faults.toFailure(instance, error));
+          batch.failures.push(this.#failures.toFailure(instance, error));
       }
     }
   }
@@ -290,7 +292,7 @@ export class Containers {
     const due = this.exclusive.dueNow(
       actions.filter((one) => !this.#mustWaitForSecrets(one)),
       ({ instance, containerName }, reason) => {
-        this.situations.wait(instance, { code: 'lease', text: reason });
+        this.tracker.wait(instance, { code: 'lease', text: reason });
         this.#postponed = [...this.#postponed, containerName];
       },
     );
@@ -300,14 +302,14 @@ export class Containers {
       ...foreign.map((obstacle) => obstacle.wanted),
       ...strays.flatMap(({ inPlaceOf }) => inPlaceOf ?? []),
     ].map(({ instance }) => instance.instance);
-    this.situations.keepOnly(new Set([...concerned, ...givenUp.map(({ item }) => item)]));
+    this.tracker.keepOnly(new Set([...concerned, ...givenUp.map(({ item }) => item)]));
     for (const failure of givenUp)
-      this.situations.settle(failure.item, { state: 'failed', reason: failureReason(failure) });
+      this.tracker.settle(failure.item, { state: 'failed', reason: failureReason(failure) });
     for (const { instance } of waiting) this.#reportWaiting(instance);
-    for (const obstacle of foreign) this.#faults.reportForeign(obstacle, batch);
-    this.#faults.reportStrays(strays, batch);
+    for (const obstacle of foreign) this.#failures.reportForeign(obstacle, batch);
+    this.#failures.reportStrays(strays, batch);
     batch.failures.push(...unpublishedPorts(wanted, containers));
-    batch.failures.push(...this.#parts.turns.failures(view));
+    batch.failures.push(...this.#parts.startOrder.failures(view));
     batch.failures.push(...this.drift.failures(view.instances, containers));
     return due;
   }
@@ -340,7 +342,7 @@ export class Containers {
         await Promise.all(isFreeing ? [] : order.prerequisitesOf(action.wanted.instance));
         if (!isFreeing) await hosts.get(item);
         if (action.kind === 'create')
-          this.arrivals.expect(action.wanted.instance, this.#addressOf(item));
+          this.incoming.expect(action.wanted.instance, this.#addressOf(item));
         return await this.#actions.apply(action, view);
       };
       const work = this.#tasks.start({ container: name, item, run }, batch);
@@ -365,13 +367,13 @@ export class Containers {
   /** Reports why a container with an outdated configuration is still running. */
   #reportWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
-    const isRefused = this.#parts.tries.isRefused(instance);
-    const refusal = isRefused ? this.#parts.tries.refusalOf(instance.instance) : null;
+    const isRefused = this.#parts.trials.isRefused(instance);
+    const refusal = isRefused ? this.#parts.trials.refusalOf(instance.instance) : null;
     const reason =
       refusal === null
         ? 'is waiting for its rollout step'
         : `the new container did not become ready: ${refusal.reason}`;
-    this.situations.wait(instance.instance, { code: 'rollout', text: reason });
+    this.tracker.wait(instance.instance, { code: 'rollout', text: reason });
   }
 
   #wanted(pass: Pass): Wanted[] {
@@ -380,12 +382,12 @@ export class Containers {
     const drifted = this.drift.find(view.instances, containers, isBusy);
     return view.instances.map((instance): Wanted => {
       const shared = joined.get(instance.instance);
-      const hasRefused = this.#parts.tries.refusalOf(instance.instance) !== null;
+      const hasRefused = this.#parts.trials.refusalOf(instance.instance) !== null;
       const isOwn = ({ names }: Observed): boolean => names.includes(instance.containerName);
       const isBroken =
         hasRefused &&
-        containers.some((one) => isOwn(one) && this.#parts.tries.isOfRefused(one.labels));
-      const isRefused = hasRefused && this.#parts.tries.isRefused(instance);
+        containers.some((one) => isOwn(one) && this.#parts.trials.isOfRefused(one.labels));
+      const isRefused = hasRefused && this.#parts.trials.isRefused(instance);
       const gate = {
         ...this.#gateOf(instance, pass),
         ...(isRefused ? { isRefused } : {}),
@@ -408,7 +410,7 @@ export class Containers {
     view: DesiredView,
   ): boolean {
     if (!isActive(container) || !instance.isEnabled) return false;
-    const waits = this.#parts.turns.waitsFor(instance, null, view);
+    const waits = this.#parts.startOrder.waitsFor(instance, null, view);
     if (waits === null) return false;
     this.#waitFor(instance, waits);
     return true;
@@ -431,9 +433,9 @@ export class Containers {
     if (action.kind === 'remove' || ['stop', 'unpause', 'repair'].includes(action.kind))
       return false;
     const { instance } = action.wanted;
-    const missing = this.#parts.surroundings.given.missingSecrets(instance);
+    const missing = this.#parts.resources.files.missingSecrets(instance);
     if (missing.length > 0)
-      this.situations.wait(instance.instance, {
+      this.tracker.wait(instance.instance, {
         code: 'secret',
         text: `is waiting for secrets: ${missing.join(', ')}`,
       });
@@ -442,7 +444,7 @@ export class Containers {
 
   #waitFor({ instance }: DesiredInstance, reason: Reason<'dependency'>): void {
     this.exclusive.scheduleRecheck();
-    this.situations.wait(instance, reason);
+    this.tracker.wait(instance, reason);
   }
 
   /**
@@ -455,8 +457,8 @@ export class Containers {
     const name = instance.containerName;
     const container = containers.find(({ names }) => names.includes(name)) ?? null;
     if (instance.exclusive === undefined) {
-      const isOver = this.#parts.turns.isOverHere(instance, container, view);
-      const isWaiting = this.#parts.turns.waitsFor(instance, container, view) !== null;
+      const isOver = this.#parts.startOrder.isOverHere(instance, container, view);
+      const isWaiting = this.#parts.startOrder.waitsFor(instance, container, view) !== null;
       if (isWaiting) this.exclusive.scheduleRecheck();
       return isOver || isWaiting ? { gate: 'resting' } : {};
     }
@@ -465,7 +467,7 @@ export class Containers {
   }
 
   #addressOf(instance: string): string {
-    return this.#parts.network.addressOf(this.places.of(instance)) ?? '';
+    return this.#parts.network.addressOf(this.addressKeys.of(instance)) ?? '';
   }
 
   #bindOf(instance: DesiredInstance, { advertise }: DesiredView): string {

@@ -19,7 +19,7 @@ import { inspectContainer, nameOf } from '../engine/calls.ts';
 import { needsRestart } from './container-failures.ts';
 import type { BaseParts } from '../parts.ts';
 
-type Parts = Pick<BaseParts, 'engine' | 'context' | 'gates' | 'network' | 'surroundings'>;
+type Parts = Pick<BaseParts, 'engine' | 'context' | 'gates' | 'network' | 'resources'>;
 
 interface Differences {
   /** Networks that are disconnected, or connected with the wrong address or aliases. */
@@ -104,12 +104,12 @@ export class Drift {
    * fails.
    */
   async repair(instance: DesiredInstance, id: string): Promise<readonly string[]> {
-    const { engine, surroundings } = this.#parts;
+    const { engine, resources } = this.#parts;
     this.#inspections.delete(id);
     const info = await inspectContainer(engine, id);
     if (info === null) return [];
     const { networks, update } = this.#compare(instance, info);
-    for (const network of networks) await surroundings.networks.reconnect(network, info);
+    for (const network of networks) await resources.networks.reconnect(network, info);
     if (Object.keys(update).length > 0)
       await engine.call(
         `update ${instance.containerName}`,
@@ -171,12 +171,12 @@ export class Drift {
    * default route.
    */
   #networksOf(instance: DesiredInstance, labels: Observed['labels']): SharedNetwork[] {
-    const { network, surroundings } = this.#parts;
+    const { network, resources } = this.#parts;
     const address = addressIn(labels);
     const hasAddress = hasOwnAddress(instance.settings) && address !== '';
     return [
       ...(hasAddress ? [{ name: network.name, aliases: [], address }] : []),
-      ...surroundings.networks.of(instance),
+      ...resources.networks.of(instance),
     ];
   }
 }

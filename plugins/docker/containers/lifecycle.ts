@@ -54,7 +54,7 @@ export class Lifecycle {
   /** Creates a container, and starts it if it is enabled. Rejects with CONTAINER_FOREIGN, PORT_TAKEN or ENGINE_REFUSED. */
   async create(instance: DesiredInstance, options: ContainerCreateOptions): Promise<void> {
     await this.#starts.run(async () => {
-      await this.#parts.surroundings.prepare(instance);
+      await this.#parts.resources.prepare(instance);
       const id = await this.#createOrFind(instance, options);
       if (instance.isEnabled) await this.#startPrepared(instance, id);
     });
@@ -65,7 +65,7 @@ export class Lifecycle {
     return this.#gated.run(async () => {
       // Create the networks before the container, because this host is considered ready to take over the service as
       // soon as the container exists.
-      await this.#parts.surroundings.networks.ensure(instance);
+      await this.#parts.resources.networks.ensure(instance);
       return await this.#createOrFind(instance, options);
     });
   }
@@ -73,7 +73,7 @@ export class Lifecycle {
   async start(instance: DesiredInstance, id: string): Promise<void> {
     const limiter = instance.exclusive === undefined ? this.#starts : this.#gated;
     await limiter.run(async () => {
-      await this.#parts.surroundings.prepare(instance);
+      await this.#parts.resources.prepare(instance);
       await this.#startPrepared(instance, id);
     });
   }
@@ -81,7 +81,7 @@ export class Lifecycle {
   async #createOrFind(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(this.hostName, missing);
-    const { networks } = this.#parts.surroundings;
+    const { networks } = this.#parts.resources;
     const id = await this.#createOrAdopt(instance, options);
     await this.#parts.volumes.filled(options);
     await networks.join(instance, id, replacementRoleOf(instance.containerName) === null);
@@ -163,11 +163,11 @@ export class Lifecycle {
   }
 
   async #startPrepared(instance: DesiredInstance, id: string, isRetry = false): Promise<void> {
-    const { engine, config, surroundings } = this.#parts;
+    const { engine, config, resources } = this.#parts;
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(this.hostName, missing);
-    await surroundings.fillNetworkVolumes(instance);
+    await resources.fillNetworkVolumes(instance);
     try {
       const timeoutMs = config.startTimeoutMs;
       await callContainer(engine, 'start', { id, name: instance.containerName, timeoutMs });
@@ -175,11 +175,11 @@ export class Lifecycle {
       if (isUnchanged(error)) return;
       // A container from an earlier release has a dynamic address, and may have taken this one's while it was stopped.
       if (!isRetry && isAddressTaken(error) && instance.settings?.networks !== undefined) {
-        await surroundings.networks.readdress(instance, id);
+        await resources.networks.readdress(instance, id);
         return await this.#startPrepared(instance, id, true);
       }
       throw (
-        surroundings.networkVolumes.explain(instance, error) ??
+        resources.networkVolumes.explain(instance, error) ??
         (await this.#explainStart(instance, error))
       );
     }
@@ -240,7 +240,7 @@ export class Lifecycle {
   /** Like `remove`, but saves the container's last output. */
   async retire(instance: string, old: Observed, graceMs: number | null = null): Promise<void> {
     await this.#stopIfActive(old, graceMs);
-    if (old.state !== 'created') await this.#parts.past.keep(instance, old.id);
+    if (old.state !== 'created') await this.#parts.history.keep(instance, old.id);
     await removeContainer(this.#parts.engine, old.id, nameOf(old));
   }
 
@@ -278,11 +278,11 @@ export class Lifecycle {
    * original exit reason is kept.
    */
   async #stopIntentionally(id: string, stop: () => Promise<void>): Promise<void> {
-    const isNews = this.#parts.lastEnds.intended.add(id);
+    const isNews = this.#parts.lastExits.intended.add(id);
     try {
       await stop();
     } catch (error) {
-      if (isNews && isUnchanged(error)) this.#parts.lastEnds.intended.remove(id);
+      if (isNews && isUnchanged(error)) this.#parts.lastExits.intended.remove(id);
       if (!isMissing(error) && !isUnchanged(error)) throw error;
     }
   }

@@ -6,8 +6,8 @@ import type { BaseParts } from '../parts.ts';
 
 /** The parts that `Containers` shares with the classes that change containers. */
 export interface ReconcilerParts extends BaseParts {
-  readonly places: AddressKeys;
-  readonly situations: ProgressTracker;
+  readonly addressKeys: AddressKeys;
+  readonly tracker: ProgressTracker;
   readonly lifecycle: Lifecycle;
   readonly traffic: Traffic;
 }

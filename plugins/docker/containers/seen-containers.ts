@@ -44,7 +44,7 @@ interface Query {
   isStale: boolean;
 }
 
-type Parts = Pick<BaseParts, 'engine' | 'context' | 'network' | 'gates' | 'lastEnds' | 'past'>;
+type Parts = Pick<BaseParts, 'engine' | 'context' | 'network' | 'gates' | 'lastExits' | 'history'>;
 
 export class SeenContainers {
   readonly #parts: Parts;
@@ -144,11 +144,11 @@ export class SeenContainers {
     this.#all.set(seen.id, seen);
     if (seen.ended !== null) {
       if (this.#parts.gates.mayBeFrozen(seen.labels))
-        this.#parts.lastEnds.gateIsClosed(seen.id, seen.ended);
-      this.#parts.lastEnds.saw(seen.id, seen.ended);
+        this.#parts.lastExits.gateIsClosed(seen.id, seen.ended);
+      this.#parts.lastExits.saw(seen.id, seen.ended);
     }
     if (seen.run !== null && replacementRoleOf(seen.name) === null)
-      this.#parts.past.found(seen.id, seen.labels[label.instance] ?? '', seen.run);
+      this.#parts.history.found(seen.id, seen.labels[label.instance] ?? '', seen.run);
   }
 
   /** Fetches the output of Docker's own health check, which the container list does not include. Never rejects. */

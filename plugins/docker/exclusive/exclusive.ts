@@ -109,14 +109,14 @@ export class Exclusive {
     if (instance.exclusive?.heldBackBy !== undefined || isSpent(instance, container))
       return 'resting';
     const nowMs = this.#nowMs();
-    const { turns } = this.#options;
-    if (turns.endOf(instance, view) !== null) return 'resting';
+    const { startOrder } = this.#options;
+    if (startOrder.endOf(instance, view) !== null) return 'resting';
     const epoch = String(attempt.epoch);
     // After a daemon restart, a recorded exit is the only evidence that the instance has already run under this lease.
     const hasBegun =
-      this.#restarts.hasBegun(instance.instance, attempt) || turns.hasEndedIn(epoch, instance);
+      this.#restarts.hasBegun(instance.instance, attempt) || startOrder.hasEndedIn(epoch, instance);
     const run = hasBegun ? epoch : null;
-    const isOver = container?.state === 'exited' ? turns.isOver(instance, run, view) : false;
+    const isOver = container?.state === 'exited' ? startOrder.isOver(instance, run, view) : false;
     if (isOver === true) return 'resting';
     if (isOver === undefined || this.#isWaitingForOthers(instance, container, view)) {
       this.scheduleRecheck();
@@ -129,9 +129,9 @@ export class Exclusive {
   }
 
   #isWaitingForOthers(instance: DesiredInstance, container: Observed | null, view: View): boolean {
-    const { turns } = this.#options;
-    if (turns.waitsFor(instance, container, view) !== null) return true;
-    return container !== null && !isActive(container) && turns.waitsToResume(instance, view);
+    const { startOrder } = this.#options;
+    if (startOrder.waitsFor(instance, container, view) !== null) return true;
+    return container !== null && !isActive(container) && startOrder.waitsToResume(instance, view);
   }
 
   /**
@@ -203,13 +203,13 @@ export class Exclusive {
    * of them is running, the lease should stay on this host.
    */
   #isNoneUp(lease: string, view: DesiredView, containers: readonly Observed[]): boolean {
-    const { turns } = this.#options;
+    const { startOrder } = this.#options;
     const all = instancesOf(lease, view);
     const failing = all.filter((one) => this.#failureOf(one) !== null);
     return all.every((one) => {
       const container = containers.find(({ names }) => names.includes(one.containerName)) ?? null;
       if (!one.isEnabled || failing.includes(one) || needsOneOf(one, failing)) return true;
-      return turns.hasEnded(one, view) || this.#isWaitingForOthers(one, container, view);
+      return startOrder.hasEnded(one, view) || this.#isWaitingForOthers(one, container, view);
     });
   }
 
@@ -300,12 +300,12 @@ export class Exclusive {
       const seen = parts.seen(instance.instance);
       const isReady = seen !== null && !seen.isRunning && isUpToDate(instance, seen, view, parts);
       if (!isReady || !this.#isToRun(instance) || isSpent(instance, seen)) continue;
-      const { turns, gates, tasks } = this.#options;
-      if (turns.endOf(instance, view) !== null) continue;
+      const { startOrder, gates, tasks } = this.#options;
+      if (startOrder.endOf(instance, view) !== null) continue;
       if (!this.#isAfterOthers(instance, view, parts)) continue;
-      const isFirst = gates.epochOf(lease) === 1 || turns.isBeforeItsJobs(instance, view);
-      const isEarly = isFirst && turns.waitsFor(instance, seen, view) !== null;
-      if (isEarly || turns.waitsToResume(instance, view)) {
+      const isFirst = gates.epochOf(lease) === 1 || startOrder.isBeforeItsJobs(instance, view);
+      const isEarly = isFirst && startOrder.waitsFor(instance, seen, view) !== null;
+      if (isEarly || startOrder.waitsToResume(instance, view)) {
         this.scheduleRecheck();
         continue;
       }

@@ -36,7 +36,7 @@ export async function stopLeaseContainers(
     const instances = view === null ? [] : instancesOf(lease, view);
     for (const { instance } of instances) {
       const seen = parts.seen(instance);
-      if (seen?.isRunning === true) parts.lastEnds.intended.add(seen.id);
+      if (seen?.isRunning === true) parts.lastExits.intended.add(seen.id);
       parts.restarts.forget(instance);
     }
     // The separate guard process kills whatever outlasts its grace period, before another host takes over.

@@ -44,16 +44,16 @@ export class InPlaceReplacement {
    * Rejects if an engine call fails.
    */
   async removeOld(instance: DesiredInstance, old: Observed, view: DesiredView): Promise<boolean> {
-    const { lifecycle, situations, tries, onChange } = this.#parts;
+    const { lifecycle, tracker, trials, onChange } = this.#parts;
     const { replacement, instance: name } = instance;
     if (replacement === undefined) {
       await lifecycle.retire(name, old, instance.stopGraceMs);
       return true;
     }
     try {
-      const isServing = old.state === 'running' && !tries.isOfRefused(old.labels);
+      const isServing = old.state === 'running' && !trials.isOfRefused(old.labels);
       if (isServing && hasOthers(instance, old, view)) await this.#drain(instance, old);
-      if (!situations.isWanted(instance)) return false;
+      if (!tracker.isWanted(instance)) return false;
       if (replacement.mayBegin || replacement.isUnproven === true) await this.#startTrial(instance);
       await lifecycle.retire(name, old, instance.stopGraceMs);
       return true;
@@ -69,7 +69,7 @@ export class InPlaceReplacement {
    * host yet, the container is monitored for readiness like a replacement.
    */
   async fillGap(instance: DesiredInstance): Promise<void> {
-    if (instance.replacement?.isUnproven !== true || this.#parts.tries.isRefused(instance)) return;
+    if (instance.replacement?.isUnproven !== true || this.#parts.trials.isRefused(instance)) return;
     await this.#startTrial(instance);
   }
 
@@ -79,7 +79,7 @@ export class InPlaceReplacement {
    */
   async #startTrial(instance: DesiredInstance): Promise<void> {
     if (!this.#parts.gates.allows(instance)) return;
-    await this.#parts.tries.begin(instance);
+    await this.#parts.trials.begin(instance);
     this.#starting.add(instance.instance);
   }
 
@@ -88,15 +88,15 @@ export class InPlaceReplacement {
    * failed immediately, because a retry would not help.
    */
   async failed(instance: DesiredInstance, error: unknown): Promise<void> {
-    const { tries } = this.#parts;
+    const { trials } = this.#parts;
     const isItsFault = error instanceof PluginError && error.code === 'PROGRAM_FAULT';
-    if (isItsFault && tries.isOn(instance)) await tries.refuse(instance, error.message);
+    if (isItsFault && trials.isOn(instance)) await trials.refuse(instance, error.message);
   }
 
   async #drain({ instance, replacement }: DesiredInstance, old: Observed): Promise<void> {
-    const { situations, traffic, onChange } = this.#parts;
+    const { tracker, traffic, onChange } = this.#parts;
     this.#leaving.add(instance);
-    situations.wait(instance, {
+    tracker.wait(instance, {
       code: 'rollout',
       text: 'is waiting for the old container to drain',
     });
@@ -111,10 +111,10 @@ export class InPlaceReplacement {
    */
   watch(instances: readonly DesiredInstance[], containers: readonly Observed[]): void {
     for (const instance of this.#starting)
-      if (!instances.some((one) => one.instance === instance && this.#parts.tries.isOn(one)))
+      if (!instances.some((one) => one.instance === instance && this.#parts.trials.isOn(one)))
         this.#starting.delete(instance);
     for (const instance of instances) {
-      if (!this.#parts.tries.isOn(instance) || this.#watched.has(instance.instance)) continue;
+      if (!this.#parts.trials.isOn(instance) || this.#watched.has(instance.instance)) continue;
       const own = containers.find(({ names }) => names.includes(instance.containerName));
       if (own === undefined || own.labels[label.spec] !== instance.spec) continue;
       if (own.state === 'created' || !this.#parts.gates.allows(instance)) continue;
@@ -128,7 +128,7 @@ export class InPlaceReplacement {
    * interrupted, the next reconcile resumes it.
    */
   async #runTrial(instance: DesiredInstance, own: Observed): Promise<void> {
-    const { tries, situations, lastEnds, context } = this.#parts;
+    const { trials, tracker, lastExits, context } = this.#parts;
     const address = addressIn(own.labels);
     const candidate = {
       instance,
@@ -137,9 +137,9 @@ export class InPlaceReplacement {
       // Stop monitoring if the lease is lost, because the container may be frozen, or if Trellis stopped the container,
       // because that does not mean that the new version is broken.
       isWanted: () =>
-        situations.isWanted(instance) &&
+        tracker.isWanted(instance) &&
         this.#parts.gates.allows(instance) &&
-        !lastEnds.intended.isExpected(own.id),
+        !lastExits.intended.isExpected(own.id),
       isReady: () => true,
       // The new container receives traffic without waiting for the monitoring period to end.
       isAlone: () => false,
@@ -154,8 +154,8 @@ export class InPlaceReplacement {
     try {
       const outcome = await runTrial(candidate, this.#parts);
       if (outcome === 'unwanted') return;
-      if ('refusal' in outcome) await tries.refuse(instance, outcome.refusal);
-      else await tries.forget(instance);
+      if ('refusal' in outcome) await trials.refuse(instance, outcome.refusal);
+      else await trials.forget(instance);
       this.#parts.onChange();
     } catch (error) {
       context.log.debug('docker.trial-cut-short', { reason: reasonOf(error) });

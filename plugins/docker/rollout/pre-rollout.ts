@@ -69,15 +69,15 @@ export class PreRolloutCommands {
   ): Promise<void> {
     const before = instance.replacement?.before;
     if (before === undefined || this.#known.get(keyOf(before)) === true) return;
-    const { situations, tries } = this.#parts;
+    const { tracker, trials } = this.#parts;
     const reason = `is waiting for \`${before.command.join(' ')}\` to finish`;
     try {
       await this.#claim(before, isReplaced);
-      situations.wait(instance.instance, { code: 'rollout', text: reason });
+      tracker.wait(instance.instance, { code: 'rollout', text: reason });
       await this.#runOnce(instance, before, describe);
     } catch (error) {
       if (error instanceof PluginError && error.code === 'PROGRAM_FAULT')
-        await tries.refuse(instance, error.message);
+        await trials.refuse(instance, error.message);
       throw error;
     }
   }

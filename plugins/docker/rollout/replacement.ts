@@ -42,14 +42,14 @@ export class Replacement {
    * the new version is not marked as failed.
    */
   async run(instance: DesiredInstance, old: Observed, make: CreateContainer): Promise<string> {
-    const { lifecycle, tries, situations, context, past } = this.#parts;
-    const { networks } = this.#parts.surroundings;
+    const { lifecycle, trials, tracker, context, history } = this.#parts;
+    const { networks } = this.#parts.resources;
     const { containerName: name } = instance;
     let outcome: Outcome;
     let next: Observed | null = null;
     try {
       next = await this.#nextOf(instance, make);
-      await tries.forget(instance);
+      await trials.forget(instance);
       outcome = await this.#runTrial(instance, next, old);
     } catch (error) {
       // A PROGRAM_FAULT error, such as a missing executable in the image, marks the new version as failed.
@@ -58,9 +58,9 @@ export class Replacement {
     }
     if (next !== null && typeof outcome === 'object' && 'startedAt' in outcome) {
       await networks.giveNames(instance, next.id);
-      past.replaced(instance.instance, outcome.startedAt);
+      history.replaced(instance.instance, outcome.startedAt);
       await this.#takeOver(instance, next, old);
-      situations.settle(instance.instance, null);
+      tracker.settle(instance.instance, null);
       // Remove the old container's DNS aliases. If this fails, other containers may keep reaching it by name, but only
       // until it stops.
       await networks.takeNames(old.id).catch((error: unknown) => {
@@ -74,8 +74,8 @@ export class Replacement {
     if (next !== null) await lifecycle.remove(next, instance.stopGraceMs);
     if (typeof outcome !== 'object' || !('refusal' in outcome))
       return `canceled the replacement of ${name} and kept the old container, because the service's configuration changed again`;
-    await tries.refuse(instance, outcome.refusal);
-    situations.settle(instance.instance, null);
+    await trials.refuse(instance, outcome.refusal);
+    tracker.settle(instance.instance, null);
     context.requestReconcile(`the new container for ${name} did not become ready`);
     return `kept ${name}: the new container did not become ready (${outcome.refusal})`;
   }
@@ -87,7 +87,7 @@ export class Replacement {
 
   /** Returns the new container, reusing one from before a daemon restart or creating it now. */
   async #nextOf(instance: DesiredInstance, make: CreateContainer): Promise<Observed> {
-    const { lifecycle, places, context } = this.#parts;
+    const { lifecycle, addressKeys, context } = this.#parts;
     const name = nextNameOf(instance.containerName);
     const found = await this.#find(instance);
     const isFit = found?.labels[label.spec] === instance.spec;
@@ -97,7 +97,7 @@ export class Replacement {
       return found;
     }
     if (found !== null) await lifecycle.remove(found, instance.stopGraceMs);
-    const place = places.free(instance.instance);
+    const place = addressKeys.free(instance.instance);
     if (place === null)
       throw new Error(`previous containers of ${instance.instance} are still draining`);
     await make({ ...instance, containerName: name }, place);
@@ -107,18 +107,18 @@ export class Replacement {
   }
 
   async #runTrial(instance: DesiredInstance, next: Observed, old: Observed): Promise<Outcome> {
-    const { engine, lifecycle, situations } = this.#parts;
+    const { engine, lifecycle, tracker } = this.#parts;
     const address = addressIn(next.labels);
     const candidate = {
       instance,
       container: next.id,
       expected: { address, ports: await portsOf(engine, old.id) },
-      isWanted: () => situations.isWanted(instance),
+      isWanted: () => tracker.isWanted(instance),
       isReady: () => this.#parts.seen().isKnownWell(next.id),
       isAlone: () => !this.#parts.seen().isRunning(old.id),
       onState: (state: keyof typeof stateMessages, fault: string | null) => {
         const reason = fault === null ? stateMessages[state] : `${stateMessages[state]} (${fault})`;
-        situations.wait(instance.instance, { code: 'rollout', text: reason });
+        tracker.wait(instance.instance, { code: 'rollout', text: reason });
       },
       onOver: () => lifecycle.start(instance, next.id),
     };

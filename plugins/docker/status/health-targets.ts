@@ -18,7 +18,7 @@ const loopback = '127.0.0.1';
 
 interface Parts extends Pick<BaseParts, 'engine' | 'context' | 'gates' | 'onChange'> {
   readonly seen: SeenContainers;
-  readonly descriptions: Pick<ContainerSpecs, 'of'>;
+  readonly specs: Pick<ContainerSpecs, 'of'>;
 }
 
 export class HealthTargets {
@@ -45,7 +45,7 @@ export class HealthTargets {
     for (const seen of this.#parts.seen.all()) {
       const beside = replacementRoleOf(seen.name);
       const instance = desired(seen.labels[label.instance] ?? '');
-      const made = this.#parts.descriptions.of(seen.labels);
+      const made = this.#parts.specs.of(seen.labels);
       const address = seen.isOnHostNetwork ? loopback : this.#parts.seen.addressOf(seen);
       if (
         instance === undefined ||

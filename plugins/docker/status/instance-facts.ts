@@ -28,8 +28,8 @@ const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 const secretsNamedMax = 5;
 
-type Parts = Pick<BaseParts, 'tries' | 'lastEnds'> &
-  Pick<Containers, 'situations' | 'arrivals' | 'inPlace'> &
+type Parts = Pick<BaseParts, 'trials' | 'lastExits'> &
+  Pick<Containers, 'tracker' | 'incoming' | 'inPlace'> &
   Pick<HealthTargets, 'prober' | 'listeners'>;
 
 export interface InstanceFactSources extends Parts {
@@ -37,8 +37,8 @@ export interface InstanceFactSources extends Parts {
   readonly seen: Iterable<ContainerState>;
   /** Why the engine is unavailable, or null if it is responding. */
   readonly engineFault: string | null;
-  readonly descriptions: ContainerSpecs;
-  readonly given: MountedFiles;
+  readonly specs: ContainerSpecs;
+  readonly files: MountedFiles;
   /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
   /** Whether the instance is draining, so that its traffic should go to other instances. */
@@ -96,12 +96,12 @@ function withMissingSecrets(
   const isRunning = fact.state === 'running';
   const isFine =
     fact.state === 'unknown' || fact.isDone === true || (isRunning && fact.isDue !== true);
-  const missing = desired?.isEnabled !== true || isFine ? [] : known.given.missingSecrets(desired);
+  const missing = desired?.isEnabled !== true || isFine ? [] : known.files.missingSecrets(desired);
   const { lastEnd, reason: _reason, reasonCode, reasonDetails: _details, ...rest } = fact;
   // At boot, the engine tries to start the container before its volatile secrets exist. The daemon starts it next.
   const isEarlyAttempt =
     desired?.hasVolatileSecrets === true &&
-    known.situations.of(fact.instance)?.state !== 'failed' &&
+    known.tracker.of(fact.instance)?.state !== 'failed' &&
     reasonCode === 'ENGINE_REFUSED';
   if (missing.length === 0) return isEarlyAttempt ? { ...rest, state: 'waiting' } : fact;
   const missingSecrets = missing.slice(0, secretsNamedMax);
@@ -134,18 +134,18 @@ function factOf(
   const service = seen.labels[label.service] ?? '';
   const isDue =
     desired !== undefined &&
-    (desired.spec !== seen.labels[label.spec] || known.given.isDue(desired));
-  const situation = seen.isRunning && !isDue ? null : known.situations.of(instance);
-  const hasFailed = situation?.state === 'failed' && !seen.isRunning;
+    (desired.spec !== seen.labels[label.spec] || known.files.isDue(desired));
+  const tracked = seen.isRunning && !isDue ? null : known.tracker.of(instance);
+  const hasFailed = tracked?.state === 'failed' && !seen.isRunning;
   const isStopped = desired?.isEnabled === false;
   const isAtRest = desired !== undefined && !isDue && !seen.isRunning && !isStopped;
   // Look for a recorded result, because a job may have finished on another host before its project moved here.
-  const past = isAtRest && situation === null ? known.endOf(desired) : null;
+  const past = isAtRest && tracked === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
-  const lastEnd = isStopped ? null : (past ?? known.lastEnds.of(seen.id));
+  const lastEnd = isStopped ? null : (past ?? known.lastExits.of(seen.id));
   const reason =
     engineReason(known) ??
-    reasonOf({ ...seen, ended: past ?? seen.ended }, situation, lastEnd) ??
+    reasonOf({ ...seen, ended: past ?? seen.ended }, tracked, lastEnd) ??
     (isAtRest ? waitOf(desired, seen, known) : null);
   // Report a finished job as soon as it exits. Otherwise the host would report a failure until the next reconcile.
   const isJobOver =
@@ -158,10 +158,10 @@ function factOf(
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
   const probe = seen.isRunning ? known.prober.of(seen.id) : null;
   const idlePort = seen.isRunning ? known.listeners.faultOf(instance) : null;
-  const made = known.descriptions.of(seen.labels);
-  const loaded = isDue ? known.given.takenBy(specKeyOf(seen)) : null;
+  const made = known.specs.of(seen.labels);
+  const loaded = isDue ? known.files.takenBy(specKeyOf(seen)) : null;
   const revision = isDue ? (loaded?.revision ?? made?.revision) : desired?.revision;
-  const refused = known.tries.refusalOf(instance);
+  const refused = known.trials.refusalOf(instance);
   const answer = seen.isRunning ? (probe === null ? seen.engineAnswer : probe.answer) : null;
   return {
     service,
@@ -182,9 +182,9 @@ function factOf(
     lease: seen.labels[label.lease] ?? null,
     sinceMs: seen.sinceMs,
     ...reasonFields(reason),
-    ...situationFields(situation),
+    ...progressFields(tracked),
     // The engine only counts the restarts that it performs itself.
-    restarts: Math.max(seen.restarts, known.lastEnds.count(seen.id)),
+    restarts: Math.max(seen.restarts, known.lastExits.count(seen.id)),
     ...(isDue ? { isDue } : {}),
     ...(revision === undefined ? {} : { revision }),
     ...(known.isLeaving(instance) ? { isLeaving: true as const } : {}),
@@ -216,7 +216,7 @@ function healthOf(
   known: InstanceFactSources,
 ): InstanceFact['health'] {
   if (known.inPlace.isStarting(instance)) return 'starting';
-  return health === 'none' && known.arrivals.isStarting(instance) ? 'starting' : health;
+  return health === 'none' && known.incoming.isStarting(instance) ? 'starting' : health;
 }
 
 function healthResultFields(
@@ -234,10 +234,10 @@ function engineReason({ engineFault }: InstanceFactSources): Reason | null {
 /** Returns the reason for a container's state, or null if it is running or Trellis stopped it. */
 function reasonOf(
   seen: ContainerState,
-  situation: InstanceProgress | null,
+  tracked: InstanceProgress | null,
   lastEnd: InstanceExit | null,
 ): Reason | null {
-  const given = situation?.reason;
+  const given = tracked?.reason;
   // If the start was abandoned after several attempts, the last exit explains why.
   if (given?.code === 'START_FAILED' && lastEnd !== null)
     return { ...given, text: `${given.text}: ${lastEnd.text}` };
@@ -260,8 +260,8 @@ function waitOf(
 }
 
 function absentFact(desired: DesiredInstance, known: InstanceFactSources): InstanceFact {
-  const situation = known.situations.of(desired.instance);
-  const reason = engineReason(known) ?? situation?.reason;
+  const tracked = known.tracker.of(desired.instance);
+  const reason = engineReason(known) ?? tracked?.reason;
   return {
     service: desired.service,
     serviceId: desired.serviceId,
@@ -269,7 +269,7 @@ function absentFact(desired: DesiredInstance, known: InstanceFactSources): Insta
     instance: desired.instance,
     containerId: '',
     address: known.addressOf(desired.instance),
-    state: known.engineFault === null ? (situation?.state ?? 'waiting') : 'unknown',
+    state: known.engineFault === null ? (tracked?.state ?? 'waiting') : 'unknown',
     health: 'none',
     image: desired.image,
     spec: desired.spec,
@@ -277,15 +277,15 @@ function absentFact(desired: DesiredInstance, known: InstanceFactSources): Insta
     lease: desired.exclusive?.lease ?? null,
     sinceMs: 0,
     ...reasonFields(reason),
-    ...situationFields(situation),
+    ...progressFields(tracked),
     restarts: 0,
   };
 }
 
-function situationFields(
-  situation: InstanceProgress | null,
+function progressFields(
+  tracked: InstanceProgress | null,
 ): Pick<InstanceFact, 'engineSaid' | 'progress'> {
-  const { said, progress } = situation ?? {};
+  const { said, progress } = tracked ?? {};
   return {
     ...(said !== undefined && { engineSaid: said }),
     ...(progress !== undefined && { progress }),

@@ -27,7 +27,7 @@ const runsMax = 3;
 
 interface LastExitsOptions {
   /** Returns the last lines of a container's output, and may reject. */
-  readonly lastWords: (id: string) => Promise<string>;
+  readonly lastOutput: (id: string) => Promise<string>;
   readonly wallMs: () => number;
   readonly onChange: () => void;
   readonly own: IntendedStops;
@@ -161,7 +161,7 @@ export class LastExits {
    * executable. Never rejects.
    */
   async #explain(id: string, end: InstanceExit): Promise<void> {
-    const said = await this.#reads.run(() => this.#options.lastWords(id)).catch(() => '');
+    const said = await this.#reads.run(() => this.#options.lastOutput(id)).catch(() => '');
     if (this.#ends.get(id) !== end) return;
     const explained = describeExit({ ...end, isOutOfMemory: false, said });
     if (explained.text === end.text) return;

@@ -51,7 +51,7 @@ export class Observer {
   readonly #parts: Parts;
   readonly #seen: SeenContainers;
   readonly #health: HealthTargets;
-  readonly #descriptions = new ContainerSpecs();
+  readonly #specs = new ContainerSpecs();
   #view: DesiredView | null = null;
   #fact: InstancesFact = { engine: { state: 'absent' }, instances: [] };
   #published = '';
@@ -65,8 +65,8 @@ export class Observer {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#seen = new SeenContainers(parts);
-    const descriptions = this.#descriptions;
-    this.#health = new HealthTargets({ ...parts, seen: this.#seen, descriptions });
+    const specs = this.#specs;
+    this.#health = new HealthTargets({ ...parts, seen: this.#seen, specs });
   }
 
   fact(): InstancesFact {
@@ -103,7 +103,7 @@ export class Observer {
    */
   gatesChanged(): void {
     for (const { id, labels } of this.#seen.all())
-      if (this.#parts.gates.mayBeFrozen(labels)) this.#parts.lastEnds.gateIsClosed(id);
+      if (this.#parts.gates.mayBeFrozen(labels)) this.#parts.lastExits.gateIsClosed(id);
     this.#refresh();
   }
 
@@ -119,7 +119,7 @@ export class Observer {
 
   setView(view: DesiredView): void {
     this.#view = view;
-    this.#descriptions.follow(view.instances);
+    this.#specs.follow(view.instances);
     this.#refresh();
   }
 
@@ -156,13 +156,13 @@ export class Observer {
       return;
     }
     if (!relevant.test(event.action)) return;
-    this.#parts.lastEnds.onEvent(event, {
+    this.#parts.lastExits.onEvent(event, {
       isBusy: this.#parts.containers.isBusy(event.labels['name'] ?? ''),
       isGateClosed: this.#parts.gates.mayBeFrozen(event.labels),
       memoryBytes: this.#desired(event.labels[label.instance] ?? '')?.resources.memoryBytes,
       startedMs: this.#seen.get(event.id)?.startedMs,
     });
-    if (replacementRoleOf(event.labels['name'] ?? '') === null) this.#parts.past.onEvent(event);
+    if (replacementRoleOf(event.labels['name'] ?? '') === null) this.#parts.history.onEvent(event);
     const isListed = event.labels[label.lease] !== undefined;
     const isRunning = outcomeOf[event.action];
     void this.#seen
@@ -208,7 +208,7 @@ export class Observer {
       log.warn('docker.too-many-instances', { count: all.length, max: instancesMax });
     const ids = new Set(ours.map(({ Id }) => Id));
     for (const { id } of this.#seen.all()) if (!ids.has(id)) this.#seen.delete(id);
-    this.#parts.lastEnds.keepOnly(ids);
+    this.#parts.lastExits.keepOnly(ids);
     await Promise.all(
       ours.map(async (info) => {
         const { Id, State, Status, Names, Labels } = info;
@@ -297,28 +297,28 @@ export class Observer {
   }
 
   #instances(view: DesiredView): InstanceFact[] {
-    const { engine, containers, surroundings, tries, lastEnds, network } = this.#parts;
+    const { engine, containers, resources, trials, lastExits, network } = this.#parts;
     return instanceFacts({
       view,
       seen: this.#seen.all().map((seen) => ({ ...seen, address: this.#seen.addressOf(seen) })),
       engineFault: engine.state === 'ok' ? null : engine.reason,
-      situations: containers.situations,
-      arrivals: containers.arrivals,
+      tracker: containers.tracker,
+      incoming: containers.incoming,
       inPlace: containers.inPlace,
       prober: this.#health.prober,
       listeners: this.#health.listeners,
-      descriptions: this.#descriptions,
-      given: surroundings.given,
-      tries,
-      lastEnds,
+      specs: this.#specs,
+      files: resources.files,
+      trials,
+      lastExits,
       isBusy: (container) => containers.isBusy(container),
       isLeaving: (instance) =>
         containers.inPlace.isLeaving(instance) || containers.departures.isLeaving(instance),
       // Without the lease, this host's replica of the storage may have an outdated result.
-      endOf: (one) => (this.#mayRun(one) ? this.#parts.turns.endOf(one, view) : null),
+      endOf: (one) => (this.#mayRun(one) ? this.#parts.startOrder.endOf(one, view) : null),
       whyWaiting: (instance, seen) =>
-        this.#mayRun(instance) ? this.#parts.turns.whyWaiting(instance, seen, view) : null,
-      addressOf: (instance) => network.addressOf(containers.places.of(instance)),
+        this.#mayRun(instance) ? this.#parts.startOrder.whyWaiting(instance, seen, view) : null,
+      addressOf: (instance) => network.addressOf(containers.addressKeys.of(instance)),
       imageOf: (id) =>
         this.#fact.instances.find(({ containerId }) => containerId === id)?.image ?? null,
     });

@@ -17,7 +17,7 @@ export interface InstanceProgress {
 }
 
 interface Known {
-  readonly situation: InstanceProgress;
+  readonly progress: InstanceProgress;
   /** The hash of the configuration that this progress refers to, or undefined if the instance is not desired. */
   readonly spec: string | undefined;
 }
@@ -68,7 +68,7 @@ export class ProgressTracker {
     const known = this.#known.get(instance);
     if (known === undefined) return null;
     const wanted = this.#wanted.get(instance);
-    return wanted === undefined || known.spec === wanted ? known.situation : null;
+    return wanted === undefined || known.spec === wanted ? known.progress : null;
   }
 
   /** Returns how long creating or starting the instance has been failing across all attempts, or 0 if it is not failing. */
@@ -97,12 +97,12 @@ export class ProgressTracker {
   }
 
   /** Sets an instance's progress. Null means that there is nothing to report. */
-  settle(instance: string, situation: InstanceProgress | null): void {
-    if (situation === null) this.#failingSinceMs.delete(instance);
-    else if (situation.state === 'failed' && !this.#failingSinceMs.has(instance))
+  settle(instance: string, progress: InstanceProgress | null): void {
+    if (progress === null) this.#failingSinceMs.delete(instance);
+    else if (progress.state === 'failed' && !this.#failingSinceMs.has(instance))
       this.#failingSinceMs.set(instance, this.#clock.monotonicMs());
-    if (situation === null) this.#known.delete(instance);
-    else this.#known.set(instance, { situation, spec: this.#taken.get(instance) });
+    if (progress === null) this.#known.delete(instance);
+    else this.#known.set(instance, { progress, spec: this.#taken.get(instance) });
     this.#onChange();
   }
 

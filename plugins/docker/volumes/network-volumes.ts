@@ -33,7 +33,7 @@ export class NetworkVolumes {
   hostName = 'this host';
   readonly #engine: Engine;
   readonly #self: Self;
-  readonly #carried: Pick<DeployedFiles, 'textOf'>;
+  readonly #deployed: Pick<DeployedFiles, 'textOf'>;
   /**
    * Helper container names by volume. Reusing one name for all attempts keeps mounts of an unreachable server from
    * piling up.
@@ -44,10 +44,10 @@ export class NetworkVolumes {
   /** False once Docker is known to have no volume to remove. */
   #mayHaveVolumes = true;
 
-  constructor(parts: { engine: Engine; context: PluginContext; carried: DeployedFiles }) {
+  constructor(parts: { engine: Engine; context: PluginContext; deployed: DeployedFiles }) {
     this.#engine = parts.engine;
     this.#self = parts.context.self;
-    this.#carried = parts.carried;
+    this.#deployed = parts.deployed;
   }
 
   /** Returns the network volume mounts for an instance's container. */
@@ -136,7 +136,7 @@ export class NetworkVolumes {
   async #optionsOf(volume: NetworkVolume): Promise<string> {
     const secret = secretOf(volume.options);
     if (secret === null) return volume.options;
-    const options = await this.#carried.textOf(secret);
+    const options = await this.#deployed.textOf(secret);
     const problem = networkVolumeProblem({ ...volume, options });
     if (problem === null) return options;
     const reason = `${this.hostName} cannot mount ${describe(volume)}: ${problem}`;

@@ -42,7 +42,7 @@ type Outcome = 'serves' | 'unwanted' | { readonly refusal: string };
 
 export class Reloads {
   readonly #parts: ReconcilerParts;
-  readonly #given: MountedFiles;
+  readonly #files: MountedFiles;
   #wanted: ReadonlyMap<string, DesiredInstance> = new Map();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, { readonly error: unknown; readonly atMs: number }>();
@@ -51,7 +51,7 @@ export class Reloads {
 
   constructor(parts: ReconcilerParts) {
     this.#parts = parts;
-    this.#given = parts.surroundings.given;
+    this.#files = parts.resources.files;
   }
 
   /** Returns the names of the containers that are being reloaded. */
@@ -78,7 +78,7 @@ export class Reloads {
       if (instance === undefined || !container.names.includes(instance.containerName)) continue;
       if (isBusy(instance.containerName) || this.#running.has(made.instance)) continue;
       try {
-        batch.changes.push(...(await this.#given.restore(made)));
+        batch.changes.push(...(await this.#files.restore(made)));
         if (instance.files !== undefined && made.spec === instance.spec && view.isEarly !== true)
           await this.#follow(instance as WithFiles, container);
       } catch (error) {
@@ -90,26 +90,26 @@ export class Reloads {
     // Remove unused files only while no container task is running, because a task may still be creating a container
     // that mounts an outdated version of them.
     if (view.isEarly !== true && !view.instances.some((one) => isBusy(one.containerName)))
-      await this.#given.keepOnly([...view.instances, ...containers.map(specKeyOf)]);
+      await this.#files.keepOnly([...view.instances, ...containers.map(specKeyOf)]);
   }
 
   async #follow(instance: WithFiles, container: Observed): Promise<void> {
     const { instance: name, replacement, revision } = instance;
-    const taken = this.#given.takenBy(instance);
-    if (!this.#given.isDue(instance)) {
+    const taken = this.#files.takenBy(instance);
+    if (!this.#files.isDue(instance)) {
       this.#failed.delete(name);
       if (taken !== null && taken.revision !== revision)
-        await this.#given.note(instance, { ...taken, revision });
+        await this.#files.note(instance, { ...taken, revision });
       return;
     }
     // Going back to the file content that the container had before does not have to wait for the instance's turn in the
     // rollout.
     const isBack = taken?.hash === instance.files.hash;
-    if (!isBack && (replacement?.mayBegin === false || this.#parts.tries.isRefused(instance)))
+    if (!isBack && (replacement?.mayBegin === false || this.#parts.trials.isRefused(instance)))
       return;
     const isStopped = container.state === 'created' || container.state === 'exited';
     if (!this.#parts.gates.allows(instance) && !isStopped) return;
-    if (this.#given.missingSecrets(instance).length > 0) return;
+    if (this.#files.missingSecrets(instance).length > 0) return;
     const failed = this.#failed.get(name);
     const nowMs = this.#parts.context.clock.monotonicMs();
     if (failed !== undefined && nowMs - failed.atMs < retryMs) throw failed.error;
@@ -119,10 +119,10 @@ export class Reloads {
 
   /** Runs one reload in the background. Never rejects. */
   async #reload(instance: WithFiles, container: Observed): Promise<void> {
-    const { context, situations, onChange } = this.#parts;
+    const { context, tracker, onChange } = this.#parts;
     const { instance: name } = instance;
     try {
-      situations.wait(name, { code: 'rollout', text: 'is reloading its files' });
+      tracker.wait(name, { code: 'rollout', text: 'is reloading its files' });
       const reported = await this.#change(instance, container);
       if (reported !== null && this.#changes.length < changesMax) this.#changes.push(reported);
       this.#failed.delete(name);
@@ -130,7 +130,7 @@ export class Reloads {
       this.#failed.set(name, { error, atMs: context.clock.monotonicMs() });
     } finally {
       this.#running.delete(name);
-      situations.settle(name, null);
+      tracker.settle(name, null);
       onChange();
       if (!context.timers.stopped.aborted)
         context.requestReconcile(`finished updating the files of ${name}`);
@@ -144,30 +144,30 @@ export class Reloads {
   async #change(instance: WithFiles, container: Observed): Promise<string | null> {
     const { containerName, revision } = instance;
     const { files, hash } = instance.files;
-    const { tries } = this.#parts;
-    await this.#given.fetch(instance);
+    const { trials } = this.#parts;
+    await this.#files.fetch(instance);
     if (!this.#parts.gates.allows(instance)) {
-      await this.#given.give(instance);
+      await this.#files.give(instance);
       return `updated the files of ${containerName}`;
     }
-    const before = this.#given.takenBy(instance);
+    const before = this.#files.takenBy(instance);
     const isReported = needsReload(instance.files, before);
     const was = await this.#checkBefore(instance, container);
-    if (before !== null) await this.#given.note(instance, { ...before, isTrying: true });
+    if (before !== null) await this.#files.note(instance, { ...before, isTrying: true });
     const written = before?.isTrying === true ? [] : (before?.files ?? []);
-    await this.#given.write(instance, files, written);
+    await this.#files.write(instance, files, written);
     const outcome = await this.#try(instance, { container, was, isTold: isReported });
     if (outcome === 'unwanted') return null;
     if (outcome === 'serves' || before === null || before.hash === hash) {
-      await this.#given.note(instance, { files, hash, revision });
-      if (tries.refusalOf(instance.instance)?.revision === revision) await tries.forget(instance);
+      await this.#files.note(instance, { files, hash, revision });
+      if (trials.refusalOf(instance.instance)?.revision === revision) await trials.forget(instance);
       return isReported ? `reloaded ${containerName}` : `updated the files of ${containerName}`;
     }
-    await this.#given.write(instance, before.files, files);
-    await tries.refuse(instance, outcome.refusal);
+    await this.#files.write(instance, before.files, files);
+    await trials.refuse(instance, outcome.refusal);
     if (isReported) await this.#notify(instance, container.id);
     const { isTrying: _isTrying, ...loaded } = before;
-    await this.#given.note(instance, loaded);
+    await this.#files.note(instance, loaded);
     return `restored the previous files of ${containerName} because it was not ready with the new ones (${outcome.refusal})`;
   }
 

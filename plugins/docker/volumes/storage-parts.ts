@@ -45,7 +45,7 @@ export interface Origin {
 }
 
 interface Parts extends EngineParts {
-  readonly carried: DeployedFiles;
+  readonly deployed: DeployedFiles;
   readonly volumes: Pick<Volumes, 'declaredBy' | 'directoryOf'>;
 }
 
@@ -130,7 +130,7 @@ export class StorageParts implements MountSource {
     const { begin, storage, isBrought } = part;
     if (isBrought === true && typeof begin === 'object') {
       await this.#makeParents(storage, dirname(source));
-      const from = await this.#parts.carried.contentOf(begin.blob);
+      const from = await this.#parts.deployed.contentOf(begin.blob);
       return await deployWritableFile(from, source, this.#parts.context.log);
     }
     // Files deployed with the service are copied only if the directory does not exist yet. Files from the image are

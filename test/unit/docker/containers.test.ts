@@ -104,7 +104,7 @@ function rig(
     },
   };
   const gates = new Gates();
-  const formerLife = { end: () => Promise.resolve(), report: quiet };
+  const previousIdentity = { end: () => Promise.resolve(), report: quiet };
   const containers = new Containers({
     engine,
     gates,
@@ -124,7 +124,7 @@ function rig(
       addressOf: () => '172.16.0.2',
       doubt: quiet,
     },
-    formerLife,
+    previousIdentity,
     images: { pulls: { resolve }, names: { nameFor: () => Promise.resolve(null) } },
     hosts: { keep: () => Promise.resolve(), pathOf: () => '/h', doubt: quiet },
     volumes: {
@@ -132,7 +132,7 @@ function rig(
       filled: () => Promise.resolve(),
       complete: (_instance: unknown, options: unknown) => Promise.resolve(options),
     },
-    turns: {
+    startOrder: {
       failures: () => [],
       isOver: () => false,
       isOverHere: () => false,
@@ -140,12 +140,12 @@ function rig(
       endOf: () => null,
       hasEndedIn: () => false,
     },
-    surroundings: {
+    resources: {
       complete: (one: DesiredInstance) => Promise.resolve(one),
       prepare: () => Promise.resolve(),
       fillNetworkVolumes: () => Promise.resolve(),
       networkVolumes: { mounts: () => Promise.resolve([]), explain: () => null },
-      given: new MountedFiles({ stateDir: '/nowhere' } as PluginContext),
+      files: new MountedFiles({ stateDir: '/nowhere' } as PluginContext),
       networks: {
         ensure: () => Promise.resolve(),
         join: () => Promise.resolve(),
@@ -155,12 +155,12 @@ function rig(
         peerAddresses: () => Promise.resolve(new Map()),
       },
     },
-    lastEnds: { intended: { add: quiet } },
-    past: {
+    lastExits: { intended: { add: quiet } },
+    history: {
       keep: (...of: unknown[]) => Promise.resolve(kept.push([...of, list.length, ...stops])),
     },
     forwarding: () => null,
-    tries: {
+    trials: {
       follow: quiet,
       refusalOf: () => null,
       isOfRefused: () => false,
@@ -176,7 +176,17 @@ function rig(
   /** Reconciles with a different desired instance. */
   const follow = (one: DesiredInstance): Promise<ReconcileOutcome> =>
     containers.reconcile({ ...view, instances: [one] }, forever);
-  return { stops, kept, refused, gates, reconcile, follow, container, containers, formerLife };
+  return {
+    stops,
+    kept,
+    refused,
+    gates,
+    reconcile,
+    follow,
+    container,
+    containers,
+    previousIdentity,
+  };
 }
 
 const forever = new AbortController().signal;
@@ -194,10 +204,10 @@ test.each(['shared', 'exclusive'])(
 );
 
 test('waits for an aborted reconciliation to finish before removing the containers of a host that leaves the cluster', async () => {
-  const { containers, formerLife, container } = rig(instance(), made);
+  const { containers, previousIdentity, container } = rig(instance(), made);
   const begun = Promise.withResolvers<void>();
   const steps: string[] = [];
-  formerLife.end = () => begun.promise.then(() => void steps.push('given up'));
+  previousIdentity.end = () => begun.promise.then(() => void steps.push('given up'));
   container.remove = () => Promise.resolve((steps.push('removed'), []));
   const abort = new AbortController();
   const view = { ...self, instances: [], keep: [], routes: [] } as unknown as DesiredView;
@@ -297,8 +307,8 @@ describe('a container that cannot be created while its lease is held', () => {
   });
 
   test('does not count as a failed start if the engine is unreachable, the name is still in use or the service is stopped', async () => {
-    const isGivenUp = async (...given: Parameters<typeof codesAfter>): Promise<boolean> =>
-      (await codesAfter(...given)).some(({ code }) => code === 'START_FAILED');
+    const isGivenUp = async (...files: Parameters<typeof codesAfter>): Promise<boolean> =>
+      (await codesAfter(...files)).some(({ code }) => code === 'START_FAILED');
     const taken = engineRejected(
       'create db',
       Object.assign(new Error('in use'), { statusCode: 409 }),
@@ -321,13 +331,13 @@ test('keeps reporting a container as failed until its image starts to download',
     seen();
     return comes ? Promise.resolve('sha256:i') : Promise.reject(unreached);
   });
-  seen = () => reported.push(containers.situations.of('db-0')?.state);
+  seen = () => reported.push(containers.tracker.of('db-0')?.state);
   await reconcile();
   await reconcile();
   comes = true;
   await reconcile();
   expect(reported).toEqual(['pulling', 'pulling', 'failed', 'failed', 'failed', 'pulling']);
-  expect(containers.situations.of('db-0')).toBe(null);
+  expect(containers.tracker.of('db-0')).toBe(null);
 });
 
 test('does not report a failure of the previous spec for the current one', async () => {
@@ -339,15 +349,15 @@ test('does not report a failure of the previous spec for the current one', async
   });
   const first = reconcile();
   await begun.promise;
-  expect(containers.situations.of('db-0')).toEqual({ state: 'pulling' });
+  expect(containers.tracker.of('db-0')).toEqual({ state: 'pulling' });
   const second = follow(instance({ spec: 's3' }));
   await new Promise((resolve) => setImmediate(resolve));
   fetched.reject(new Error('no such image'));
   await Promise.all([first, second]);
-  expect(containers.situations.of('db-0')).toBe(null);
+  expect(containers.tracker.of('db-0')).toBe(null);
   // When the failing spec is requested again, its failure is reported.
   await follow(instance());
-  expect(containers.situations.faultOf('db-0')).toBe('no such image');
+  expect(containers.tracker.faultOf('db-0')).toBe('no such image');
 });
 
 const ended = { instance: 'db-0', State: 'exited' };
@@ -376,7 +386,7 @@ test.each([
             engineRejected('start db', Object.assign(new Error(reported), { statusCode: 500 })),
           );
     const { failures, changes } = await reconcile();
-    expect([made, failures, containers.situations.of('db-0')]).toEqual([['new'], [], null]);
+    expect([made, failures, containers.tracker.of('db-0')]).toEqual([['new'], [], null]);
     expect(changes).toEqual([
       expect.stringContaining('the engine could not restart the container after it was killed'),
     ]);
@@ -396,15 +406,15 @@ test('keeps the container after any other start error', async () => {
 
 test('creates and stops nothing while containers from a previous cluster membership may still be running', async () => {
   const makes: string[] = [];
-  const { stops, reconcile, formerLife } = rig(instance(), () => {
+  const { stops, reconcile, previousIdentity } = rig(instance(), () => {
     makes.push('new');
     return made();
   });
-  formerLife.end = () => Promise.reject(new Error('db-0 cannot be ended'));
+  previousIdentity.end = () => Promise.reject(new Error('db-0 cannot be ended'));
   const { failures } = await reconcile();
   expect([makes, stops]).toEqual([[], []]);
   expect(failures).toMatchObject([{ item: 'engine', message: 'db-0 cannot be ended' }]);
-  formerLife.end = () => Promise.resolve();
+  previousIdentity.end = () => Promise.resolve();
   await reconcile();
   expect(makes).toEqual(['new']);
 });

@@ -89,7 +89,7 @@ test('recreates an instance that is needed again while it is stopping, and sends
 
 test('reports an instance moving in from another host as starting until it is ready', async () => {
   let isRunning = false;
-  const arrivals = new IncomingInstances({
+  const incoming = new IncomingInstances({
     context,
     engine: {
       masker: () => null,
@@ -111,16 +111,16 @@ test('reports an instance moving in from another host as starting until it is re
   } as unknown as ArrivalParts);
   const coming = { instance: 'site-0', containerName: 'c', ports: [], isComing: true };
   const expectOne = (more: object): void =>
-    arrivals.expect({ ...coming, ...more } as unknown as DesiredInstance, '172.16.0.2');
+    incoming.expect({ ...coming, ...more } as unknown as DesiredInstance, '172.16.0.2');
   expectOne({ isComing: undefined });
-  expect(arrivals.isStarting('site-0')).toBe(false);
+  expect(incoming.isStarting('site-0')).toBe(false);
   expectOne({});
-  expect(arrivals.isStarting('site-0')).toBe(true);
+  expect(incoming.isStarting('site-0')).toBe(true);
   isRunning = true;
-  await eventually(() => !arrivals.isStarting('site-0'), soon);
+  await eventually(() => !incoming.isStarting('site-0'), soon);
   isRunning = false;
   expectOne({});
   // Once no other host serves the instance, it no longer counts as starting.
-  arrivals.follow([]);
-  await eventually(() => !arrivals.isStarting('site-0'), soon);
+  incoming.follow([]);
+  await eventually(() => !incoming.isStarting('site-0'), soon);
 });

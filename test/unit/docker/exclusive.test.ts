@@ -250,7 +250,7 @@ describe("a service that cannot start under its project's lease", () => {
         clock: { monotonicMs: () => 0 },
         requestReconcile: () => undefined,
       },
-      turns: {
+      startOrder: {
         hasEnded: () => false,
         waitsFor: ({ instance }: DesiredInstance) => (waits.includes(instance) ? 'app' : null),
       },

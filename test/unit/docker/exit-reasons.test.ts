@@ -129,10 +129,10 @@ test('deletes its records of intended stops when the host leaves, and does not r
 });
 
 test('keeps the last exit during the next run, and explains it from the output', async () => {
-  const lastWords = async (): Promise<string> => 'exec /arm: exec format error';
+  const lastOutput = async (): Promise<string> => 'exec /arm: exec format error';
   let changes = 0;
   const own = ownEnds();
-  const ends = new LastExits({ lastWords, wallMs: () => 50_000, onChange: () => changes++, own });
+  const ends = new LastExits({ lastOutput, wallMs: () => 50_000, onChange: () => changes++, own });
   ends.onEvent(event('die', '1'), now);
   await eventually(() => ends.of('c')?.why === 'other-processor', { withinMs: 20_000 });
   expect(changes).toBe(2);
@@ -146,7 +146,7 @@ test('keeps the last exit during the next run, and explains it from the output',
 test('keeps the cause of a repeated exit until its output has been read', async () => {
   let output = 'exec /arm: exec format error';
   const ends = new LastExits({
-    lastWords: async () => output,
+    lastOutput: async () => output,
     wallMs: () => 50_000,
     onChange: () => {},
     own: ownEnds(),
@@ -163,7 +163,7 @@ test('reports an exit with the duration of recent runs, including one that start
   let wallMs = 100_000;
   const own = ownEnds();
   const ends = new LastExits({
-    lastWords: async () => '',
+    lastOutput: async () => '',
     wallMs: () => wallMs,
     onChange: () => {},
     own,
@@ -184,7 +184,7 @@ describe('an exit caused by Trellis', () => {
   const killed = (atMs: number): InstanceExit => ({ atMs, exitCode: 137, text: 'exit code 137' });
   let wallMs = 0;
   const endsWith = (own: IntendedStops): LastExits =>
-    new LastExits({ lastWords: async () => '', wallMs: () => wallMs, onChange: () => {}, own });
+    new LastExits({ lastOutput: async () => '', wallMs: () => wallMs, onChange: () => {}, own });
 
   test('is not a failure while stopping, after a restart of the container or after a restart of the daemon', async () => {
     wallMs = 10_000;
@@ -217,7 +217,7 @@ describe('an exit caused by Trellis', () => {
       const ends = endsWith(ownEnds());
       const stop = () => Promise.reject(Object.assign(new Error('no'), { statusCode }));
       const lifecycle = new Lifecycle({
-        lastEnds: ends,
+        lastExits: ends,
         engine: {
           call: (_: string, run: (signal: null) => unknown) => run(null),
           docker: { getContainer: () => ({ stop }) },
@@ -297,7 +297,7 @@ describe('an exit caused by Trellis', () => {
 });
 
 interface Known extends Partial<InstanceFactSources> {
-  situationOf?: InstanceFactSources['situations']['of'];
+  progressOf?: InstanceFactSources['tracker']['of'];
   lastEndOf?: LastExits['of'];
   isOnTrial?: () => boolean;
 }
@@ -307,17 +307,17 @@ const factsOf = (known: Known): InstanceFact[] =>
     view: { instances: [], routes: [] },
     seen: [],
     engineFault: null,
-    situations: { of: known.situationOf ?? (() => null) },
+    tracker: { of: known.progressOf ?? (() => null) },
     isBusy: () => false,
-    descriptions: { of: () => null },
-    given: { isDue: () => false, takenBy: () => null, missingSecrets: () => [] },
-    tries: { refusalOf: () => null },
+    specs: { of: () => null },
+    files: { isDue: () => false, takenBy: () => null, missingSecrets: () => [] },
+    trials: { refusalOf: () => null },
     isLeaving: () => false,
-    arrivals: { isStarting: () => false },
+    incoming: { isStarting: () => false },
     inPlace: { isStarting: known.isOnTrial ?? (() => false) },
     prober: { of: () => null },
     listeners: { faultOf: () => null },
-    lastEnds: { of: known.lastEndOf ?? (() => null), count: () => 0 },
+    lastExits: { of: known.lastEndOf ?? (() => null), count: () => 0 },
     endOf: () => null,
     imageOf: () => null,
     addressOf: () => '172.16.0.1',
@@ -346,11 +346,11 @@ test("does not report the engine's attempt to start a container before its volat
   const reason = 'ENGINE_REFUSED: error mounting';
   const refusal = { code: 'ENGINE_REFUSED', text: 'error mounting' };
   const seen = [{ id: 'c', name: 'c', labels, state: 'exited', reason: refusal, ended: null }];
-  const factWith = (hasVolatileSecrets: boolean, situation: object | null = null) =>
+  const factWith = (hasVolatileSecrets: boolean, progress: object | null = null) =>
     factsOf({
       view: { instances: [{ ...desired, hasVolatileSecrets }], routes: [] },
       seen,
-      situationOf: () => situation,
+      progressOf: () => progress,
     } as unknown as InstanceFactSources)[0];
   expect(factWith(true)?.state).toBe('waiting');
   expect(factWith(true)?.reason).toBeUndefined();
@@ -442,7 +442,7 @@ test('reports a few instances in full, and truncates hundreds to fit into a stat
     }));
     return factsOf({
       view: { instances, routes: [] } as unknown as DesiredView,
-      situationOf: () => ({
+      progressOf: () => ({
         state: 'failed',
         reason: { code: 'rollout', text: 'because '.repeat(300) },
       }),

@@ -113,7 +113,7 @@ test('runs the intended image even if its tag moves while the container is creat
     context: {},
     images: { names: names() },
     volumes: { filled: nothing },
-    surroundings: { networks: { ensure: nothing, join: nothing } },
+    resources: { networks: { ensure: nothing, join: nothing } },
   } as unknown as ConstructorParameters<typeof Lifecycle>[0]);
   const instance = { image: 'site:1', containerName: 'c' } as DesiredInstance;
   expect(await lifecycle.createOnly(instance, { Image: meant })).toBe('c2');

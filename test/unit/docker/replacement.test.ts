@@ -254,43 +254,43 @@ describe('trial records', () => {
 
   test('remember a failed revision across daemon restarts until a different spec is deployed', async () => {
     await open().refuse(web(), 'no');
-    const tries = open();
-    tries.follow([web()]);
-    expect(tries.isRefused(web())).toBe(true);
-    expect(tries.refusalOf('web-0')).toEqual({ revision: 'r2', reason: 'no' });
-    tries.follow([web({ revision: 'r1' })]);
-    expect(tries.refusalOf('web-0')).toEqual({ revision: 'r2', reason: 'no' });
-    tries.follow([web()]);
-    expect(tries.isRefused(web())).toBe(false);
+    const trials = open();
+    trials.follow([web()]);
+    expect(trials.isRefused(web())).toBe(true);
+    expect(trials.refusalOf('web-0')).toEqual({ revision: 'r2', reason: 'no' });
+    trials.follow([web({ revision: 'r1' })]);
+    expect(trials.refusalOf('web-0')).toEqual({ revision: 'r2', reason: 'no' });
+    trials.follow([web()]);
+    expect(trials.isRefused(web())).toBe(false);
     const made = (revision: string): boolean =>
-      tries.isOfRefused({
+      trials.isOfRefused({
         [label.instance]: 'web-0',
         [label.revision]: revision,
         [label.spec]: web().spec,
       });
     expect([made('r2'), made('r1')]).toEqual([true, false]);
-    await tries.written();
+    await trials.written();
   });
 
   test.each([
     ['the container spec', { spec: 'corrected' }],
     ['the mounted files', { files: { hash: 'corrected' } }],
   ])('forget a failure when %s changed under the same revision', async (_what, more) => {
-    const tries = open();
-    await tries.refuse(web(), 'no');
-    tries.follow([{ ...web(), ...more } as never]);
-    expect(tries.refusalOf('web-0')).toBe(null);
-    await tries.written();
+    const trials = open();
+    await trials.refuse(web(), 'no');
+    trials.follow([{ ...web(), ...more } as never]);
+    expect(trials.refusalOf('web-0')).toBe(null);
+    await trials.written();
   });
 
   test('continue an unfinished trial after a daemon restart', async () => {
     await open().begin(web());
-    const tries = open();
-    tries.follow([web()]);
-    expect([tries.isOn(web()), tries.refusalOf('web-0')]).toEqual([true, null]);
-    tries.follow([web({ revision: 'r3' })]);
-    expect(tries.isOn(web())).toBe(false);
-    await tries.written();
+    const trials = open();
+    trials.follow([web()]);
+    expect([trials.isOn(web()), trials.refusalOf('web-0')]).toEqual([true, null]);
+    trials.follow([web({ revision: 'r3' })]);
+    expect(trials.isOn(web())).toBe(false);
+    await trials.written();
   });
 });
 
@@ -298,8 +298,8 @@ test('keeps deployed files that a container still mounts after its service has s
   const stateDir = mkdtempSync(join(tmpdir(), 'trellis-carried-'));
   const dir = join(stateDir, 'carried');
   for (const name of ['old', 'gone']) mkdirSync(join(dir, name), { recursive: true });
-  const carried = new DeployedFiles({ stateDir } as unknown as PluginContext);
-  await carried.keepOnly([], ['/srv/data', join(dir, 'old/content')]);
+  const deployed = new DeployedFiles({ stateDir } as unknown as PluginContext);
+  await deployed.keepOnly([], ['/srv/data', join(dir, 'old/content')]);
   expect(readdirSync(dir)).toEqual(['old']);
   rmSync(stateDir, { recursive: true });
 });
@@ -307,12 +307,12 @@ test('keeps deployed files that a container still mounts after its service has s
 test('uses the ports and health check from the spec that a container was created with', () => {
   const port = (number: number) =>
     ({ name: 'http', container: number, protocol: 'tcp', expose: 'members' }) as const;
-  const descriptions = new ContainerSpecs();
+  const specs = new ContainerSpecs();
   const old = web({ spec: 's1', revision: 'r1', ports: [port(80)] });
-  descriptions.follow([old]);
-  descriptions.follow([web({ ports: [port(8080)] })]);
+  specs.follow([old]);
+  specs.follow([web({ ports: [port(8080)] })]);
   const { labels } = container(name);
-  expect(descriptions.of(labels)).toMatchObject({ revision: 'r1', ports: [port(80)] });
+  expect(specs.of(labels)).toMatchObject({ revision: 'r1', ports: [port(80)] });
   const restarted = new ContainerSpecs();
   expect(restarted.of(labels)).toBeNull();
   const reported = { ...labels, [label.serves]: servesText(old), [label.revision]: 'r1' };

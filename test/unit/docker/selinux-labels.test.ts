@@ -58,7 +58,7 @@ test('changes no labels if the engine does not use SELinux', async () => {
 
 test("labels hosts files, the lease directory and storage before a start, but not the service's host paths", async () => {
   const kept: unknown[] = [];
-  const surroundings = new ContainerResources({
+  const resources = new ContainerResources({
     engine: {},
     context: { self: {}, stateDir: dir, log },
     images: { pulls: { resolve: () => Promise.resolve('i') } },
@@ -67,7 +67,7 @@ test("labels hosts files, the lease directory and storage before a start, but no
     labels: { keep: (paths: unknown) => Promise.resolve(kept.push(paths)) },
     hosts: { dir: '/state/hosts' },
   } as unknown as ConstructorParameters<typeof ContainerResources>[0]);
-  await surroundings.prepare({
+  await resources.prepare({
     instance: 'db-0',
     spec: 's',
     exclusive: { leaseDir: '/run/lease' },

@@ -22,7 +22,7 @@ afterEach(async () => {
 
 const made: StartOrder[] = [];
 
-function turns(host = 'h1'): StartOrder {
+function startOrder(host = 'h1'): StartOrder {
   const order = new StartOrder({
     context: {
       stateDir: join(dir, host),
@@ -50,7 +50,7 @@ describe('a container with dependencies', () => {
   const view = { instances: [web, one('db'), one('setup')] };
 
   test('starts once their conditions are met, and treats a running one without a health check as healthy', () => {
-    const order = turns();
+    const order = startOrder();
     expect(order.waitsFor(web, null, view)?.text).toBe('is waiting for db to be healthy');
     facts.set('db-0', { state: 'running', health: 'starting' });
     expect(order.whyWaiting(web, { state: 'created' }, view)?.details).toEqual({ service: 'db' });
@@ -68,32 +68,34 @@ describe('a container with dependencies', () => {
 
   test('waits for a dependency on another host, unless it has run before', () => {
     const replica = one('web', { awaited: { service: 'db', condition: 'healthy' } });
-    expect(turns().waitsFor(replica, null, view)?.text).toBe('is waiting for db to be healthy');
-    expect(turns().waitsFor(replica, { state: 'exited' }, view)).toBeNull();
+    expect(startOrder().waitsFor(replica, null, view)?.text).toBe(
+      'is waiting for db to be healthy',
+    );
+    expect(startOrder().waitsFor(replica, { state: 'exited' }, view)).toBeNull();
   });
 
   test('counts a process that has failed as started, as Docker Compose does', () => {
     facts.set('setup-0', ended(3));
     const after = one('web', { waitFor: { setup: 'started' } });
-    expect(turns().waitsFor(after, null, view)).toBeNull();
+    expect(startOrder().waitsFor(after, null, view)).toBeNull();
   });
 
   test('ignores a job run from before the job was changed', () => {
     facts.set('db-0', { state: 'running', health: 'healthy' });
     facts.set('setup-0', { ...ended(0), spec: 'before' });
-    expect(turns().waitsFor(web, null, view)?.text).toBe('is waiting for setup to be done');
+    expect(startOrder().waitsFor(web, null, view)?.text).toBe('is waiting for setup to be done');
   });
 
   test('does not wait if it has run before, or for services that are stopped or on other hosts', () => {
-    expect(turns().waitsFor(web, { state: 'exited' }, view)).toBeNull();
+    expect(startOrder().waitsFor(web, { state: 'exited' }, view)).toBeNull();
     const stopped = { instances: [web, one('db', { isEnabled: false })] };
-    expect(turns().waitsFor(web, null, stopped)).toBeNull();
+    expect(startOrder().waitsFor(web, null, stopped)).toBeNull();
   });
 
   test('accepts a completed job as a healthy dependency', () => {
     facts.set('db-0', ended(0));
     facts.set('setup-0', ended(0));
-    expect(turns().waitsFor(web, null, view)).toBeNull();
+    expect(startOrder().waitsFor(web, null, view)).toBeNull();
   });
 });
 
@@ -101,24 +103,24 @@ describe('an exited container', () => {
   test('is done after exit code 0 until its spec or lease changes', async () => {
     const job = one('job', { whenEnded: 'on-error' });
     const alone = { instances: [job] };
-    const first = turns();
+    const first = startOrder();
     expect(first.isOver(job, '1', alone)).toBeUndefined();
     facts.set('job-0', ended(0));
     expect(first.isOver(job, '1', alone)).toBe(true);
     // A restarted daemon has not seen the job run, but does not run it again.
     await eventually(
-      () => turns().isOver(job, '1', alone) === true && turns().hasEnded(job, alone),
+      () => startOrder().isOver(job, '1', alone) === true && startOrder().hasEnded(job, alone),
       {
         withinMs: 5_000,
       },
     );
     facts.clear();
-    expect(turns().isOver({ ...job, spec: 'another' }, null, alone)).toBe(false);
-    expect(turns().isOver(job, null, alone)).toBe(false);
+    expect(startOrder().isOver({ ...job, spec: 'another' }, null, alone)).toBe(false);
+    expect(startOrder().isOver(job, null, alone)).toBe(false);
   });
 
   test('is restarted after an error as often as its restart policy allows', () => {
-    const order = turns();
+    const order = startOrder();
     const ends = (whenEnded: string | undefined, atMs: number) => {
       facts.set('job-0', ended(1, atMs));
       const job = one('job', whenEnded === undefined ? {} : { whenEnded });
@@ -150,7 +152,7 @@ describe('a one-time job', () => {
   test('does not run again when its project moves, unless it was changed or the data is older', async () => {
     mkdirSync(join(dir, 'shop'));
     const view = project();
-    const [here, there] = [turns('h1'), turns('h2')];
+    const [here, there] = [startOrder('h1'), startOrder('h2')];
     expect([here.endOf(job, view), here.isBeforeItsJobs(web, view)]).toEqual([null, true]);
     facts.set('job-0', ended(0));
     expect(here.isOver(job, '1', view)).toBe(true);
@@ -171,7 +173,7 @@ describe('a one-time job', () => {
     const mounts = [{ source: join(dir, 'shop'), target: '/data', isReadOnly: false }];
     const whole = { ...view, instances: [job, { ...web, mounts }] };
     for (const known of [whole, project({ driver: 'local' }), { instances: [job, web] }]) {
-      const here = turns('h1');
+      const here = startOrder('h1');
       facts.set('job-0', ended(0));
       expect(here.isOver(job, '1', known)).toBe(true);
       facts.clear();
@@ -180,11 +182,11 @@ describe('a one-time job', () => {
         true,
         true,
       ]);
-      await eventually(() => turns('h1').endOf(job, known) !== null, { withinMs: 5_000 });
+      await eventually(() => startOrder('h1').endOf(job, known) !== null, { withinMs: 5_000 });
       expect(here.endOf(newer, known)).toBeNull();
       const end = { atMs: 1, exitCode: 0, text: '' };
-      expect(turns('h2').endOf(job, known)).toBeNull();
-      const there = turns(`after-${job.whenEnded}-${known.instances.length}`);
+      expect(startOrder('h2').endOf(job, known)).toBeNull();
+      const there = startOrder(`after-${job.whenEnded}-${known.instances.length}`);
       expect(there.endOf({ ...job, endedElsewhere: end }, known)).toEqual(end);
       // The result is remembered after the host that ran the job is drained and stops reporting it.
       expect(there.endOf(job, known)).toEqual(end);
@@ -196,7 +198,7 @@ describe('a one-time job', () => {
   test('runs again after a reboot if nothing depends on it and its restart policy allows', () => {
     const unawaited = one('job', { whenEnded: 'on-error', work: 'w', exclusive });
     const alone = { instances: [unawaited] };
-    const here = turns();
+    const here = startOrder();
     facts.set('job-0', ended(0));
     expect(here.isOver(unawaited, '1', alone)).toBe(true);
     expect([here.hasEndedIn('1', unawaited), here.hasEndedIn('2', unawaited)]).toEqual([

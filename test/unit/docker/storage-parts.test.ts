@@ -55,7 +55,7 @@ function partsFor(user: string): StorageParts {
       self,
       blobs: { fetch: async (name: string) => join(dir, name) },
     } as unknown as PluginContext,
-    carried: {} as DeployedFiles,
+    deployed: {} as DeployedFiles,
     volumes: {} as Volumes,
   });
 }
