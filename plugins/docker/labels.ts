@@ -1,5 +1,6 @@
 /** The Docker labels that identify Trellis containers and record the desired state that they were created from. */
 import type { HostId, ClusterId } from '../../crdt/ids.ts';
+import { createHash } from 'node:crypto';
 
 export const label = {
   cluster: 'trellis.cluster',
@@ -90,4 +91,13 @@ export function claimsOf(
       claims.set(labels[label.place] ?? labels[label.instance] ?? '', address);
   }
   return claims;
+}
+
+/** Returns the part of a volume's name that is the same for all mounts of one share, regardless of their options. */
+export function shareMark({ device }: { readonly device: string }): string {
+  return `-share-${shortHash(device)}-`;
+}
+
+export function shortHash(text: string): string {
+  return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }

@@ -16,8 +16,7 @@ import { hasOwnAddress, joinedServices } from '../../../crdt/containers/shared-n
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import type { DesiredInstance } from '../../api.ts';
 import { hostMounts } from './host-resources.ts';
-import { type Self, containerNameOf, isOurs, isOwnName, label } from '../labels.ts';
-import { shareMark } from '../volumes/network-volumes.ts';
+import { type Self, containerNameOf, isOurs, isOwnName, label, shareMark } from '../labels.ts';
 import { roleOf } from '../network/address-keys.ts';
 import { bindMismatch } from '../network/published.ts';
 

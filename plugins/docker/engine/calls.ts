@@ -26,10 +26,11 @@ export function callContainer<T = void>(
   verb: 'inspect' | 'start' | 'stop' | 'unpause' | 'remove',
   { id, name = id, query, ...options }: { id: string; name?: string; query?: object } & CallOptions,
 ): Promise<T> {
-  const container: Record<typeof verb, (query: object) => Promise<unknown>> =
-    engine.docker.getContainer(id);
-  const send = (abortSignal: AbortSignal) =>
-    container[verb]({ ...query, abortSignal }) as Promise<T>;
+  const send = (abortSignal: AbortSignal): Promise<T> => {
+    const container: Record<typeof verb, (query: object) => Promise<unknown>> =
+      engine.docker.getContainer(id);
+    return container[verb]({ ...query, abortSignal }) as Promise<T>;
+  };
   return engine.call(`${verb} ${name}`, send, { mayBlock: true, ...options });
 }
 

@@ -132,9 +132,8 @@ function factOf(
   known: InstanceFactSources,
 ): InstanceFact {
   const service = seen.labels[label.service] ?? '';
-  const isDue =
-    desired !== undefined &&
-    (desired.spec !== seen.labels[label.spec] || known.files.isDue(desired));
+  const isCurrent = desired?.spec === seen.labels[label.spec];
+  const isDue = desired !== undefined && (!isCurrent || known.files.isDue(desired));
   const tracked = seen.isRunning && !isDue ? null : known.tracker.of(instance);
   const hasFailed = tracked?.state === 'failed' && !seen.isRunning;
   const isStopped = desired?.isEnabled === false;
@@ -173,10 +172,7 @@ function factOf(
     // A failed replacement does not mark the instance as failed while its old container is still running.
     state: known.engineFault !== null ? 'unknown' : hasFailed ? 'failed' : state,
     health: seen.isRunning ? healthOf(instance, probe?.health ?? seen.engineHealth, known) : 'none',
-    image:
-      desired?.spec === seen.labels[label.spec]
-        ? (desired?.image ?? seen.image)
-        : (known.imageOf(seen.id) ?? seen.image),
+    image: (isCurrent ? desired?.image : known.imageOf(seen.id)) ?? seen.image,
     spec: seen.labels[label.spec] ?? '',
     ports: desired === undefined ? [] : portsOf({ ...desired, ...made }, known.view),
     lease: seen.labels[label.lease] ?? null,

@@ -5,7 +5,6 @@
  * containers ahead of time, and would thus write to the share while the service is running on another host. So
  * containers are created with NoCopy, and a helper container triggers the copy right before the start.
  */
-import { createHash } from 'node:crypto';
 import type { MountSettings } from 'dockerode';
 import {
   type NetworkVolume,
@@ -19,7 +18,7 @@ import type { DeployedFiles } from './deployed-files.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isUnreachable, reasonOf, conflict } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
-import { type Self, label } from '../labels.ts';
+import { type Self, label, shareMark, shortHash } from '../labels.ts';
 import { discardContainer, listVolumes, removeVolume } from '../engine/calls.ts';
 
 const fillTimeoutMs = 30_000;
@@ -192,13 +191,4 @@ const advice: readonly (readonly [RegExp, string])[] = [
 
 function describe(volume: NetworkVolume): string {
   return `${volume.type} volume ${shareName(volume)}`;
-}
-
-/** Returns the part of a volume's name that is the same for all mounts of one share, regardless of their options. */
-export function shareMark({ device }: Pick<NetworkVolume, 'device'>): string {
-  return `-share-${shortHash(device)}-`;
-}
-
-function shortHash(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }
