@@ -5,7 +5,6 @@
  * containers ahead of time, and would thus write to the share while the service is running on another host. So
  * containers are created with NoCopy, and a helper container triggers the copy right before the start.
  */
-import { createHash } from 'node:crypto';
 import type { MountSettings } from 'dockerode';
 import {
   type NetworkVolume,
@@ -19,7 +18,7 @@ import type { DeployedFiles } from './deployed-files.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isUnreachable, reasonOf, conflict } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
-import { type Self, label } from '../labels.ts';
+import { type Self, label, shareMark, shortHash } from '../labels.ts';
 import { discardContainer, listVolumes, removeVolume } from '../engine/calls.ts';
 
 const fillTimeoutMs = 30_000;
@@ -33,7 +32,7 @@ export class NetworkVolumes {
   hostName = 'this host';
   readonly #engine: Engine;
   readonly #self: Self;
-  readonly #carried: Pick<DeployedFiles, 'textOf'>;
+  readonly #deployed: Pick<DeployedFiles, 'textOf'>;
   /**
    * Helper container names by volume. Reusing one name for all attempts keeps mounts of an unreachable server from
    * piling up.
@@ -44,10 +43,10 @@ export class NetworkVolumes {
   /** False once Docker is known to have no volume to remove. */
   #mayHaveVolumes = true;
 
-  constructor(parts: { engine: Engine; context: PluginContext; carried: DeployedFiles }) {
+  constructor(parts: { engine: Engine; context: PluginContext; deployed: DeployedFiles }) {
     this.#engine = parts.engine;
     this.#self = parts.context.self;
-    this.#carried = parts.carried;
+    this.#deployed = parts.deployed;
   }
 
   /** Returns the network volume mounts for an instance's container. */
@@ -136,7 +135,7 @@ export class NetworkVolumes {
   async #optionsOf(volume: NetworkVolume): Promise<string> {
     const secret = secretOf(volume.options);
     if (secret === null) return volume.options;
-    const options = await this.#carried.textOf(secret);
+    const options = await this.#deployed.textOf(secret);
     const problem = networkVolumeProblem({ ...volume, options });
     if (problem === null) return options;
     const reason = `${this.hostName} cannot mount ${describe(volume)}: ${problem}`;
@@ -192,13 +191,4 @@ const advice: readonly (readonly [RegExp, string])[] = [
 
 function describe(volume: NetworkVolume): string {
   return `${volume.type} volume ${shareName(volume)}`;
-}
-
-/** Returns the part of a volume's name that is the same for all mounts of one share, regardless of their options. */
-export function shareMark({ device }: Pick<NetworkVolume, 'device'>): string {
-  return `-share-${shortHash(device)}-`;
-}
-
-function shortHash(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 12);
 }
