@@ -39,6 +39,10 @@ export function runDamage({ layout, host, damage }: DamageJob): Promise<DamageRe
   };
   const cluster = new SimulatedCluster(hostCountOf(setup), null, setup.extras);
   const machine = cluster.kernel.machines.find(({ name }) => name === host)!;
+  // The guard may refuse to start if it names the file. The daemon must then report that it is missing.
+  const isRefusal = (crash: string): boolean =>
+    damage !== undefined && crash.startsWith('guard ') && crash.includes(damage.path);
+  cluster.crashes = () => cluster.kernel.crashes.filter((one) => !isRefusal(one));
   const run = new Run(cluster, setup, () => undefined);
   const work = async (): Promise<DamageResult> => {
     cluster.slowDown();
@@ -46,6 +50,8 @@ export function runDamage({ layout, host, damage }: DamageJob): Promise<DamageRe
     run.state.isWriting = false;
     await deploy(run);
     await run.operator.until('all works', async () => (await problemOf(run, host)) === null);
+    // Otherwise the backup would be reported as interrupted.
+    await run.wait(1_000);
     const paths = stateFiles(machine);
     try {
       return { paths, ...(await reboot(run, machine, damage)) };

@@ -5,7 +5,7 @@ import { text } from 'node:stream/consumers';
 import { finished } from 'node:stream/promises';
 import { promisify } from 'node:util';
 import type { CommandResult } from '../../../../plugins/shared/launcher.ts';
-import { current, systemError } from '../kernel.ts';
+import { current, SimProcess, systemError } from '../kernel.ts';
 import { programs, type Invocation } from '../programs.ts';
 
 interface Options {
@@ -36,12 +36,16 @@ class Child extends EventEmitter {
       });
       return;
     }
-    this.pid = parent.kernel.newPid();
+    // This entry only lets `process.kill` find the program.
+    const entry = new SimProcess(parent.machine, program);
+    entry.onExit.add(() => parent.after(0, () => this.kill('SIGKILL')));
+    this.pid = entry.pid;
     const kill = (): boolean => this.kill();
     const timer = timeout ? setTimeout(kill, timeout) : undefined;
     signal?.addEventListener('abort', kill);
     this.once('exit', () => {
       clearTimeout(timer);
+      parent.machine.processes.delete(entry.pid);
       signal?.removeEventListener('abort', kill);
     });
     parent.after(startMs, () => void this.#run(program, args, options));
