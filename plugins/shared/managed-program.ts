@@ -9,6 +9,7 @@ import { hasNetAdmin } from './network-rules.ts';
 import { keepDomainLine } from './selinux.ts';
 import { signal, Unit, type UnitDirs, type UnitSpec } from './unit.ts';
 import { mustRunTool } from './tools.ts';
+import { timeoutFactor } from './timeout-factor.ts';
 
 export interface ProgramSpec
   extends Installable, Pick<UnitSpec, 'name' | 'description' | 'unitLines'> {
@@ -25,7 +26,7 @@ export type ProgramState = 'installing' | 'starting' | 'running';
 
 /** A program counts as running once it has kept its PID for this long. */
 const stableMs = 1_000;
-const startMsMax = 15_000;
+const startMsMax = 15_000 * (timeoutFactor() ?? 1);
 
 export class ManagedProgram extends Unit {
   readonly #context: PluginContext;
