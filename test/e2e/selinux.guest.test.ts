@@ -16,6 +16,8 @@ import { version } from '../../daemon/version.ts';
 const floatingAddress = '10.44.0.101';
 const timeoutFactor = '10';
 const slow = { timeoutMs: 300_000 };
+/** In emulation, the first deployment takes longer than the default timeout. */
+const slowWait = '--wait --timeout 8m';
 
 let cluster: TestCluster;
 let guest: SelinuxGuest;
@@ -36,7 +38,7 @@ async function waitFor(read: () => Promise<string>, pattern: RegExp): Promise<vo
     expect(await read()).toMatch(pattern);
     return true;
   };
-  await eventually(isMet, { withinMs: 180_000, everyMs: 3_000 });
+  await eventually(isMet, { withinMs: 360_000, everyMs: 3_000 });
 }
 
 const onPeer = (command: string): Promise<string> => cluster.bed.host(0).mustExec(command, slow);
@@ -72,7 +74,7 @@ afterAll(async () => {
   await cluster?.destroy();
 });
 
-describe('a host with SELinux and firewalld', { timeout: 900_000 }, () => {
+describe('a host with SELinux and firewalld', { timeout: 1_200_000 }, () => {
   test('enforces the policy, and records a denial', async () => {
     expect(await guest.run('getenforce; firewall-cmd --state')).toBe('Enforcing\nrunning\n');
     const confined = 'touch /var/lib/rules; systemd-run -q --wait nft -f /var/lib/rules';
@@ -96,7 +98,8 @@ describe('a host with SELinux and firewalld', { timeout: 900_000 }, () => {
   });
 
   test('runs the README tour', async () => {
-    const printed = await guest.run(tourLines().join('\n').replaceAll('npx ', ''));
+    const tour = tourLines().join('\n').replaceAll('npx ', '');
+    const printed = await guest.run(tour.replaceAll('--wait', slowWait));
     expect(printed).toContain('Hello from Trellis, visitor 1\n');
     expect(printed).toContain('Welcome from Trellis, visitor 2\n');
     expect(await guest.run('grep sample /etc/hosts; stat -c %C /etc/hosts')).toContain(
@@ -108,7 +111,7 @@ describe('a host with SELinux and firewalld', { timeout: 900_000 }, () => {
     await guest.run(`echo long-password | trellis secret put password
       trellis repository add disk /srv/backups --password-secret password
       echo 'x-trellis: { backup: { repository: disk } }' >>sample/compose.yaml
-      trellis apply -f sample/compose.yaml --wait
+      trellis apply -f sample/compose.yaml ${slowWait}
       trellis backup run sample
       curl -fsS http://127.0.0.1:8080/ | grep 'visitor 3'
       trellis backup restore sample --yes`);
@@ -125,7 +128,8 @@ describe('a host with SELinux and firewalld', { timeout: 900_000 }, () => {
       host.writeFile('/run/ticket', ticket, 0o600);
       await cluster.json(host.index, ['join', '--code-file', '/run/ticket']);
     }
-    const doctor = async (): Promise<string> => (await cluster.trellis(0, ['doctor'])).stdout;
+    const doctor = async (): Promise<string> =>
+      (await cluster.trellis(0, ['doctor', '--verbose'])).stdout;
     await waitFor(doctor, /tunnel to h2 .*relayed through guest; packets/);
     await waitFor(doctor, /tunnel to guest .*direct; packets/);
   });

@@ -108,7 +108,7 @@ export class SelinuxGuest {
     const { code, stdout, stderr } = await runCommand(
       'nsenter',
       [...this.#onLan, ...ssh, `root@${guestAddress}`, 'sh -e'],
-      { input: `{\n${script}\n} </dev/null`, timeoutMs: 600_000 },
+      { input: `{\n${script}\n} </dev/null`, timeoutMs: 900_000 },
     );
     if (code !== 0)
       throw new Error(`exit code ${code} in the guest:\n${script}\n${stdout}${stderr}`);
