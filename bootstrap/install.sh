@@ -166,6 +166,18 @@ refuse_unless_forced() {
   say "warning: $1"
 }
 
+# Closes the ports that the daemon has opened in ufw or firewalld, if it could not do so by leaving its cluster.
+close_site_ports() {
+  grep -so '{"tool":"[a-z]*","port":[0-9]*,"zone":"[^"]*"' "$state/plugins/firewall/state.json" | tr '":,{' '    ' |
+    while read -r _ tool _ port _ zone; do
+      if [ "$tool" = firewalld ]; then
+        firewall-cmd -q --zone="$zone" --remove-port="$port/tcp" && firewall-cmd -q --permanent --zone="$zone" --remove-port="$port/tcp"
+      elif ufw show added | grep -qi "^ufw allow $port/tcp comment 'trellis"; then
+        ufw delete allow "$port/tcp" >/dev/null
+      fi || say "warning: port $port/tcp is still open in $tool"
+    done
+}
+
 # Removes Trellis completely. An engine that was installed with it is kept unless --engine is given, because other
 # software may use it by now.
 uninstall_host() {
@@ -193,6 +205,7 @@ uninstall_host() {
   stop_servers
   stop_balancer
   close_ports
+  close_site_ports
   if [ "$(readlink "$link" 2>/dev/null | cut -c "1-${#prefix}")" = "$prefix" ]; then rm -f "$link"; fi
   rm -rf "$state" "$run" "$etc"
   if [ "$no_engine" = 1 ]; then

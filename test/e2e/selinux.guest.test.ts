@@ -154,7 +154,7 @@ describe('a host with SELinux and firewalld', { timeout: 1_200_000 }, () => {
   // From here on the daemon polls firewalld, which takes much of the emulated CPU.
   test('serves a site to the LAN', async () => {
     await guest.run(
-      'trellis site add sample.test --service sample-site --tls off --yes --timeout 8m',
+      'trellis site add sample.test --service sample-site --tls off --yes --timeout 13m',
     );
     await waitFor(visit, /Welcome/);
   });
@@ -172,6 +172,6 @@ describe('a host with SELinux and firewalld', { timeout: 1_200_000 }, () => {
   test('leaves no link, unit or firewalld setting when it is uninstalled', async () => {
     const left = await guest.run(`sh /usr/local/lib/trellis/install.sh uninstall --force
       ls /usr/bin /etc/systemd/system; firewall-cmd --list-ports; firewall-cmd --zone=trusted --list-interfaces`);
-    expect(left).not.toMatch(/trellis|744\d/);
+    expect(left).not.toMatch(/trellis|\d\/(tcp|udp)/);
   });
 });
