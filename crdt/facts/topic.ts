@@ -2,8 +2,10 @@
 import type { ZodType } from 'zod';
 import { parseAs, type Parsed } from '../shapes.ts';
 
+declare const factType: unique symbol;
+
 /** The name of a fact, together with its type. */
-export type Topic<Fact = unknown> = string & { readonly fact?: Fact };
+export type Topic<Fact = unknown> = string & { readonly [factType]: Fact };
 
 export type FactOf<One> = One extends Topic<infer Fact> ? Fact : never;
 

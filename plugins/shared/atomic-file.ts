@@ -2,7 +2,7 @@
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
 
 /** Reads a text file, or returns null if it does not exist. */
 export async function readText(path: string): Promise<string | null> {
@@ -64,7 +64,7 @@ export async function writeDurably(
 
 /**
  * Replaces a file atomically but without fsync, for data that is written often and can be lost. A power failure may
- * lose the last 30 seconds or leave a file that `readJson` cannot parse. Only one writer may run at a time, because the
+ * lose the last 30 seconds or leave an incomplete file. Only one writer may run at a time, because the
  * temporary file has a fixed name.
  */
 export async function replaceFile(path: string, text: string): Promise<void> {
@@ -83,14 +83,4 @@ export function replaceFileSync(path: string, content: string | Uint8Array): voi
   mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
   writeFileSync(`${path}.tmp`, content, { mode: 0o600 });
   renameSync(`${path}.tmp`, path);
-}
-
-/** Reads a JSON file. Returns null if it is missing or invalid, in which case the caller recomputes the data. */
-export function readJson(path: string): unknown {
-  try {
-    return JSON.parse(readFileSync(path, 'utf8')) as unknown;
-  } catch {
-    // The file is missing on first start and may be damaged by a bad disk. Everything stored here can be recomputed.
-    return null;
-  }
 }
