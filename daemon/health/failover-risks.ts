@@ -14,7 +14,7 @@ import {
   refusalAdvice,
   unfreezeAdvice,
   yieldedHosts,
-} from '../operations/services/lease-waits.ts';
+} from './services/lease-waits.ts';
 import { objectRefs, type Problem } from './problem.ts';
 import { slowDeadlineMs, startDeadlineMs } from './alerts/service-progress.ts';
 

@@ -8,7 +8,7 @@ import type { ServiceRow } from '../operations/services/service-answers.ts';
 import type { Operation } from '../operations/operation.ts';
 import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
-import { runText, isServiceHealthy } from '../operations/services/health-classes.ts';
+import { runText, isServiceHealthy } from './services/health-classes.ts';
 import { monitoringCommands as commands } from '../cli/commands/monitoring.ts';
 import { handle } from '../operations/handle.ts';
 import { keyOf, problemId, type Problem } from './problem.ts';

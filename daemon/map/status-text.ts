@@ -1,7 +1,7 @@
 /** The status texts and severities shown on the map. */
 import type { HostState } from '../operations/hosts/host-answers.ts';
 import type { WorkState } from '../operations/services/service-answers.ts';
-import { runText, totalsText, workClass } from '../operations/services/health-classes.ts';
+import { runText, totalsText, workClass } from '../health/services/health-classes.ts';
 import type { MapTone } from './response.ts';
 import {
   isHost,

@@ -10,7 +10,7 @@ import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 import { LoadedHosts, passedOver } from '../../daemon/plan/placement/loaded-hosts.ts';
 import { instanceOf } from '../../daemon/plan/data/volume-data.ts';
 import { keyOf } from '../../daemon/plan/placement/order.ts';
-import { isExclusive } from '../../daemon/operations/services/service-rows.ts';
+import { isExclusive } from '../../daemon/health/services/service-rows.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { HostView } from '../../crdt/model.ts';

@@ -7,7 +7,7 @@ import type { MetricsService } from '../../daemon/load/metrics-service.ts';
 import { findHost } from '../../daemon/operations/find-host.ts';
 import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts';
 import { worldOf } from '../../daemon/operations/leases/lease-view.ts';
-import { serviceStates } from '../../daemon/operations/services/service-states.ts';
+import { serviceStates } from '../../daemon/health/services/service-states.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { logsKey } from '../logs/service.ts';
 import { vaultHosts } from '../secrets/service.ts';

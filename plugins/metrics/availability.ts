@@ -2,7 +2,7 @@
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../../daemon/node-api.ts';
 import type { Availability } from './records.ts';
-import type { ServiceStatus } from '../../daemon/operations/services/service-status.ts';
+import type { ServiceStatus } from '../../daemon/health/services/service-status.ts';
 
 const joiningMsMax = 60_000;
 

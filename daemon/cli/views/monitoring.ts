@@ -2,7 +2,7 @@
 import { sentenceOf, type Finding } from '../../health/findings/finding.ts';
 import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
-import { serviceTotals, hasWarning } from '../../operations/services/health-classes.ts';
+import { serviceTotals, hasWarning } from '../../health/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import { shellQuote } from './parts.ts';

@@ -13,7 +13,7 @@ import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
-import { isServiceHealthy } from '../../operations/services/health-classes.ts';
+import { isServiceHealthy } from '../../health/services/health-classes.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { ClusterError, ErrorCode } from '../../errors.ts';
 import type { MoveAnswer } from '../../operations/leases/lease-answers.ts';

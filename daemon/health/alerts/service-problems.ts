@@ -4,8 +4,8 @@ import type { NodeApi } from '../../node-api.ts';
 import { instanceRows } from '../../operations/hosts/host-rows.ts';
 import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
-import { formatCauses, nextStep, serviceStates } from '../../operations/services/service-states.ts';
-import { isPausedOnPurpose, type ServiceStatus } from '../../operations/services/service-status.ts';
+import { formatCauses, nextStep, serviceStates } from '../services/service-states.ts';
+import { isPausedOnPurpose, type ServiceStatus } from '../services/service-status.ts';
 import type { Problem } from '../problem.ts';
 import { progressOf, type Progress } from './service-progress.ts';
 

@@ -4,7 +4,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
 import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import type { ServiceStatus } from '../../operations/services/service-status.ts';
+import type { ServiceStatus } from '../services/service-status.ts';
 
 /** Short enough that an outage is reported within a minute, including the time to notice a failed host. */
 export const startDeadlineMs = 40_000;

@@ -25,7 +25,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import { worldOf, holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import { ServiceAlerts } from './service-alerts.ts';
 import { hostState, instanceRows } from '../../operations/hosts/host-rows.ts';
-import { extraInstances } from '../../operations/services/service-rows.ts';
+import { extraInstances } from '../services/service-rows.ts';
 import { backgroundWork } from '../checks.ts';
 import { failoverRisks } from '../failover-risks.ts';
 import { slowDeadlineMs } from './service-progress.ts';

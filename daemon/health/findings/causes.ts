@@ -1,12 +1,12 @@
 /** Groups unhealthy services by root cause, so that users see one finding per cause. Each service has exactly one cause. */
-import type { ServiceStatus } from '../../operations/services/service-status.ts';
+import type { ServiceStatus } from '../services/service-status.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import type { ExclusiveRow } from '../../operations/leases/lease-answers.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { isServiceHealthy } from '../../operations/services/health-classes.ts';
+import { isServiceHealthy } from '../services/health-classes.ts';
 
 export interface UnhealthyService extends ServiceStatus {
   readonly name: string;

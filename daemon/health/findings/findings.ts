@@ -42,7 +42,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { withEnv } from '../../cli/env-hints.ts';
 import { commands } from '../../cli/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
-import { formatCauses } from '../../operations/services/service-states.ts';
+import { formatCauses } from '../services/service-states.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 
 /** The maximum number of objects listed in one finding. */

@@ -2,7 +2,7 @@
 import type { ServiceRow } from '../../operations/services/service-answers.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
-import { missingHostResource } from '../../operations/services/conditions.ts';
+import { missingHostResource } from '../services/conditions.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
 import { alertRefs, line, ranks, statement, type Draft } from './draft.ts';
 import { objectRefs } from '../problem.ts';
@@ -14,8 +14,8 @@ import {
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
-import { hasWarning } from '../../operations/services/health-classes.ts';
-import { formatCauses } from '../../operations/services/service-states.ts';
+import { hasWarning } from '../services/health-classes.ts';
+import { formatCauses } from '../services/service-states.ts';
 
 export function serviceFindings(seen: Situation, causes: Causes): Draft[] {
   const leases = new Map(causes.all('lease'));

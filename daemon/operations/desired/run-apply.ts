@@ -38,7 +38,7 @@ import {
   warningsNow,
   withPrivileges,
 } from '../planning/planning.ts';
-import { activeRollouts } from '../services/rollout-progress.ts';
+import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';

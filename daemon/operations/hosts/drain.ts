@@ -28,8 +28,8 @@ import {
 import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { waitForHost } from './wait.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
-import { activeRollouts } from '../services/rollout-progress.ts';
-import { serviceStatuses } from '../services/service-rows.ts';
+import { activeRollouts } from '../../health/services/rollout-progress.ts';
+import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { reportStep } from '../progress.ts';

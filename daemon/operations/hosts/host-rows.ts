@@ -15,10 +15,14 @@ import { isJob } from '../../plan/render/render-settings.ts';
 import type { HostRow, HostState } from './host-answers.ts';
 import type { InstanceRow, AwaitedSecrets } from '../services/service-answers.ts';
 import { isoOf } from '../format-time.ts';
-import { activeRollouts, unrecoverableFailure } from '../services/rollout-progress.ts';
+import { activeRollouts, unrecoverableFailure } from '../../health/services/rollout-progress.ts';
 import type { RowCache } from '../row-cache.ts';
-import { evaluateInstance, evaluateWaiting, type AwaitedFiles } from '../services/conditions.ts';
-import { reportedServices } from '../services/reported-services.ts';
+import {
+  evaluateInstance,
+  evaluateWaiting,
+  type AwaitedFiles,
+} from '../../health/services/conditions.ts';
+import { reportedServices } from '../../health/services/reported-services.ts';
 import { reasonFields } from '../../../crdt/facts/instance-reason.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';

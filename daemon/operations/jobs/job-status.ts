@@ -6,8 +6,8 @@ import { runOnce } from '../../../crdt/kinds/run.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { failuresIn, runNumber, runInProgress, type RunRecord } from '../../jobs/runs.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
-import type { ServiceStatus } from '../services/service-status.ts';
-import type { Evaluation } from '../services/conditions.ts';
+import type { ServiceStatus } from '../../health/services/service-status.ts';
+import type { Evaluation } from '../../health/services/conditions.ts';
 import { formatSkipped } from './skipped-runs.ts';
 
 /** The normal conditions of a job's containers during and between runs. */

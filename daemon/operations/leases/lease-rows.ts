@@ -33,7 +33,7 @@ import {
 } from './lease-view.ts';
 import { formatYield } from './yielded-hosts.ts';
 import { quorumOf } from '../environments/quorum.ts';
-import { whyNowhere } from '../services/service-slots.ts';
+import { whyNowhere } from '../../health/services/service-slots.ts';
 import { olderUnfitCode, noHolder } from '../../../crdt/older-reasons.ts';
 
 export function leaseRows(world: LeaseWorld): LeaseRow[] {

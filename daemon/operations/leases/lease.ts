@@ -42,7 +42,7 @@ import { handle } from '../handle.ts';
 import { callOf } from '../call.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { nodeOf } from '../member-access.ts';
-import { activeRollouts } from '../services/rollout-progress.ts';
+import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';
 

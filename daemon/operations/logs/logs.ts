@@ -27,7 +27,7 @@ import { worldOf } from '../leases/lease-view.ts';
 import { timeParam, parseTime } from '../time-param.ts';
 import { findService, serviceNamed, servicesOfProject } from '../services/named-service.ts';
 import type { Operation, OperationContext, StreamIo } from '../operation.ts';
-import { displayedServiceRows } from '../services/service-states.ts';
+import { displayedServiceRows } from '../../health/services/service-states.ts';
 import type {
   ClientLine,
   Collected,

@@ -32,7 +32,7 @@ import {
   worldOf,
   type LeaseWorld,
 } from '../leases/lease-view.ts';
-import { displayedServiceRows } from '../services/service-states.ts';
+import { displayedServiceRows } from '../../health/services/service-states.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { notFound } from '../only-match.ts';
 

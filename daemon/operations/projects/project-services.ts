@@ -15,8 +15,8 @@ import {
   type LeaseWorld,
 } from '../leases/lease-view.ts';
 import type { Operation } from '../operation.ts';
-import { projectState } from '../services/health-classes.ts';
-import { serviceStates } from '../services/service-states.ts';
+import { projectState } from '../../health/services/health-classes.ts';
+import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from './project-answers.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';

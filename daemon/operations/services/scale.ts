@@ -9,7 +9,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
-import { isExclusive } from './service-rows.ts';
+import { isExclusive } from '../../health/services/service-rows.ts';
 
 interface Count {
   readonly range: Range;

@@ -16,15 +16,19 @@ import { memberOf, nodeOf } from '../member-access.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../leases/lease-view.ts';
-import { latestRollouts, activeRollouts } from './rollout-progress.ts';
+import { latestRollouts, activeRollouts } from '../../health/services/rollout-progress.ts';
 import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { changeServices, workPuts, type Change } from './service-change.ts';
 import { scalingOf } from './scale.ts';
-import { displayedServiceRows, serviceStates, withServiceState } from './service-states.ts';
+import {
+  displayedServiceRows,
+  serviceStates,
+  withServiceState,
+} from '../../health/services/service-states.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { findHost } from '../find-host.ts';
-import { allAwaitedFiles } from './awaited-files.ts';
+import { allAwaitedFiles } from '../../health/services/awaited-files.ts';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
 import { apply } from '../desired/run-apply.ts';
 import { asPlanned } from '../desired/file-edits.ts';

@@ -22,7 +22,7 @@ import {
 import { arrange, keepOrder, projectName, projectOf } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
 import { Service } from './service.tsx';
-import { serviceTotals } from '../../operations/services/health-classes.ts';
+import { serviceTotals } from '../../health/services/health-classes.ts';
 import { Button } from '../parts/buttons.tsx';
 import { ButtonLink } from '../parts/links.tsx';
 

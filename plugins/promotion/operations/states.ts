@@ -3,7 +3,7 @@ import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
-import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 import type { ChangeState } from '../answers.ts';
 import {
   renamed,

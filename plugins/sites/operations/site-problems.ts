@@ -3,7 +3,7 @@ import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
 import { siteStatuses } from './site-rows.ts';
 import { instancesOf } from '../../../daemon/operations/hosts/host-rows.ts';
-import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;

@@ -22,7 +22,7 @@ import { deadReason } from '../../../plugins/docker/containers/container-state.t
 import type { ContainerState } from '../../../plugins/docker/containers/container-state.ts';
 import { eventually } from '../../await.ts';
 import { dependencyWait } from '../../../plugins/docker/containers/start-order.ts';
-import { evaluateInstance } from '../../../daemon/operations/services/conditions.ts';
+import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
 import { readFact } from '../../../crdt/facts/topic.ts';
 
 const runc = (what: string): string =>

@@ -4,7 +4,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { runNumber } from '../../../daemon/jobs/runs.ts';
 import type { RunRecord } from '../../../daemon/jobs/runs.ts';
 import { jobStatus, withoutPastRuns } from '../../../daemon/operations/jobs/job-status.ts';
-import type { ServiceStatus } from '../../../daemon/operations/services/service-status.ts';
+import type { ServiceStatus } from '../../../daemon/health/services/service-status.ts';
 
 const host = 'a'.repeat(32) as HostId;
 const hosts = new Map<string, string>([[host, 'h1']]);

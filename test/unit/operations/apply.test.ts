@@ -7,7 +7,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { hasRegistry } from '../../../daemon/operations/images/apply-images.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
-import { serviceStatuses } from '../../../daemon/operations/services/service-rows.ts';
+import { serviceStatuses } from '../../../daemon/health/services/service-rows.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';

@@ -4,12 +4,9 @@ import {
   evaluateInstance,
   evaluateService,
   evaluateSlot,
-} from '../../../daemon/operations/services/conditions.ts';
-import type { SeenSlot } from '../../../daemon/operations/services/conditions.ts';
-import {
-  type SeenInstance,
-  isRefused,
-} from '../../../daemon/operations/services/start-failures.ts';
+} from '../../../daemon/health/services/conditions.ts';
+import type { SeenSlot } from '../../../daemon/health/services/conditions.ts';
+import { type SeenInstance, isRefused } from '../../../daemon/health/services/start-failures.ts';
 
 const seen = (changes: Partial<SeenInstance> = {}): SeenInstance => ({
   service: 'site',

@@ -10,7 +10,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { Clock } from '../../../daemon/ports.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
-import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 
 const all = [
   ...hostOperations({} as HostTools),

@@ -14,7 +14,7 @@ import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { editDocument } from '../../../daemon/operations/edit-document.ts';
 import { filesOperations } from '../../../plugins/files/operations/files.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { neededBlobs } from '../../../daemon/member/blob-replicas.ts';

@@ -6,7 +6,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { rollbackOperations } from '../../../daemon/operations/services/rollback.ts';
-import { activeRollouts } from '../../../daemon/operations/services/rollout-progress.ts';
+import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
 import { servicesAffecting, updateLabel } from '../../../daemon/plan/rollout/migrations.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';

@@ -14,8 +14,8 @@ import type {
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
 import { worldOf } from '../../../daemon/operations/leases/lease-view.ts';
-import { awaitedFiles } from '../../../daemon/operations/services/awaited-files.ts';
-import { evaluateWaiting } from '../../../daemon/operations/services/conditions.ts';
+import { awaitedFiles } from '../../../daemon/health/services/awaited-files.ts';
+import { evaluateWaiting } from '../../../daemon/health/services/conditions.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { lostWriteProblems } from '../../../plugins/storage/operations/lost-writes.ts';
 import { FakeLeases } from './fake-leases.ts';

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import { systemCrypto } from '../../../daemon/crypto.ts';
-import { evaluateInstance } from '../../../daemon/operations/services/conditions.ts';
+import { evaluateInstance } from '../../../daemon/health/services/conditions.ts';
 import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
 import { decidedHash } from '../../../daemon/replication/plans/plan-pointer.ts';
 import { withSecretValues } from '../../../plugins/docker/containers/secret-values.ts';
@@ -12,7 +12,7 @@ import { SecretsCluster } from './cluster.ts';
 import { withGiven } from '../../../daemon/plan/files/resolve-values.ts';
 import { containerSpec } from '../../../daemon/plan/render/render.ts';
 import { hostOf, inputsOf, serviceOf, sha256 } from '../../property/plan/plan-arbitraries.ts';
-import type { SeenInstance } from '../../../daemon/operations/services/start-failures.ts';
+import type { SeenInstance } from '../../../daemon/health/services/start-failures.ts';
 
 let cluster: SecretsCluster;
 

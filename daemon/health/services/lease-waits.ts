@@ -1,14 +1,19 @@
 /** Explains why an exclusive service has no host: what its lease is waiting for. */
 import { withMore } from '../../../crdt/listed.ts';
-import { quorumAdvice, quorumOf, votersOf } from '../environments/quorum.ts';
-import { exclusiveServices } from '../hosts/host-rows.ts';
-import type { CandidateRow } from '../leases/lease-answers.ts';
-import { candidateRows, isFrozen } from '../leases/lease-rows.ts';
-import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from '../leases/lease-view.ts';
+import { quorumAdvice, quorumOf, votersOf } from '../../operations/environments/quorum.ts';
+import { exclusiveServices } from '../../operations/hosts/host-rows.ts';
+import type { CandidateRow } from '../../operations/leases/lease-answers.ts';
+import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
+import {
+  holderOf,
+  hostName,
+  type LeaseSubject,
+  type LeaseWorld,
+} from '../../operations/leases/lease-view.ts';
 import type { Evaluation } from './conditions.ts';
-import type { InstanceRow } from './service-answers.ts';
+import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { explained, type ServiceStatus } from './service-status.ts';
-import { yieldNote } from '../leases/yielded-hosts.ts';
+import { yieldNote } from '../../operations/leases/yielded-hosts.ts';
 
 /** The conditions that follow from the absence of an instance, and not from the report of one. */
 const inferredConditions: ReadonlySet<string> = new Set(['starting', 'unknown', 'down']);

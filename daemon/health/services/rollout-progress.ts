@@ -26,8 +26,8 @@ import {
   describeVersionChanges,
   isOtherImage,
 } from '../../plan/explain/version-diff.ts';
-import { isoOf } from '../format-time.ts';
-import type { ChangeAnswer, ChangedSlot } from './rollout-answers.ts';
+import { isoOf } from '../../operations/format-time.ts';
+import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollout-answers.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';

@@ -2,7 +2,11 @@
  * Groups service conditions into four health classes for `status`, the map and the web UI. Keep it free of imports,
  * because the browser loads it.
  */
-import type { ServiceRow, ServiceState, WorkState } from './service-answers.ts';
+import type {
+  ServiceRow,
+  ServiceState,
+  WorkState,
+} from '../../operations/services/service-answers.ts';
 
 export type WorkClass = 'healthy' | 'updating' | 'stopped' | 'failing';
 

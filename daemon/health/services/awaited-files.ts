@@ -7,14 +7,14 @@ import { envMembers } from '../../exclusive/members.ts';
 import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
-import { mayRunStorage } from '../data/replicas.ts';
-import { describeVolume, volumeTying } from './host-bound-services.ts';
+import { mayRunStorage } from '../../operations/data/replicas.ts';
+import { describeVolume, volumeTying } from '../../operations/services/host-bound-services.ts';
 import {
   mayHaveHadRole,
   formatReplicaAge,
   replicasOf,
   type HostReplica,
-} from '../data/storage-copies.ts';
+} from '../../operations/data/storage-copies.ts';
 import type { AwaitedFiles } from './conditions.ts';
 
 /**

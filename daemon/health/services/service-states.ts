@@ -3,13 +3,17 @@
  * instance is down, whether or not a cause is known. Every view of services derives from `serviceStates`.
  */
 import type { Reason } from '../../../crdt/reason.ts';
-import { alertsOfAll, serviceAlertKind, type RaisedAlert } from '../../health/alerts/alert.ts';
-import { instanceRows } from '../hosts/host-rows.ts';
-import { guardedServices, type LeaseWorld } from '../leases/lease-view.ts';
-import type { RowCache } from '../row-cache.ts';
+import { alertsOfAll, serviceAlertKind, type RaisedAlert } from '../alerts/alert.ts';
+import { instanceRows } from '../../operations/hosts/host-rows.ts';
+import { guardedServices, type LeaseWorld } from '../../operations/leases/lease-view.ts';
+import type { RowCache } from '../../operations/row-cache.ts';
 import { isServiceHealthy } from './health-classes.ts';
 import { withLeaseWaits } from './lease-waits.ts';
-import type { CauseCode, InstanceRow, ServiceRow } from './service-answers.ts';
+import type {
+  CauseCode,
+  InstanceRow,
+  ServiceRow,
+} from '../../operations/services/service-answers.ts';
 import { serviceStatuses } from './service-rows.ts';
 import { explained, isPausedOnPurpose, stateOf, type ServiceStatus } from './service-status.ts';
 
