@@ -38,6 +38,7 @@ import { partitionValid } from './access/revoked-edits.ts';
 import { approvalsIn } from './plans/approvals.ts';
 import { clusterDoc, registeredEnvironments } from '../../crdt/environments.ts';
 import { sharedRules } from './access/privileged-edits.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export class Replica {
   readonly roster: Roster;
@@ -378,7 +379,7 @@ export class Replica {
     if (this.#hasUnsavedAddresses) return;
     this.#addressesDueMs = this.#nowMs() + this.#options.config.syncIntervalMs;
     const signed = this.facts
-      .all('host', this.#nowMs())
+      .all(hostTopic, this.#nowMs())
       .flatMap(({ owner }) => this.facts.stored(owner, 'host')?.signed ?? []);
     const { log } = this.#options.ports;
     this.journal.writeAddresses(signed, warnOnFailure(log, 'replication.addresses-not-saved'));

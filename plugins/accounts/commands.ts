@@ -1,7 +1,7 @@
 /** Commands for managing accounts and logging in to hosts. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { changes, confirmDryRun, editFlags, hostArg, reads } from '../../daemon/cli/flags.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { accountChanged, accountTable } from './cli/views.ts';
 import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
 

@@ -1,5 +1,5 @@
 /** Commands for managing the floating addresses of roles and the static address of a host. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   changes,
   confirmDryRun,
@@ -10,8 +10,7 @@ import {
   waitTimeLimitMs,
 } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { FloatingAddressRow } from './service.ts';
 
 export interface StaticIpAnswer {

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { setFloatingAddresses } from '../../daemon/net/local-addresses.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { setFloatingAddresses } from '../../daemon/sdk/network.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';
 import { recordedAddresses, RunningAddresses } from './host/plugin.ts';

@@ -3,18 +3,15 @@ import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { Role } from '../../crdt/objects.ts';
 import { ClusterError, invalid, refuse } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
-import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import { handle, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { assertRole, editAndPlan, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 import commands from './commands.ts';
 import { addressRows } from './status.ts';
 import { addressConflicts, waitForHolders } from './verify.ts';
-import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
 
 export const addressOperations: readonly Operation[] = [
   handle(commands['address ls'], (context, given) => addressRows(nodeOf(context, given))),

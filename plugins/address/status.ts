@@ -1,8 +1,7 @@
 /** Reads from the hosts' published status who holds each address. */
 import { listed } from '../../crdt/listed.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
 import { addressTopic, unreported } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
 

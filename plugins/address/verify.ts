@@ -1,9 +1,9 @@
 /** Checks that an address is free before it is saved, and that a host holds it afterwards. */
 import type { Role } from '../../crdt/objects.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { until } from '../../daemon/operations/until.ts';
+import { until } from '../../daemon/sdk/operations.ts';
 import { addressesMax } from './schema/status.ts';
 import { addressRows, holderProblem } from './status.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';

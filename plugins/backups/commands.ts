@@ -1,5 +1,5 @@
 /** Commands for backup repositories and for backups of storage. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   changes,
   confirmDryRun,
@@ -8,8 +8,7 @@ import {
   mutation,
   reads,
 } from '../../daemon/cli/flags.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type * as Answers from './answers.ts';
 import { restoreCommands } from './restore/commands.ts';
 import * as views from './cli/views.ts';

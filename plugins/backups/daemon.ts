@@ -7,7 +7,7 @@ import { repositoryOperations } from './operations/repositories.ts';
 import { backupsKey } from './service.ts';
 import { backupsTopic } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
 
 export default definePlugin({

@@ -1,9 +1,9 @@
 /** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
 import { count } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { good, warn, type CheckResult } from '../../daemon/health/doctor/check-result.ts';
+import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { PluginError } from '../api.ts';

@@ -1,5 +1,5 @@
 /** Describes the changes to repositories in a plan. */
-import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
+import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 
 export default definePlanHooks({

@@ -10,7 +10,7 @@ import { callWithSecrets } from './operations/forward.ts';
 import type { Restic } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
-import { callOf } from '../../daemon/operations/call.ts';
+import { callOf } from '../../daemon/sdk/operations.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 

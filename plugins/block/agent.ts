@@ -5,8 +5,8 @@ import { z } from 'zod';
 import type { HostId, NodeId, ObjectId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
-import { resolveProfile } from '../../daemon/lease/profiles.ts';
-import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
+import { resolveProfile } from '../../daemon/sdk/leases.ts';
+import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginContext } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
@@ -27,12 +27,12 @@ import {
 } from './records.ts';
 import { portalAddress, volumeStorage } from './status.ts';
 import { makeMountPoint, detach, type VolumeUse, VolumeUser, volumeState } from './volume-user.ts';
-import { rootVolumeFile } from '../../daemon/paths.ts';
+import { rootVolumeFile } from '../../daemon/sdk/store.ts';
 import { linkTargets } from '../../crdt/levels.ts';
 import { readState } from '../shared/state.ts';
 import type { Symptom } from '../../daemon/health/problem.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
-import { storageLease } from '../../daemon/exclusive/storage-facts.ts';
+import { storageLease } from '../../daemon/sdk/storage.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */

@@ -1,5 +1,5 @@
 /** Commands for pools and iSCSI volumes. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   confirmDryRun,
   dryRunFlag,
@@ -10,7 +10,6 @@ import {
   waitFlag,
 } from '../../daemon/cli/flags.ts';
 import { recordTable } from '../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../daemon/cli/view.ts';
 import type { BlockAnswer, PoolList } from './answers.ts';
 import { formatCopy, formatSize } from './format.ts';
 

@@ -1,12 +1,7 @@
 /** Checks for `doctor` that this host can reach each pool, also with packets of full size. */
 import { connect } from 'node:net';
-import {
-  bad,
-  good,
-  type CheckResult,
-  type NamedCheck,
-} from '../../daemon/health/doctor/check-result.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { bad, good, type CheckResult, type NamedCheck } from '../../daemon/sdk/health.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { poolHost } from './records.ts';
 import { iscsiPort } from './schema.ts';
 import { poolRows, portalAddress } from './status.ts';

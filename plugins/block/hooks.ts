@@ -2,9 +2,9 @@
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { until } from '../../daemon/operations/until.ts';
+import { until } from '../../daemon/sdk/operations.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { poolChecks } from './doctor.ts';
 import { prepareApply } from './operations/volumes.ts';

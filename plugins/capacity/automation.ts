@@ -1,7 +1,7 @@
 /** What scaling and renting have in common: when they apply, and the plan that they start from. */
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { Service, Role, Provider } from '../../crdt/objects.ts';
 import type { EnvView } from '../../crdt/model.ts';
 

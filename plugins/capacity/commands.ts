@@ -1,8 +1,7 @@
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import { changes, reads, editFlags, mutation } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { CapacityAnswer } from './answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from './format.ts';
 

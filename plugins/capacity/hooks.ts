@@ -1,5 +1,5 @@
 /** Checks providers during `apply`, keeps rented machines from being forgotten, and reports problems. */
-import { isHome } from '../../daemon/operations/environments/access.ts';
+import { callOf, isHome, runOn } from '../../daemon/sdk/operations.ts';
 import { describeProvider } from './format.ts';
 import { defineHooks, type OperationHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
@@ -9,14 +9,11 @@ import { managersOf } from './operations.ts';
 import { ClusterError, asClusterError, invalid } from '../../daemon/errors.ts';
 import { machinesOf, rentingProblems, rentingRoles } from './status.ts';
 import { demands } from './scaling/demand.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { listed, count } from '../../crdt/listed.ts';
 import { isRented, providerKey } from '../../crdt/rented-hosts.ts';
-import { regularMembers } from '../../daemon/exclusive/members.ts';
 import { providerRoles } from './automation.ts';
 import type { Provider } from '../../crdt/objects.ts';
-import { runOn } from '../../daemon/operations/find-host.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 
 function refuseWhileRenting(node: NodeApi, role: string, action: string): void {
   const machines = machinesOf(node, role);

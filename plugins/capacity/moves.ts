@@ -1,29 +1,26 @@
 /** Implements `service move` and `service split`. */
 import commands from './commands.ts';
-import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import { findHost, handle, until, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { findHost } from '../../daemon/operations/find-host.ts';
-import { findService } from '../../daemon/operations/services/named-service.ts';
+import {
+  findService,
+  isExclusive,
+  isInstanceReady,
+  liveInstances,
+} from '../../daemon/sdk/services.ts';
 import { ClusterError, refuse } from '../../daemon/errors.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
-import { LoadedHosts, passedOver } from '../../daemon/plan/placement/loaded-hosts.ts';
-import { instanceOf } from '../../daemon/plan/data/volume-data.ts';
-import { keyOf } from '../../daemon/plan/placement/order.ts';
-import { isExclusive } from '../../daemon/health/services/service-rows.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { editAndPlan, hostRolePut, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
+import { keyOf, LoadedHosts, passedOver } from '../../daemon/sdk/plan.ts';
+import { instanceOf } from '../../daemon/sdk/storage.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { Placement, PlanInputs } from '../../crdt/plan.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import { newRolePuts, hostRolePut } from '../../daemon/operations/hosts/first-role.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
 import { listed } from '../../crdt/listed.ts';
 import { sitesOf } from '../sites/service.ts';
-import { until } from '../../daemon/operations/until.ts';
-import { liveInstances, isInstanceReady } from '../../daemon/operations/hosts/live-instances.ts';
 
 type Given<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 

@@ -1,5 +1,5 @@
 /** Commands for the checks that hosts run. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { hostFlag, maxFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
 import type {
   CheckAccepted,

@@ -5,7 +5,7 @@ import { hash32, pairWeight } from '../../crdt/hash32.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { builtIn, isBuiltIn } from './schema/built-in.ts';
 import { formsOf, type CheckForm, type CheckSpec } from './schema/kind.ts';
 

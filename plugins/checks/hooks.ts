@@ -1,10 +1,10 @@
 /** Reports each failing check as one finding, and adds to `host show`. */
 import { listed } from '../../crdt/listed.ts';
-import { alertsOfAll } from '../../daemon/health/alerts/alert.ts';
+import { alertsOfAll } from '../../daemon/sdk/health.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { withheldOn } from '../../daemon/plan/withheld.ts';
+import { withheldOn } from '../../daemon/sdk/member.ts';
 import { describeSystem, failingChecks, type CheckStatus, type HostResult } from './status.ts';
 
 const code = 'check-failed';

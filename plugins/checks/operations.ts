@@ -3,14 +3,19 @@ import { hash } from 'node:crypto';
 import { listed } from '../../crdt/listed.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
-import { editDocument } from '../../daemon/operations/edit-document.ts';
-import { findHost, runOn, selfHost } from '../../daemon/operations/find-host.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { editDocument } from '../../daemon/sdk/edits.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+} from '../../daemon/sdk/operations.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { memberOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostTools } from '../../daemon/operations/tools.ts';
-import { until } from '../../daemon/operations/until.ts';
 import { agentKey } from './agent/agent.ts';
 import { matchesText } from './agent/log-watch.ts';
 import type {
@@ -33,7 +38,6 @@ import {
   statusOf,
   type HostResult,
 } from './status.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 
 interface Selection {
   readonly name: string;

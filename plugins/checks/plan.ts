@@ -5,7 +5,7 @@ import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { checksIn, isOnHost } from './definitions.ts';
 import { checksTopic } from './report.ts';
 import type { CheckSpec } from './schema/kind.ts';
-import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
+import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 function hostsOf(check: CheckSpec, { hosts }: PlanInputs): readonly string[] {

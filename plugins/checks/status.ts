@@ -1,8 +1,6 @@
 /** Combines the hosts' results into the status of each check. */
 import type { HostView } from '../../crdt/model.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { count } from '../../crdt/listed.ts';
 import { checksOf, isOnHost, probersMax, runnersOf, type HostCheck } from './definitions.ts';
 import { checksTopic, type Report, type Result, resultShape, noReport } from './report.ts';

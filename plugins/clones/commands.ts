@@ -1,5 +1,5 @@
 /** Commands for copied machines and disk images. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { confirmDryRun, dryRunFlag, mutation } from '../../daemon/cli/flags.ts';
 import type { ReportAnswer } from './protocol.ts';
 

@@ -1,6 +1,6 @@
 /** The members that this host reports to if it is quarantined, in which case it does not load the cluster's state. */
 import { z } from 'zod';
-import type { LocalMember } from '../../daemon/member/local-member.ts';
+import type { LocalMember } from '../../daemon/sdk/member.ts';
 import { defineState } from '../shared/state.ts';
 
 const peersMax = 16;

@@ -3,9 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { reasonOf } from '../../daemon/errors.ts';
-import type { Log } from '../../daemon/ports.ts';
-import { readIfExists, writeFileDurablySync } from '../../daemon/store/durable.ts';
-import { readMachine } from '../../daemon/store/machine-file.ts';
+import type { Log } from '../../daemon/sdk/cluster.ts';
+import { readIfExists, readMachine, writeFileDurablySync } from '../../daemon/sdk/store.ts';
 
 export const poolFile = 'random-pool';
 const poolBytes = 64;

@@ -2,11 +2,15 @@
 import { randomBytes } from 'node:crypto';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import { stopContainers } from '../../daemon/exclusive/stop-containers.ts';
+import { stopContainers } from '../../daemon/sdk/member.ts';
 import type { QuarantineContext } from '../../daemon/plugin.ts';
-import { formatHardware, readHardware } from '../../daemon/store/hardware.ts';
-import { needsQuarantine, readMachine } from '../../daemon/store/machine-file.ts';
-import { postToPeer } from '../../daemon/trust/join-client.ts';
+import {
+  formatHardware,
+  needsQuarantine,
+  readHardware,
+  readMachine,
+} from '../../daemon/sdk/store.ts';
+import { postToPeer } from '../../daemon/sdk/trust.ts';
 import { contactsState } from './contacts.ts';
 import {
   reportBytes,

@@ -5,7 +5,7 @@ import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { confirmationPointer } from './schema.ts';

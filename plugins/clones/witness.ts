@@ -2,11 +2,10 @@
 import { join } from 'node:path';
 import { unhex } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import { LatestFile } from '../../daemon/store/latest-file.ts';
-import { updateMachine } from '../../daemon/store/machine-file.ts';
+import { LatestFile, updateMachine } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { contactsOf, contactsState } from './contacts.ts';
 import { Duplicates } from './duplicates.ts';

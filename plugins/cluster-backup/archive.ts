@@ -14,9 +14,9 @@ import { dirname } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
-import { unreadable } from '../../daemon/cli/unreadable.ts';
+import { unreadable } from '../../daemon/sdk/cli.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { diskError, syncDirectory, withFile } from '../../daemon/store/durable.ts';
+import { diskError, syncDirectory, withFile } from '../../daemon/sdk/store.ts';
 import { loadAge } from '../secrets/service.ts';
 import { contentsSchema, operatorKeySchema, type Contents } from './contents.ts';
 

@@ -1,5 +1,5 @@
 /** Commands that back up the cluster's configuration, operators and secrets. `init --restore` is in the core. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
 import type { BackupAnswer, BackupStatus } from './answers.ts';
 import { backupText, statusText } from './cli/views.ts';

@@ -11,12 +11,10 @@ import { hex, type Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { envDoc } from '../../daemon/operations/member-access.ts';
-import type { RosterAccess } from '../../daemon/trust/roster-access.ts';
+import { totpRequirement, type RosterAccess } from '../../daemon/sdk/trust.ts';
 import type { Blobs } from '../api.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import type { Vault } from '../secrets/service.ts';
@@ -24,7 +22,6 @@ import type { BackupAnswer } from './answers.ts';
 import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
-import { totpRequirement } from '../../daemon/trust/second-factor.ts';
 
 export interface Source {
   readonly node: NodeApi;

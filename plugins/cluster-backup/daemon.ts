@@ -1,10 +1,9 @@
 /** Implements the commands that back up the cluster, and runs the daily backup. */
 import { isAbsolute } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
-import { runOn } from '../../daemon/operations/find-host.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { callOf, handle, runOn } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/member-access.ts';
-import { isPlanStale } from '../../daemon/operations/planning/planning.ts';
+import { isPlanStale } from '../../daemon/sdk/edits.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { vaultHosts } from '../secrets/service.ts';
@@ -14,7 +13,6 @@ import { externalTargets, factSchema, factsOf } from './status.ts';
 import { latestAttempt, ownCopies, statusOf, clusterBackupTopic } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { isOnline } from '../../crdt/model.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 import type { BackupFact } from './status.ts';
 
 export default definePlugin({

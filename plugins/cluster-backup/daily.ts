@@ -7,7 +7,7 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { reasonOf } from '../../daemon/errors.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { PluginKey } from '../api.ts';
 import { backupsKey } from '../backups/service.ts';

@@ -8,7 +8,7 @@ import {
   type Check,
   type EnvSetting,
 } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { inviteDefaults } from './restored-hosts.ts';
 import { commandPointer, dailyPointer, programPattern } from './schema.ts';
 import { externalTargets, isDaily, statusOf } from './status.ts';

@@ -5,23 +5,29 @@ import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { knownLevel } from '../../crdt/levels.ts';
 import { listed } from '../../crdt/listed.ts';
 import { awaitingRestore, isAwaitingRestore } from '../../crdt/restored-storage.ts';
-import type { Control, InitRequest } from '../../daemon/operations/cluster/lifecycle.ts';
-import { editDocument } from '../../daemon/operations/edit-document.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import type { Control, InitRequest } from '../../daemon/sdk/operations.ts';
+import {
+  commit,
+  editDocument,
+  needsApproval,
+  proposePresent,
+  requestApproval,
+} from '../../daemon/sdk/edits.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { RestoreRequest } from '../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { needsApproval, requestApproval } from '../../daemon/operations/planning/approval.ts';
-import { commit, proposePresent } from '../../daemon/operations/planning/planning.ts';
-import { dnsLabelOf } from '../../daemon/trust/identity.ts';
-import { unsealSeed } from '../../daemon/trust/operators.ts';
-import { parseRecovery } from '../../daemon/trust/recovery.ts';
+import {
+  dnsLabelOf,
+  parseRecovery,
+  requirementPointer,
+  unsealSeed,
+} from '../../daemon/sdk/trust.ts';
 import { vaultKey } from '../secrets/service.ts';
 import { readArchive, readHeader, tooNew, unusable, type Header } from './archive.ts';
 import { formatCounts } from './cli/views.ts';
 import { countsOf, putsOf, type Contents } from './contents.ts';
 import { restoredAtPointer, restoredHostPointer } from './schema.ts';
-import { requirementPointer } from '../../daemon/trust/second-factor.ts';
 
 /** Well below the size limit of one edit. */
 const editCharsMax = 512 << 10;

@@ -2,9 +2,7 @@
 import { z } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline } from '../../crdt/model.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { BackupStatus, TargetRow } from './answers.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 

@@ -1,5 +1,5 @@
 /** Commands for managing configuration values and configuration files. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   editFlags,
   hostFlag,
@@ -8,8 +8,7 @@ import {
   rolloutFlags,
   labelFlags,
 } from '../../daemon/cli/flags.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, fileDetails, fileTable, valueDetails, valueTable } from './cli/views.ts';
 import type { FileDetails, FileRow, ValueRow } from './operations/files-answers.ts';
 

@@ -1,8 +1,7 @@
 /** Commands for managing the firewall. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import { editFlags, hostFlag, reads } from '../../daemon/cli/flags.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { firewallReport } from './cli/views.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './operations/firewall-answers.ts';
 import { formatKeepOutcome } from './operations/format-firewall.ts';

@@ -5,7 +5,7 @@
  */
 import type { DesiredView, RunningPlugin } from '../api.ts';
 import type { DesiredRule } from './schema/desired.ts';
-import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
+import { withReconcile } from '../../daemon/sdk/member.ts';
 import type { Timers } from '../timers.ts';
 
 const waitMsMax = 10_000;

@@ -1,5 +1,5 @@
 /** Commands that connect separate clusters. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';

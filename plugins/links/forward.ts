@@ -2,20 +2,19 @@
 import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { callOf, handle } from '../../daemon/sdk/operations.ts';
 import { sessionOf, nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import commands from './commands.ts';
 import { callEndpoint, type Endpoint } from './transport.ts';
 import type { Hash } from '../../crdt/ids.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { publishedBlobs } from '../promotion/service.ts';
-import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { ensureBlob } from '../../daemon/sdk/network.ts';
 import type { ClientLine } from '../../daemon/operations/wire.ts';
-import { base64 } from '../../daemon/trust/text-forms.ts';
+import { base64 } from '../../daemon/sdk/codes.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
 
 const loginsMax = 100;

@@ -2,9 +2,9 @@
 import { isIPv6 } from 'node:net';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import { refuse, invalid } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { editDocument, tryDocument } from '../../daemon/operations/edit-document.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
+import { assertCanActIn, assertLatest, handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import type { LinkChanged, OutgoingLink } from './answers.ts';
@@ -17,7 +17,6 @@ import {
   outgoingPrefix,
   unknownLink,
 } from './settings.ts';
-import { assertCanActIn, assertLatest } from '../../daemon/operations/environments/access.ts';
 
 /** The limit for each direction. */
 const linksMax = 32;

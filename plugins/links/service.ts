@@ -2,7 +2,7 @@
 import type { Hash } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { BlobDownload } from '../api.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';

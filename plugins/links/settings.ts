@@ -3,7 +3,7 @@ import { z } from 'zod';
 import type { LeafReader } from '../../crdt/document/leaves.ts';
 import { nameSchema } from '../../crdt/records.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { addressesMax, clusterIdPattern, type IncomingLink, type OutgoingLink } from './answers.ts';
 
 export const outgoingPrefix = '/links/';

@@ -4,12 +4,11 @@ import type { Duplex, Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { OperationContext, StreamIo } from '../../daemon/operations/operation.ts';
-import { fromWireError } from '../../daemon/operations/wire-error.ts';
-import { splitLines } from '../../daemon/operations/wire-lines.ts';
+import { fromWireError, splitLines } from '../../daemon/sdk/network.ts';
 import { wireLineBytesMax, type ServerLine } from '../../daemon/operations/wire.ts';
-import { apiServerName } from '../../daemon/trust/join-client.ts';
+import { apiServerName } from '../../daemon/sdk/trust.ts';
 import type { OutgoingLink } from './answers.ts';
-import type { Call } from '../../daemon/operations/call.ts';
+import type { Call } from '../../daemon/sdk/operations.ts';
 
 /** Three missed heartbeats. */
 const silenceMsMax = 45_000;

@@ -1,6 +1,5 @@
 /** `trellis logs`, which reads either a service's containers or the stored log, and the operations of the stored log. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
-import { containerCommands } from '../../daemon/cli/commands/containers.ts';
+import { command, containerCommands, section, typed } from '../../daemon/sdk/commands.ts';
 import { hostFlag, reads } from '../../daemon/cli/flags.ts';
 import type { LogSearchAnswer } from './answers.ts';
 import { searchFlags } from './cli/flags.ts';

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import { sendRequest, serveRequests, type Streams } from '../../daemon/net/requests.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { sendRequest, serveRequests, type Streams } from '../../daemon/sdk/network.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { copySchema, takesCopies } from './copies.ts';
 import { readSchema } from './search/protocol.ts';
 import { scanMsMax, type Scanner } from './search/scan.ts';

@@ -1,5 +1,5 @@
 /** Commands for bare-metal machines and their operating systems. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   reads,
   mutation,

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { mountKey, type Mount } from '../../daemon/api/mount.ts';
+import { mountKey, type Mount } from '../../daemon/sdk/network.ts';
 import type { MetalAgent } from './agent.ts';
 import { bootOperations } from './operations/boot.ts';
 import { installOperations } from './operations/install.ts';

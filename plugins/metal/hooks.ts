@@ -1,9 +1,8 @@
 /** Reports the problems of network boot and of systems, and adds disks and versions to `host show`. */
 import { recordPut, metalFactOf, metalRecords, versionName } from './records.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
 import { formatBytes } from '../shared/sizes.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { formatDuration } from '../../crdt/durations.ts';
@@ -11,7 +10,7 @@ import { provisionerRole } from './schema.ts';
 import { provisionersOf } from './netboot/machines.ts';
 import { latestSystemUpdate } from './service.ts';
 import { systemStatus } from './systems/status.ts';
-import { recoveryRole } from '../../daemon/member/blob-replicas.ts';
+import { recoveryRole } from '../../daemon/sdk/network.ts';
 import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
 
 function updateIn(node: NodeApi, state: 'failed' | 'running') {

@@ -1,6 +1,6 @@
 /** Declares the provisioners' ports, and describes changes in a plan. */
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
-import { explainObjects } from '../../daemon/plan/explain/named-objects.ts';
+import { explainObjects } from '../../daemon/sdk/plan.ts';
 import { bootPort } from './constants.ts';
 
 export default definePlanHooks({

@@ -1,7 +1,7 @@
 /** The records that operators write and the status that hosts publish, with their validation. */
 import { z } from 'zod';
 import { memoized } from '../../crdt/memoized.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';

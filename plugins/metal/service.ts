@@ -1,7 +1,7 @@
 /** Tells other plugins about the latest update of the operating system. */
 import { memoized } from '../../crdt/memoized.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { type SystemUpdate, parseMetal } from './records.ts';
 
 const updateIn = memoized(

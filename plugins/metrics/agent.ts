@@ -1,13 +1,12 @@
 /** Samples usage and availability on this host, and answers queries for the history and the metrics. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { Metric } from '../../daemon/api/metrics.ts';
+import type { Metric, MetricsService } from '../../daemon/sdk/usage.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import { situationOf } from '../../daemon/health/situation.ts';
-import type { MetricsService } from '../../daemon/load/metrics-service.ts';
-import { findHost } from '../../daemon/operations/find-host.ts';
-import type { UsageHistory } from '../../daemon/operations/hosts/load-answers.ts';
-import { worldOf } from '../../daemon/operations/leases/lease-view.ts';
-import { serviceStates } from '../../daemon/health/services/service-states.ts';
+import { situationOf } from '../../daemon/sdk/findings.ts';
+import { findHost } from '../../daemon/sdk/operations.ts';
+import type { UsageHistory } from '../../daemon/sdk/answers.ts';
+import { worldOf } from '../../daemon/sdk/leases.ts';
+import { serviceStates } from '../../daemon/sdk/services.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { logsKey } from '../logs/service.ts';
 import { vaultHosts } from '../secrets/service.ts';

@@ -1,5 +1,5 @@
 /** Records 35 days of usage and availability, and exports metrics to Prometheus. */
-import { metricsKey } from '../../daemon/load/metrics-service.ts';
+import { metricsKey } from '../../daemon/sdk/usage.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { MetricsAgent } from './agent.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';

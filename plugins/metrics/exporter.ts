@@ -1,12 +1,10 @@
 /** The Prometheus metrics of all hosts and services. Hosts publish their usage only while one of them is scraped. */
 import { z } from 'zod';
-import type { Metric, MetricSample } from '../../daemon/api/metrics.ts';
-import { findingsIn } from '../../daemon/health/findings/findings.ts';
-import { isInformational } from '../../daemon/health/findings/kinds.ts';
-import type { Situation } from '../../daemon/health/situation.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { Metric, MetricSample } from '../../daemon/sdk/usage.ts';
+import { findingsIn, isInformational, type Situation } from '../../daemon/sdk/findings.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isJoining, serviceAvailability } from './availability.ts';
-import type { UsageName } from '../../daemon/operations/hosts/load-answers.ts';
+import type { UsageName } from '../../daemon/sdk/answers.ts';
 import { flagOrFalse, recordOf } from '../../crdt/shapes.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
 

@@ -1,9 +1,9 @@
 /** Reads the usage and availability of one host or service from the records in the log. */
 import type { HostId } from '../../crdt/ids.ts';
 import { refuse } from '../../daemon/errors.ts';
-import { sum, usageNames } from '../../daemon/load/usage.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
-import type { UsageHistory, UsageName } from '../../daemon/operations/hosts/load-answers.ts';
+import { sum, usageNames } from '../../daemon/sdk/usage.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
+import type { UsageHistory, UsageName } from '../../daemon/sdk/answers.ts';
 import type { FoundLine, Logs } from '../logs/service.ts';
 import { observer, resolutions, sourceOf, type HistoryRecord, type Resolution } from './records.ts';
 import { jsonOrNull } from '../../crdt/json.ts';

@@ -1,9 +1,9 @@
 /** The command that shows service names. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { hostFlag, reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
-import type { Style } from '../../daemon/cli/terminal.ts';
-import type { NameRow } from '../../daemon/operations/services/service-answers.ts';
+import type { Style } from '../../daemon/sdk/cli.ts';
+import type { NameRow } from '../../daemon/sdk/answers.ts';
 
 export default section('services', {
   'names show': command({

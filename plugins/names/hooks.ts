@@ -1,10 +1,9 @@
 /** Lets `doctor` test this host's advertised address from inside a container. */
-import { good, warn, type CheckResult } from '../../daemon/health/doctor/check-result.ts';
-import { selfHost } from '../../daemon/operations/find-host.ts';
-import { hostFactOf } from '../../daemon/operations/hosts/host-rows.ts';
+import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
+import { selfHost } from '../../daemon/sdk/operations.ts';
+import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { reportedInstances } from '../../daemon/plan/reported.ts';
-import { isRoutable } from '../../daemon/plan/render/render-settings.ts';
+import { isRoutable, reportedInstances } from '../../daemon/sdk/plan.ts';
 import { runTool } from '../shared/tools.ts';
 import { pidAt } from './host/connections.ts';
 import { isIpv4 } from './host/usable-routes.ts';

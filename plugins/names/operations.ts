@@ -4,17 +4,14 @@ import type { Service, ServicePort } from '../../crdt/objects.ts';
 import { imagePortsOf } from '../../crdt/containers/image-ports.ts';
 import { serviceAddressOf } from '../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isRoutable } from '../../daemon/plan/render/render-settings.ts';
-import type { NameRow } from '../../daemon/operations/services/service-answers.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { isRoutable } from '../../daemon/sdk/plan.ts';
+import type { NameRow } from '../../daemon/sdk/answers.ts';
+import { callOf, findHost, handle, runOn } from '../../daemon/sdk/operations.ts';
 import commands from './commands.ts';
-import { findHost, runOn } from '../../daemon/operations/find-host.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { hostFactOf, instancesOf } from '../../daemon/operations/hosts/host-rows.ts';
+import { hostFactOf, instancesOf, serviceName } from '../../daemon/sdk/services.ts';
 import type { Operation } from '../../daemon/operations/operation.ts';
-import { serviceName } from '../../daemon/operations/services/named-service.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 
 export const namesOperations: readonly Operation[] = [
   handle(commands['names show'], (context, given) => {

@@ -12,7 +12,7 @@ import {
   type EncryptionStage,
   type TunnelFact,
 } from '../../crdt/facts/tunnel-fact.ts';
-import { addressPort } from '../../daemon/net/format-address.ts';
+import { addressPort } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostError, hostFailure } from '../shared/host-error.ts';
 import { hasNetAdmin } from '../shared/network-rules.ts';

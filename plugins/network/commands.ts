@@ -1,8 +1,8 @@
 /** Commands for the private network between hosts. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
-import type { NetworkAnswer } from '../../daemon/map/connections.ts';
+import type { NetworkAnswer } from '../../daemon/sdk/answers.ts';
 
 export default section('looking', {
   'network show': command({

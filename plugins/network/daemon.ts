@@ -2,11 +2,10 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { handle, selfHost } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { selfHost } from '../../daemon/operations/find-host.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
+import { withReconcile } from '../../daemon/sdk/member.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { TunnelAgent } from './agent.ts';
 import commands from './commands.ts';

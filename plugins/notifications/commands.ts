@@ -1,5 +1,5 @@
 /** Commands for notification channels. None of them shows a URL. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   dryRunFlag,
   editFlags,
@@ -8,8 +8,7 @@ import {
   reads,
   waitTimeLimitMs,
 } from '../../daemon/cli/flags.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
 import { addedText, channelTable, testText } from './cli/views.ts';
 import { channelTypes } from './schema/channel-types.ts';

@@ -1,8 +1,7 @@
 /** Sends findings to notification channels. */
 import { z } from 'zod';
 import { reasonOf } from '../../daemon/errors.ts';
-import { findingsIn } from '../../daemon/health/findings/findings.ts';
-import { situationOf } from '../../daemon/health/situation.ts';
+import { findingsIn, situationOf } from '../../daemon/sdk/findings.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { notificationsTopic, ledgerShape } from './ledger.ts';
 import { channelOperations } from './operations.ts';

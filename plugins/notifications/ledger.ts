@@ -1,7 +1,7 @@
 /** What a sender has delivered to a channel. Senders publish their ledgers and merge those of the others. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import {
   textOrEmpty,
   numberOrZero,

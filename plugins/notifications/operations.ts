@@ -3,16 +3,18 @@ import { pointerOf } from '../../crdt/document/pointer.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { removalPuts } from '../../daemon/operations/desired/remove-objects.ts';
-import { tryDocument } from '../../daemon/operations/edit-document.ts';
-import { runOn } from '../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { removalPuts } from '../../daemon/sdk/apply.ts';
+import { assertRole, editAndPlan, objectIds, tryDocument } from '../../daemon/sdk/edits.ts';
+import {
+  callOf,
+  handle,
+  runOn,
+  type HostTools,
+  type ParamsOf,
+} from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../daemon/operations/tools.ts';
 import { mailRelays } from '../servers/service.ts';
 import type { ChannelAdded, ChannelTest } from './answers.ts';
 import commands from './commands.ts';
@@ -26,8 +28,6 @@ import {
 import { urlError, urlExamples } from './schema/channel-types.ts';
 import { senderKey } from './sender.ts';
 import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
-import { assertRole } from '../../daemon/operations/environments/edit-settings.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 
 type AddParams = ParamsOf<(typeof commands)['channel add']>;
 

@@ -1,7 +1,7 @@
 /** Sends findings to the channels for which this host is a sender, and publishes what it has delivered. */
 import { reasonOf } from '../../daemon/errors.ts';
-import type { Finding } from '../../daemon/health/findings/finding.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { Finding } from '../../daemon/sdk/findings.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import {
   shorten,

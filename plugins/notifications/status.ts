@@ -1,7 +1,6 @@
 /** The state of each channel, as any host can derive it. */
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { mailRelays } from '../servers/service.ts';
 import type { ChannelRow } from './answers.ts';
 import { publishedLedgers } from './ledger.ts';

@@ -1,16 +1,18 @@
 /** Implements `trellis import`. The daemon gets the package's exact bytes, and checks the signature itself. */
 import { createReadStream, existsSync } from 'node:fs';
 import path from 'node:path';
-import type { Params } from '../../daemon/cli/client.ts';
-import { askForConfirmation } from '../../daemon/cli/confirm.ts';
-import { applyFile, printNotes } from '../../daemon/cli/file-call.ts';
-import { callOperation, show } from '../../daemon/cli/show.ts';
-import type { Run } from '../../daemon/cli/spec.ts';
-import { makeStyle } from '../../daemon/cli/terminal.ts';
-import { unreadable } from '../../daemon/cli/unreadable.ts';
-import { planLines } from '../../daemon/cli/views/parts.ts';
+import {
+  askForConfirmation,
+  callOperation,
+  makeStyle,
+  show,
+  unreadable,
+  type Params,
+} from '../../daemon/sdk/cli.ts';
+import { applyFile, printNotes } from '../../daemon/sdk/cli-files.ts';
+import { planLines, type Run } from '../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 import { Timers } from '../timers.ts';
 import { systemClock } from '../../daemon/clock.ts';

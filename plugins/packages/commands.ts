@@ -1,8 +1,6 @@
-import { command, section, typed } from '../../daemon/cli/command.ts';
-import { fileFlags } from '../../daemon/cli/commands/desired.ts';
+import { applyReport, command, fileFlags, section, typed } from '../../daemon/sdk/commands.ts';
 import { changes, expectedPlanParam, waitFlags } from '../../daemon/cli/flags.ts';
-import { applyReport } from '../../daemon/cli/views/desired.ts';
-import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
+import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 
 const file = { kind: 'string', value: 'FILE', complete: 'file' } as const;

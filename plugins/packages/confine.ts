@@ -11,8 +11,8 @@ import {
 } from '../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { fileError } from '../../daemon/operations/desired/file-errors.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { fileError } from '../../daemon/sdk/apply.ts';
 import { refuse, type Converted, type Given } from './input.ts';
 
 const allowed: readonly ObjectKind[] = ['service', 'storage', 'site', 'value', 'file', 'secret'];

@@ -1,15 +1,11 @@
 /** Checks a package, and applies it like any other file. */
 import { z } from 'zod';
 import { commandSource } from '../../crdt/kinds/object.ts';
-import { unknownRole } from '../../daemon/compose/read-project.ts';
-import { parse } from '../../daemon/operations/desired/compare-file.ts';
-import type { ApplyAnswer } from '../../daemon/operations/desired/desired-answers.ts';
-import { valueParam } from '../../daemon/operations/desired/file-edits.ts';
-import { applyParsed } from '../../daemon/operations/desired/run-apply.ts';
-import { handle } from '../../daemon/operations/handle.ts';
-import { newRolePuts } from '../../daemon/operations/hosts/first-role.ts';
+import { applyParsed, parse, unknownRole } from '../../daemon/sdk/apply.ts';
+import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
+import { newRolePuts, objectIds, valueParam } from '../../daemon/sdk/edits.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';

@@ -5,17 +5,19 @@ import { parse } from 'yaml';
 import { plainName } from '../../crdt/compose/project-name.ts';
 import { decodeFile } from '../../crdt/file/file-text.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { isComposeText } from '../../daemon/compose/compose-text.ts';
-import { ExtraFiles } from '../../daemon/compose/extra-files.ts';
-import type { DesiredInput } from '../../daemon/compose/file-input.ts';
-import { readProject, type ComposeClient } from '../../daemon/compose/read-project.ts';
+import {
+  ExtraFiles,
+  isComposeText,
+  readProject,
+  type ComposeClient,
+  type DesiredInput,
+} from '../../daemon/sdk/apply.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import type { ParamsOf } from '../../daemon/operations/handle.ts';
+import { callOf, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';
 import { shippedNames } from './names.ts';
-import { callOf } from '../../daemon/operations/call.ts';
 
 type Uploads = Partial<Record<'content' | 'signature', string | undefined>>;
 export type Given = ParamsOf<typeof commands.import> & Uploads;

@@ -5,11 +5,10 @@ import {
   normalizePath,
 } from '../../crdt/privileges/host-paths.ts';
 import { ClusterError, refuse, invalid } from '../../daemon/errors.ts';
-import { editSettings } from '../../daemon/operations/environments/edit-settings.ts';
+import { editSettings, viewAfter } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { viewAfter } from '../../daemon/operations/planning/plan-after.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { overlapsIn } from './overlaps.ts';
 

@@ -1,6 +1,6 @@
 /** Response types of `promote`, `change …` and `env diff`. */
 import type { LeafValue } from '../../crdt/document/leaves.ts';
-import type { PlanAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { PlanAnswer } from '../../daemon/sdk/answers.ts';
 
 /** A field with its old and new value, formatted for display. Null means that the field is not set. */
 export interface FieldRow {

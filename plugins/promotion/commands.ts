@@ -1,5 +1,5 @@
 /** Defines `promote`, `change …` and `env diff`. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   changeNamePattern,
   changes,
@@ -11,7 +11,7 @@ import {
   waitFlag,
   watchFlag,
 } from '../../daemon/cli/flags.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type {
   ChangeDetails,
   ChangeList,

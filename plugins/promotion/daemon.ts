@@ -1,5 +1,5 @@
 /** Promotes changes between environments. */
-import { handle } from '../../daemon/operations/handle.ts';
+import { assertExists, forbidden, handle, mayView } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { laterOf } from './chain.ts';
@@ -10,7 +10,6 @@ import { changeOperations } from './operations/changes.ts';
 import { differences } from './operations/differences.ts';
 import { promote } from './operations/promote.ts';
 import { revert } from './operations/revert.ts';
-import { assertExists, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
 
 /** The images and files of this many of the newest changes are kept even if the last environment has them. */
 const keptChanges = 10;

@@ -18,9 +18,8 @@ import type { LeafPut, LeafValue } from '../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
+import { approvalSetting, editAndPlan } from '../../daemon/sdk/edits.ts';
 import { approvesChangesPointer, directPointer } from './schema.ts';
-import { approvalSetting } from '../../daemon/operations/planning/approval-setting.ts';
 
 function rule(
   key: string,

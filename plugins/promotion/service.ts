@@ -1,5 +1,5 @@
 /** What an environment offers to a linked cluster. */
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { changeToJson } from './model/change.ts';
 import { blobsIn } from './model/fields.ts';
 import { ledgerOf } from './model/ledger.ts';

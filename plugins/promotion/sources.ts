@@ -1,15 +1,14 @@
 /** Opens the place that changes are promoted from: an environment of this cluster, a link or a file. */
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { ensureBlob } from '../../daemon/member/blob-replicas.ts';
+import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import type { HostTools } from '../../daemon/operations/tools.ts';
+import { assertCanActIn, forbidden, mayView, type HostTools } from '../../daemon/sdk/operations.ts';
 import { previousName, previousOf } from './chain.ts';
 import { parseChangeFile } from './model/change-file.ts';
 import { ledgerOf } from './model/ledger.ts';
 import { type Offer, offerSchema } from './model/records.ts';
-import { assertCanActIn, forbidden, mayView } from '../../daemon/operations/environments/access.ts';
 import { isLink, pullBlobs, pullFeed } from '../links/service.ts';
 
 export interface Source {

@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import type { NodeId } from '../../crdt/ids.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import { sendRequest, serveRequests } from '../../daemon/net/requests.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { sendRequest, serveRequests } from '../../daemon/sdk/network.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { OwnBoot } from './own-boot.ts';

@@ -1,8 +1,7 @@
 /** The command that acknowledges a host's reboots and alarms. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, editedText, section, typed } from '../../daemon/sdk/commands.ts';
 import { changes, editFlags, hostArg } from '../../daemon/cli/flags.ts';
-import { editedText } from '../../daemon/cli/views/parts.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 
 export default section('hosts', {
   'host ack': command({

@@ -1,5 +1,5 @@
 /** Reports reboots, and lets the vault release a host's secrets once per boot. */
-import { handle } from '../../daemon/operations/handle.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { acknowledgeHost } from './acknowledge.ts';
 import { BootAgent, pluginName } from './boot-agent.ts';

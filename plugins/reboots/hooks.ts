@@ -1,9 +1,8 @@
 /** Reports reboots, and adds `env set release` and `env set reboots`. */
 import { ClusterError } from '../../daemon/errors.ts';
-import { parseWindowSetting } from '../../daemon/operations/environments/window-setting.ts';
+import { editAndPlan, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import { editAndPlan } from '../../daemon/operations/planning/planning.ts';
 import { acknowledgeAlerts } from './acknowledge.ts';
 import { hostNotes, rebootChecks } from './problems.ts';
 import { releasePointer, windowPointer } from './schema.ts';

@@ -5,10 +5,10 @@ import { dirname, join } from 'node:path';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
 import { hex } from '../../crdt/ids.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import type { KeyPair, Log } from '../../daemon/ports.ts';
-import { writeFileDurablySync } from '../../daemon/store/durable.ts';
+import type { KeyPair, Log } from '../../daemon/sdk/cluster.ts';
+import { writeFileDurablySync } from '../../daemon/sdk/store.ts';
 import { bytesSchema } from './protocol/proof.ts';
 import { claimSchema, type Claim } from './protocol/records.ts';
 

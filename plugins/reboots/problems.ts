@@ -1,8 +1,8 @@
 /** Reports reboots and withheld secrets as alerts, and as notes about each host. */
 import { count, listed } from '../../crdt/listed.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import type { HostNote } from '../../daemon/operations/hosts/host-answers.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { HostNote } from '../../daemon/sdk/answers.ts';
 import type { Check } from '../../daemon/operations/operation-hooks.ts';
 import type { Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';

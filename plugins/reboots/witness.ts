@@ -1,13 +1,16 @@
 /** Checks and records the boots that are presented to this host: as a voter, as a vault host, and its own. */
 import type { NodeId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { addressGroup } from '../../daemon/address-group.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isOpen } from '../../daemon/plan/schedule/windows.ts';
-import type { Clock, KeyPair, Storage } from '../../daemon/ports.ts';
-import { zoneOffset } from '../../daemon/time-zones.ts';
+import {
+  addressGroup,
+  envMembers,
+  type Clock,
+  type KeyPair,
+  type NodeApi,
+  type Storage,
+} from '../../daemon/sdk/cluster.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
+import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { quarantineReason } from '../clones/service.ts';
 import { isAccepted, Ledger, type Verdict } from './protocol/ledger.ts';
 import { hasQuorum, openProof, voteBytes, type Asker, type Proof } from './protocol/proof.ts';

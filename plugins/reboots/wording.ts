@@ -1,6 +1,6 @@
 /** Describes reboots and refused boots to operators. */
 import { count } from '../../crdt/listed.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { Alarm, Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
 

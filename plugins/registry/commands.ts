@@ -1,7 +1,6 @@
-import { command, section, typed } from '../../daemon/cli/command.ts';
-import { imagePattern } from '../../daemon/cli/commands/containers.ts';
+import { command, imagePattern, section, typed } from '../../daemon/sdk/commands.ts';
 import { mutation, dryRunFlag } from '../../daemon/cli/flags.ts';
-import type { ImageRow } from '../../daemon/operations/images/image-answers.ts';
+import type { ImageRow } from '../../daemon/sdk/answers.ts';
 
 export default section('looking', {
   'image tag': command({

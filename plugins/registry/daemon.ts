@@ -1,7 +1,7 @@
 /** Serves the registry and the rendezvous while a site publishes Trellis itself. */
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
-import { mountKey } from '../../daemon/api/mount.ts';
-import { handle } from '../../daemon/operations/handle.ts';
+import { mountKey } from '../../daemon/sdk/network.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';
 import { listPeers, watchIsolation } from './rendezvous.ts';

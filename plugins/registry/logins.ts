@@ -1,10 +1,10 @@
 /** Turns the credentials of `docker login`, which come with every request, into an operator's session. */
 import type { SessionId } from '../../crdt/ids.ts';
-import type { Exchange } from '../../daemon/api/mount.ts';
+import type { Exchange } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import { hashToken, randomToken } from '../../daemon/trust/text-forms.ts';
-import { totpRequirement } from '../../daemon/trust/second-factor.ts';
-import { callOf } from '../../daemon/operations/call.ts';
+import { hashToken, randomToken } from '../../daemon/sdk/codes.ts';
+import { totpRequirement } from '../../daemon/sdk/trust.ts';
+import { callOf } from '../../daemon/sdk/operations.ts';
 
 /** Checking a passphrase is slow, so its result is used for this long. */
 const reuseMs = 600_000;

@@ -6,7 +6,7 @@ import { PassThrough, type Readable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { ClusterError, reasonOf, invalid } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
-import { LatestFile } from '../../daemon/store/latest-file.ts';
+import { LatestFile } from '../../daemon/sdk/store.ts';
 import type { PluginKey } from '../api.ts';
 import { storeUnpacked } from '../docker/images/image-export.ts';
 import type { BlobRef } from '../docker/images/manifest.ts';

@@ -1,5 +1,5 @@
 /** Commands for managing secrets. None of them shows a value. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   editFlags,
   reads,
@@ -9,7 +9,7 @@ import {
   mutation,
   hostFlag,
 } from '../../daemon/cli/flags.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, removalText, secretList, vaultText } from './cli/views.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from './operations/answers.ts';
 

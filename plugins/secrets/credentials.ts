@@ -6,8 +6,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
-import { rolesOfHost } from '../../daemon/plan/files/host-secrets.ts';
-import { previousVersionsOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { previousVersionsOf, rolesOfHost } from '../../daemon/sdk/plan.ts';
 import {
   repositoriesUsing,
   repositorySecretError,
@@ -18,7 +17,7 @@ import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, refuse } from '../../daemon/errors.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
 import { isContainer } from '../../crdt/containers/host-services.ts';

@@ -1,9 +1,9 @@
 /** Stores secrets in the vault, and delivers them to the hosts that need them. */
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
-import { systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { readHostSeed } from '../../daemon/store/identity.ts';
+import { readHostSeed } from '../../daemon/sdk/store.ts';
 import { secretSource } from '../api.ts';
 import { secretOperations } from './operations/secrets.ts';
 import { vaultOperations } from './operations/vault.ts';

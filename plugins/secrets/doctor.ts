@@ -2,8 +2,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { listed } from '../../crdt/listed.ts';
-import { resultOf, type CheckResult } from '../../daemon/health/doctor/check-result.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { resultOf, type CheckResult } from '../../daemon/sdk/health.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { secretsFor, versionsInUse } from './vault/needs.ts';
 import { hostStatuses } from './vault/status.ts';
 

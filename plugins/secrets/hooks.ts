@@ -1,6 +1,6 @@
 /** Stores secrets during `apply`, and reports hosts that cannot get theirs. */
 import { firstOf } from '../../crdt/listed.ts';
-import { startGuardAdvice } from '../../daemon/health/alerts/log-location.ts';
+import { startGuardAdvice } from '../../daemon/sdk/health.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import { guardPasswords } from './operations/repository-passwords.ts';
@@ -14,7 +14,7 @@ import { isOnline } from '../../crdt/model.ts';
 import { soleSecretCopies } from './vault/sole-copies.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { objectIds } from '../../daemon/operations/object-ids.ts';
+import { objectIds } from '../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import {
   decodeValue,

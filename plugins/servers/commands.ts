@@ -1,4 +1,4 @@
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { reads } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import type { NetworkServerRow } from './answers.ts';

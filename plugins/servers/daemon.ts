@@ -1,4 +1,4 @@
-import { handle } from '../../daemon/operations/handle.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';

@@ -1,6 +1,6 @@
 /** Adds the servers' settings, and reports those that cannot work as intended. */
 import type { Symptom } from '../../daemon/health/problem.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { NetworkServerRow } from './answers.ts';
 import { serverSettings } from './settings.ts';

@@ -1,6 +1,5 @@
 /** Reads the state of each server from the hosts' published status. */
-import { envMembers } from '../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { NetworkServerRow } from './answers.ts';
 import { formatUpstream } from './schema.ts';
 import { serversTopic } from './schema/status.ts';

@@ -1,5 +1,5 @@
 /** Commands for managing sites, load balancers and certificates. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed, type Command } from '../../daemon/sdk/commands.ts';
 import {
   dryRunFlag,
   editFlags,
@@ -12,9 +12,7 @@ import {
   waitTimeLimitMs,
   labelFlags,
 } from '../../daemon/cli/flags.ts';
-import type { Command } from '../../daemon/cli/spec.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import * as views from './cli/views.ts';
 import type {
   BalancerConfig,

@@ -10,7 +10,7 @@ import { balancerRole } from './schema/resolve.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { siteSettingKeys, siteSettings, type SiteSettingKey } from './schema/site-settings.ts';
 import { invalid, refuse } from '../../daemon/errors.ts';
-import { editAndPlan, isPlanStale } from '../../daemon/operations/planning/planning.ts';
+import { editAndPlan, isPlanStale } from '../../daemon/sdk/edits.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';
 
 export default defineHooks({

@@ -1,9 +1,7 @@
 /** Commands for managing storage. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, edited, section, typed, type Run } from '../../daemon/sdk/commands.ts';
 import { dryRunFlag, editFlags, reads, verboseFlag, mutation } from '../../daemon/cli/flags.ts';
-import type { Run } from '../../daemon/cli/spec.ts';
-import { edited } from '../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { PathContents } from '../storage-api.ts';
 import {
   hereParam,

@@ -1,10 +1,10 @@
 /** Runs storage replication on each host, and snapshots storage before its containers are updated. */
-import { servicesAffecting, updateLabel } from '../../daemon/plan/rollout/migrations.ts';
-import { imageOf, rolloutOf } from '../../daemon/plan/rollout/rollout-records.ts';
+import { servicesAffecting, updateLabel } from '../../daemon/sdk/storage.ts';
+import { imageOf, rolloutOf } from '../../daemon/sdk/plan.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { PlannedImages } from './host/btrfs/images.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
-import { withReconcile } from '../../daemon/reconcile/reconciler.ts';
+import { withReconcile } from '../../daemon/sdk/member.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { storagePlugin } from './host/plugin.ts';
 import { storageKey } from './host/running-storage.ts';

@@ -1,16 +1,21 @@
 /** What the storage plugin offers to the backups plugin. */
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { reportsOn } from '../../daemon/operations/data/replicas.ts';
-import { storageFilesOf, storageFactOf } from '../../daemon/exclusive/storage-facts.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import {
+  rememberedNumbers,
+  reportsOn,
+  storageFactOf,
+  storageFilesOf,
+  storageLease,
+} from '../../daemon/sdk/storage.ts';
 import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
 import { refuse } from '../../daemon/errors.ts';
-import { missingRoleReason } from '../../daemon/plan/placement/eligibility.ts';
-import { instanceRows } from '../../daemon/operations/hosts/host-rows.ts';
+import { missingRoleReason } from '../../daemon/sdk/plan.ts';
+import { instanceRows } from '../../daemon/sdk/services.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { pointerOf } from '../../crdt/document/pointer.ts';
@@ -19,7 +24,6 @@ import type { SpecOf } from '../../crdt/kinds/kinds.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
-import { rememberedNumbers, storageLease } from '../../daemon/exclusive/storage-facts.ts';
 
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';

@@ -1,5 +1,5 @@
 /** Commands for running tasks on hosts. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   expectedPlanParam,
   followFlag,

@@ -6,7 +6,7 @@ import { writeFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { ClusterError } from '../../daemon/errors.ts';
-import { isoOf } from '../../daemon/operations/format-time.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { formatCommand, quote } from './format.ts';

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
-import type { Log } from '../../daemon/ports.ts';
+import type { Log } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import type { Logs } from '../logs/service.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';

@@ -1,7 +1,7 @@
 /** Identifies builds, and parses the status that each host publishes about its own. */
 import { z } from 'zod';
 import type { HostView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import {
   textOrEmpty,

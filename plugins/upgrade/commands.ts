@@ -1,5 +1,5 @@
 /** Commands for upgrading Trellis itself. */
-import { command, section, typed } from '../../daemon/cli/command.ts';
+import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { confirmDryRun, mutation, reads } from '../../daemon/cli/flags.ts';
 import type { UpgradeAnswer, UpgradeStatus } from './answers.ts';
 import { answerView, statusView } from './cli/views.ts';

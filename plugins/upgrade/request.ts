@@ -2,8 +2,8 @@
 import { z } from 'zod';
 import { createHash } from 'node:crypto';
 import type { EnvView } from '../../crdt/model.ts';
-import type { NodeApi } from '../../daemon/node-api.ts';
-import { isApprovalOn } from '../../daemon/operations/planning/approval.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { isApprovalOn } from '../../daemon/sdk/edits.ts';
 import { hashPattern, buildShape } from './builds.ts';
 import { approvedPointer, requestPointer } from './schema.ts';
 import { jsonOrNull } from '../../crdt/json.ts';

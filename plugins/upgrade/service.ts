@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { readlinkSync } from 'node:fs';
 import { knownLevel } from '../../crdt/levels.ts';
-import { hostNames } from '../../daemon/host-names.ts';
+import { hostNames } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';

@@ -1,8 +1,8 @@
 /** Implements `trellis account add`. Keys are checked here first, so that a private key is never sent anywhere. */
 import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import { readNamed } from '../../../daemon/compose/named-files.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
+import { readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { formatKey, parseKeys } from '../schema/keys.ts';
 

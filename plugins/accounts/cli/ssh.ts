@@ -1,7 +1,7 @@
 /** Implements `trellis ssh`. */
 import { spawnSync } from 'node:child_process';
-import { callOperation } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 
 /** The exit code of ssh for its own errors. */

@@ -1,9 +1,8 @@
 /** Formats the output of the `account` commands. */
 import { firstOf } from '../../../crdt/listed.ts';
 import { recordTable } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
-import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { AccountRow } from '../operations/answers.ts';
 
 export function accountTable(rows: readonly AccountRow[], { style }: ViewContext): string {

@@ -6,21 +6,24 @@ import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import {
+  askHosts,
+  callOf,
+  findHost,
+  handle,
+  selfHost,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { editAndPlan, objectIds, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
 import commands from '../commands.ts';
 import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../schema/keys.ts';
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
 import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const askMsMax = 5_000;
 

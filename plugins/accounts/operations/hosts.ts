@@ -2,11 +2,10 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { until } from '../../../daemon/sdk/operations.ts';
 import { isOnHost, type Account } from '../schema/kind.ts';
 import { accountsTopic, versionOf } from '../schema/status.ts';
 import type { AccountHost } from './answers.ts';

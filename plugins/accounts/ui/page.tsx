@@ -1,15 +1,29 @@
 /** The Accounts view: who can log in to which hosts, with which SSH keys. */
 import { useSignal } from '@preact/signals';
-import { notice, type ActionCall, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Field, optional, ActionForm, Switch } from '../../../daemon/ui/parts/forms.tsx';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
+import {
+  ActionForm,
+  AdminAction,
+  AdminButton,
+  Field,
+  notice,
+  optional,
+  Switch,
+  type Action,
+  type ActionCall,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  Badge,
+  DataTable,
+  Empty,
+  ListTable,
+  PageHead,
+  Reason,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
-import { AdminButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const pollIntervalMs = 5_000;
 const keyColumns = ['Comment', 'Fingerprint', 'Actions'];

@@ -30,7 +30,7 @@ import {
   unitPrograms,
   type Instance,
 } from './keepalived.ts';
-import { setFloatingAddresses } from '../../../daemon/net/local-addresses.ts';
+import { setFloatingAddresses } from '../../../daemon/sdk/network.ts';
 
 const pollMs = 1_000;
 

@@ -1,9 +1,8 @@
 /** Formats the output of the `repository` and `backup` commands. */
 import { count } from '../../../crdt/listed.ts';
 import { recordTable } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
-import { edited } from '../../../daemon/cli/views/edits.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { versionText } from '../data-version.ts';
 import type {

@@ -2,13 +2,19 @@
 import { listed } from '../../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { findStorage } from '../../../daemon/operations/data/replicas.ts';
-import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { findStorage } from '../../../daemon/sdk/storage.ts';
+import {
+  callOf,
+  handle,
+  reportStep,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import { backupHostOf, primariesOf } from '../../storage/service.ts';
 import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
 import type { BackupList, BackupResult, ResumeResult } from '../answers.ts';
@@ -17,8 +23,6 @@ import { callWithSecrets, optionsOf } from './forward.ts';
 import { ListingQueue } from './listing-queue.ts';
 import { failure } from '../restic/errors.ts';
 import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
-import { reportStep } from '../../../daemon/operations/progress.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const planWaitMs = 3_000;
 

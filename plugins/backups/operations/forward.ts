@@ -1,13 +1,12 @@
 /** Finds a host that can use a repository, for operations that any such host can run. */
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
+import { envMembers } from '../../../daemon/sdk/cluster.ts';
+import { nearestHost, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
-import type { TypedCall } from '../../../daemon/operations/call.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
   let last = '';

@@ -1,8 +1,7 @@
 /** Tests and adds passwords of a repository on this host, before the secrets plugin changes the password's secret. */
 import { ClusterError } from '../../../daemon/errors.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { handle, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { secretSource } from '../../api.ts';
 import type { PasswordTest } from '../answers.ts';
 import commands from '../commands.ts';

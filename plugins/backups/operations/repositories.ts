@@ -8,16 +8,17 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { selfHost } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
+import {
+  callOf,
+  handle,
+  selfHost,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { agentKey, loadActions } from '../tasks/agent.ts';
 import type { RepositoryRow, TaskStatus } from '../answers.ts';
 import commands from '../commands.ts';
@@ -32,7 +33,6 @@ import {
 } from '../schema/kind.ts';
 import { hostKeyError, locationError } from '../schema/location.ts';
 import { taskStates } from '../tasks/status.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 import { creationPuts } from '../../storage/service.ts';
 
 const specSchema = z

@@ -1,5 +1,5 @@
 /** `trellis backup restore`, and the operation that runs it on the storage's host. */
-import { command, section, typed } from '../../../daemon/cli/command.ts';
+import { command, section, typed } from '../../../daemon/sdk/commands.ts';
 import { dryRunFlag } from '../../../daemon/cli/flags.ts';
 import type { BackupRow } from '../answers.ts';
 

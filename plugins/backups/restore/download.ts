@@ -3,11 +3,10 @@ import { chmod, chown } from 'node:fs/promises';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import { findStorage } from '../../../daemon/operations/data/replicas.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { findStorage } from '../../../daemon/sdk/storage.ts';
+import { reportStep, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { storageDataKey, type KeptData } from '../../storage/service.ts';
 import { list, restoreTo } from '../restic/actions.ts';
@@ -17,7 +16,6 @@ import { pauseOf } from '../tasks/status.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
-import { reportStep } from '../../../daemon/operations/progress.ts';
 
 const progressIntervalMs = 2_000;
 

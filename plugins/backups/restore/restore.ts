@@ -2,19 +2,16 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { servicesOn } from '../../../daemon/sdk/storage.ts';
+import { callOf, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { stopStartCommands, usersOf, type KeptData, creationPuts } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
 import { chooseBackup, formatTime, findTarget, newStorage, type Target } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 export async function restore(
   context: OperationContext,

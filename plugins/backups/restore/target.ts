@@ -4,9 +4,8 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { refuse, ClusterError } from '../../../daemon/errors.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findHost } from '../../../daemon/operations/find-host.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { findHost } from '../../../daemon/sdk/operations.ts';
 import {
   assertMayInitialize,
   primariesOf,

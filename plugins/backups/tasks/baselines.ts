@@ -3,7 +3,7 @@
  * their records, where the one with the latest time counts. See `lineage.ts` for its use.
  */
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { StorageView } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
 import { formatDataVersion, type DataVersion } from '../data-version.ts';

@@ -4,8 +4,8 @@
  */
 import type { StorageVersion, StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { reportsOn } from '../../../daemon/sdk/storage.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { failoverLagMsMax, primariesOf } from '../../storage/service.ts';
 import type { DataVersion } from '../data-version.ts';
 

@@ -1,22 +1,22 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
-import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { Age, Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
+import { ActionButton, Button, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { useAnswer, usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
+  Age,
+  Badge,
+  Card,
+  Clock,
   DataTable,
-  Row,
+  Empty,
   ListTable,
   PageHead,
-  Empty,
-  Card,
-} from '../../../daemon/ui/parts/page.tsx';
+  Problem,
+  Reason,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
-import type { Operation } from '../../../daemon/ui/data/api.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;

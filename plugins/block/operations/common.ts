@@ -2,11 +2,11 @@
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { parseSize } from '../../../crdt/durations.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { editAndPlan } from '../../../daemon/sdk/edits.ts';
+import { until } from '../../../daemon/sdk/operations.ts';
 import type { PluginKey } from '../../api.ts';
 import type { BlockAgent } from '../agent.ts';
 import { blockRecords, type Volume } from '../records.ts';

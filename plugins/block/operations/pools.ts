@@ -5,13 +5,19 @@ import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { pathsOverlap, storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  until,
+  type CallParams,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import { defaultPoolDirectory } from '../../storage-api.ts';
 import type { BlockAnswer, PoolRow } from '../answers.ts';
 import commands from '../commands.ts';
@@ -22,7 +28,6 @@ import { blockPut, blockRecords, poolHost } from '../records.ts';
 import { poolRows, volumeRow, volumeRows } from '../status.ts';
 import { blockKey, explained, findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { timeoutFactor } from '../../shared/timeout-factor.ts';
-import { callOf, type CallParams } from '../../../daemon/operations/call.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 

@@ -1,13 +1,11 @@
 /** Creates, grows and repairs volumes. */
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { volumeBytes } from '../../../crdt/kinds/storage.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findHost } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { callOf, findHost, handle, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import type { BlockAnswer } from '../answers.ts';
 import commands from '../commands.ts';
 import { formatSize } from '../format.ts';
@@ -16,7 +14,6 @@ import { blockPut, blockRecords, freeStepBytes, type Volume } from '../records.t
 import { poolRows, userOf, volumeRow } from '../status.ts';
 import { findVolume, save, sizeOf, untilComplete } from './common.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type Params<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;
 type StorageSpec = NonNullable<DesiredFile['storage']>[number];

@@ -1,16 +1,22 @@
 /** The Pools view: the space that hosts offer, and the iSCSI volumes with the state of each copy. */
 import { useSignal } from '@preact/signals';
-import { ActionButton, AdminButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import {
+  ActionButton,
+  ActionForm,
+  AdminButton,
+  capitalize,
+  confirmAction,
+  Field,
+  notice,
+  OperatorButton,
+  optional,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { Badge, DataTable, Empty, PageHead, Reason, Row } from '../../../daemon/sdk/ui-parts.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
-import { Field, ActionForm, optional } from '../../../daemon/ui/parts/forms.tsx';
-import { store } from '../../../daemon/ui/data/store.ts';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const tones = {
   'in sync': 'ok',

@@ -1,5 +1,5 @@
 /** Connects each role's pool to the cluster, on the first authorized host that is online. */
-import { signedInvite } from '../../../daemon/trust/proof.ts';
+import { createInvite, createRevocation, signedInvite } from '../../../daemon/sdk/trust.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { type ProviderRole, providerRoles, pauseReason, activeInputs } from '../automation.ts';
 import { Pool, type PoolCluster } from './pool.ts';
@@ -15,12 +15,10 @@ import { clientFor } from '../providers/client.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { envDoc } from '../../../daemon/operations/member-access.ts';
 import { isRented, providerKey } from '../../../crdt/rented-hosts.ts';
-import { makePlan } from '../../../daemon/operations/planning/planning.ts';
+import { makePlan } from '../../../daemon/sdk/edits.ts';
 import { needsOf, type Needs } from './needs.ts';
-import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
-import { createInvite } from '../../../daemon/trust/invites.ts';
-import { createRevocation } from '../../../daemon/trust/revocations.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { jobLeaseOf } from '../../../daemon/sdk/leases.ts';
+import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
 
 /** Far more than `env force-voters` adds to every epoch, which must not use up the hours to come. */

@@ -1,5 +1,5 @@
 /** Reads a role's grants and rented machines from the signed membership records, which outlive any one host. */
-import type { RosterAccess, RosterMember } from '../../../daemon/trust/roster-access.ts';
+import type { RosterAccess, RosterMember } from '../../../daemon/sdk/trust.ts';
 import type { InviteRecord } from '../../../crdt/records.ts';
 import type { SessionId } from '../../../crdt/ids.ts';
 

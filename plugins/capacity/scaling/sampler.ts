@@ -1,5 +1,5 @@
 /** Measures the load of autoscaled services on this host. */
-import { ContainerUsages } from '../../../daemon/load/container-usage.ts';
+import { ContainerUsages } from '../../../daemon/sdk/usage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { CapacityFact } from '../fact.ts';
 import { scaledServices } from '../automation.ts';

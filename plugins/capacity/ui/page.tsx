@@ -1,16 +1,25 @@
 /** The Capacity view: autoscaled services, rented machines, and moving services. */
 import { useSignal } from '@preact/signals';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, MessageText, Paragraph } from '../../../daemon/ui/parts/status.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  ActionForm,
+  capitalize,
+  Field,
+  notice,
+  OperatorButton,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  Card,
+  ListTable,
+  MessageText,
+  PageHead,
+  Paragraph,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
-import { ActionForm, Field } from '../../../daemon/ui/parts/forms.tsx';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { PageHead, Card, ListTable } from '../../../daemon/ui/parts/page.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const tones = {
   starting: 'warn',

@@ -1,7 +1,7 @@
 /** Stores listings as blobs, compares them with the accepted ones, and keeps copies for other hosts. */
 import { hash } from 'node:crypto';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Blobs } from '../../api.ts';
 import { formatChange, kindOf } from '../format.ts';
 import {

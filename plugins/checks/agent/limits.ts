@@ -2,7 +2,7 @@
 import { count } from '../../../crdt/listed.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { readHostUsage, type HostUsage } from '../../../daemon/load/host-usage.ts';
+import { readHostUsage, type HostUsage } from '../../../daemon/sdk/usage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { dockerKey } from '../../docker/plugin.ts';
 import { localKinds } from '../../inventory/hardware.ts';

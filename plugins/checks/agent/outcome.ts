@@ -1,7 +1,6 @@
 /** The outcome of one run of a check, and the rules that turn outcomes into results and due times. */
 import { hash32 } from '../../../crdt/hash32.ts';
-import { nextRunMs } from '../../../daemon/jobs/due-run.ts';
-import { zoneOffset } from '../../../daemon/time-zones.ts';
+import { nextRunMs, zoneOffset } from '../../../daemon/sdk/schedule.ts';
 import type { HostCheck } from '../definitions.ts';
 import type { Listing } from '../listing.ts';
 import type { Result } from '../report.ts';

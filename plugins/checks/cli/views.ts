@@ -1,11 +1,10 @@
 /** Formats the output of the `check` commands. */
 import { firstOf } from '../../../crdt/listed.ts';
 import { ago, recordTable, state, table } from '../../../daemon/cli/layout.ts';
-import type { Run, ToConfirm } from '../../../daemon/cli/spec.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { Run, ToConfirm, ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { CheckDiff, CheckList, CheckRunAnswer } from '../answers.ts';
 import { formatChange, groupHosts, kindOf, marks, shorten } from '../format.ts';
-import type { CallParams } from '../../../daemon/operations/call.ts';
+import type { CallParams } from '../../../daemon/sdk/operations.ts';
 
 export function checkTable({ checks }: CheckList, { style }: ViewContext): string {
   const rows = checks.flatMap((check) => {

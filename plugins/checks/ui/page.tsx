@@ -1,16 +1,27 @@
 /** The Checks view: the latest results with failures first, their changes, and the state of each host's system. */
 import { useSignal } from '@preact/signals';
 import { firstOf } from '../../../crdt/listed.ts';
-import { usePolled, useAnswer, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
-import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
+import { call, useAnswer, usePolled, useRequest } from '../../../daemon/sdk/ui-data.ts';
+import {
+  Age,
+  Badge,
+  Card,
+  DataTable,
+  ListTable,
+  PageHead,
+  Problem,
+  Row,
+  statusLabel,
+} from '../../../daemon/sdk/ui-parts.ts';
+import {
+  AdminButton,
+  Button,
+  Dialog,
+  OperatorButton,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
 import type { HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
-import { AdminButton, OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
 const systemColumns = ['Host', 'Hardware hash', 'Installed', 'Updates'];

@@ -1,7 +1,7 @@
 /** Implements `trellis backup FILE`. */
 import { resolve } from 'node:path';
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 
 export async function run(run: Run): Promise<number> {

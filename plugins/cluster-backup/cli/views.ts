@@ -1,7 +1,7 @@
 /** Formats the output of the plugin's commands. */
 import { count, listed } from '../../../crdt/listed.ts';
 import { pairs, recordTable, size, when } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { BackupAnswer, BackupStatus } from '../answers.ts';
 
 const plurals: Readonly<Record<string, string>> = {

@@ -2,11 +2,10 @@
  * Implements `trellis file put NAME FILE`. A small text file is sent within the request, and any other file is uploaded
  * separately first.
  */
-import { namedBytesMax, packed, readNamed } from '../../../daemon/compose/named-files.ts';
+import { namedBytesMax, packed, readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { invalid } from '../../../daemon/errors.ts';
-import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { show, callOperation } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation, plainText, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 
 export async function run(run: Run): Promise<number> {
   const { text: file, exact, ...params } = run.params;

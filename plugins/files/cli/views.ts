@@ -1,9 +1,8 @@
 /** Formats the output of the `config` and `file` commands. */
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { FileDetails, FileRow, FileText, ValueRow } from '../operations/files-answers.ts';
 import { table, when } from '../../../daemon/cli/layout.ts';
-import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { count } from '../../../crdt/listed.ts';
 
 const valueCharsMax = 40;

@@ -2,12 +2,11 @@
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { invalid } from '../../../daemon/errors.ts';
-import { newFileErrors, usersIn } from '../../../daemon/operations/desired/file-edits.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { newFileErrors, usersIn, viewAfter } from '../../../daemon/sdk/edits.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
-import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
+import { changeServices, type Change } from '../../../daemon/sdk/apply.ts';
 import { waitForHostFiles } from '../service.ts';
 
 /** Writes one change to a value or file. `wait` and `now` apply to the services that use it. Fails with INVALID. */

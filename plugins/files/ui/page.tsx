@@ -4,16 +4,27 @@
  */
 import { useSignal } from '@preact/signals';
 import type { FileRow, ValueRow } from '../operations/files-answers.ts';
-import { useAnswer, usePolled } from '../../../daemon/ui/data/requests.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead, Card, Empty } from '../../../daemon/ui/parts/page.tsx';
-import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { at } from '../../../daemon/ui/route.ts';
-import { ActionButton, OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { ActionForm, Select } from '../../../daemon/ui/parts/forms.tsx';
+import { at, store, useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  ActionButton,
+  ActionForm,
+  notice,
+  OperatorButton,
+  Select,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  Card,
+  DataTable,
+  Empty,
+  Filter,
+  filtered,
+  PageHead,
+  Problem,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;

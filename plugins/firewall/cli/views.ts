@@ -10,8 +10,8 @@ import {
   formatOutgoing,
 } from '../operations/format-firewall.ts';
 import { table } from '../../../daemon/cli/layout.ts';
-import type { Style } from '../../../daemon/cli/terminal.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { Style } from '../../../daemon/sdk/cli.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 
 export function firewallReport(data: FirewallAnswer, { style }: ViewContext): string {
   const rows = data.rows.map((row) => [

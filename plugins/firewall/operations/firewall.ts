@@ -8,20 +8,24 @@ import type { DesiredFirewall } from '../schema/desired.ts';
 import { firewallName, type RunningFirewall } from '../host/plugin.ts';
 import type { FirewallReport } from '../host/report-types.ts';
 import commands from '../commands.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { firewallOf } from '../plan/render-firewall.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
-import { liveInstances } from '../../../daemon/operations/hosts/live-instances.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
+import { liveInstances } from '../../../daemon/sdk/services.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
-import { declaredListeners } from '../../../daemon/plan/listeners.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { declaredListeners } from '../../../daemon/sdk/member.ts';
 import { formatPortRange } from '../../network/schema.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 export function firewallOperations(tools: HostTools): readonly Operation[] {
   const plugin = (): RunningFirewall => tools.plugin(firewallName);

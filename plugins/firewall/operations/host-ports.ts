@@ -13,15 +13,13 @@ import {
 import type { PortRange, PortSetting } from '../schema/settings.ts';
 import { usualPorts } from '../host/policy.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
+import { callOf, findHost, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
-import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { editSettings } from '../../../daemon/sdk/edits.ts';
 
 type PortGiven = ParamsOf<(typeof commands)['firewall close']>;
 

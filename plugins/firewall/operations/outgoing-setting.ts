@@ -3,12 +3,8 @@ import { networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { invalid, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import {
-  assertRole,
-  editSettings,
-  settingItems,
-} from '../../../daemon/operations/environments/edit-settings.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { assertRole, editSettings, settingItems } from '../../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import { orderingBalancers } from '../../sites/service.ts';

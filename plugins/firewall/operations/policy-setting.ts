@@ -15,15 +15,13 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
 import { reasonOf, invalid, refuse } from '../../../daemon/errors.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
+import { callOf, runOn } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import { editSettings } from '../../../daemon/operations/environments/edit-settings.ts';
+import { editSettings, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import type { FirewallAnswer } from './firewall-answers.ts';
 import { takenOverProgram } from '../../../crdt/older-reasons.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const counted = ['potential', 'actual'] as const;
 /** How many hosts are queried concurrently, and how many in total. */

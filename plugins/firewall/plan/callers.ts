@@ -7,7 +7,7 @@ import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
+import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 

@@ -8,7 +8,7 @@ import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
-import { isRoutable } from '../../../daemon/plan/render/render-settings.ts';
+import { isRoutable } from '../../../daemon/sdk/plan.ts';
 import type { Listener, RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredTunnel } from '../../api.ts';
 import { memoized } from '../../../crdt/memoized.ts';

@@ -13,15 +13,27 @@ import {
   formatPurpose,
   formatOutgoing,
 } from '../operations/format-firewall.ts';
-import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, StatusIcon, MessageText, Paragraph } from '../../../daemon/ui/parts/status.tsx';
-import { Filter, filtered, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
-import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
-import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
-import type { Tone } from '../../../daemon/ui/parts/tone.ts';
-import { route } from '../../../daemon/ui/route.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import {
+  ActionButton,
+  capitalize,
+  capitalizeMessage,
+  sentence,
+  type Action,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  DataTable,
+  Filter,
+  filtered,
+  MessageText,
+  NameChoice,
+  PageHead,
+  Paragraph,
+  Row,
+  StatusIcon,
+  type Tone,
+} from '../../../daemon/sdk/ui-parts.ts';
+import { route, usePolled } from '../../../daemon/sdk/ui-data.ts';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;

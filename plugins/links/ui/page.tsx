@@ -1,6 +1,6 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
+import { usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { DataTable, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
 
 const pollIntervalMs = 10_000;
 

@@ -1,14 +1,16 @@
 /** Implements `trellis logs` for the stored log, and passes requests for a service's containers on to the core. */
 import { stripVTControlCharacters } from 'node:util';
-import { usageError } from '../../../daemon/cli/args.ts';
-import type { Params } from '../../../daemon/cli/client.ts';
-import { run as readContainers } from '../../../daemon/cli/handlers/logs.ts';
+import {
+  plainText,
+  run as readContainers,
+  show,
+  usageError,
+  withProject,
+  type Params,
+  type Style,
+} from '../../../daemon/sdk/cli.ts';
 import { table, when } from '../../../daemon/cli/layout.ts';
-import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { withProject } from '../../../daemon/cli/project-hint.ts';
-import { show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import type { Style } from '../../../daemon/cli/terminal.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { searchFlags } from './flags.ts';
 import { Timers } from '../../timers.ts';

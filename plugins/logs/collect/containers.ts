@@ -1,6 +1,6 @@
 /** Collects the output of containers from the engine's log files, without calling the engine. See ADR 33. */
 import { existsSync } from 'node:fs';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { ContainerLogFile } from '../../docker/logs/log-files.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { formatBytes } from '../../shared/sizes.ts';

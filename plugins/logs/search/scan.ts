@@ -1,6 +1,6 @@
 /** Answers read requests from the files on this host. There is no index: a search reads segments, newest first. */
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../../api.ts';
 import { Limiter } from '../../docker/queues.ts';
 import type { Masker } from '../../shared/masker.ts';

@@ -1,7 +1,7 @@
 /** The logs on this host: its own, and its copies of other hosts' logs. Each is a directory named after its host's ID. */
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Clock } from '../../../daemon/ports.ts';
+import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
 import { allSeries, type LogSeries } from '../service.ts';
 import { diskFull, segmentBytesMax, segmentNamed, Segments, segmentsMax } from './segments.ts';

@@ -1,15 +1,26 @@
 /** The Logs view: searches the stored logs of all hosts. The filters are stored in the URL. */
 import { useSignal } from '@preact/signals';
-import { useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { stripAnsi } from '../../../daemon/ui/log/ansi.ts';
-import { dayOf, formatTime } from '../../../daemon/ui/log/times.ts';
-import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
-import { Choice, choicesOf, NameChoice } from '../../../daemon/ui/parts/filters.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/page.tsx';
-import { at, route, setQuery } from '../../../daemon/ui/route.ts';
+import {
+  at,
+  dayOf,
+  formatTime,
+  route,
+  setQuery,
+  stripAnsi,
+  useAnswer,
+  type Params,
+} from '../../../daemon/sdk/ui-data.ts';
+import {
+  Badge,
+  Choice,
+  choicesOf,
+  DataTable,
+  NameChoice,
+  Problem,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { StoredLogLine } from '../answers.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import { Button } from '../../../daemon/ui/parts/buttons.tsx';
+import { Button } from '../../../daemon/sdk/ui-actions.ts';
 
 const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
 /** Keeps a long message from squeezing the other columns. */

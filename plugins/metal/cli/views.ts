@@ -1,5 +1,5 @@
 /** The text output of the `hw`, `system` and `mirror` commands. */
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { recordTable, pairs, when, ago, listView } from '../../../daemon/cli/layout.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { cpus, totalmem } from 'node:os';
 import { join } from 'node:path';
-import { codeBytes, provenKeyOf, writeCode } from '../../../daemon/trust/codes.ts';
+import { codeBytes, provenKeyOf, writeCode } from '../../../daemon/sdk/codes.ts';
 import {
   cleanSerial,
   inspectDisk,

@@ -1,6 +1,6 @@
 /** Generates the configuration of dnsmasq, and the scripts that lead a machine from iPXE to the live system. */
 import { isIPv4 } from 'node:net';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { serverAddresses } from '../../servers/service.ts';
 import type { ProvisionerPlace, Admission } from './machines.ts';
 import { addressText, rangeSpan } from '../schema/addresses.ts';

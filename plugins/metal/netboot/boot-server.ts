@@ -2,9 +2,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { text } from 'node:stream/consumers';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { Exchange } from '../../../daemon/api/mount.ts';
+import type { Exchange } from '../../../daemon/sdk/network.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
+import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { openRootVolume } from '../../block/service.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import {

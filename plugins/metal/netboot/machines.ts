@@ -1,8 +1,7 @@
 /** Derives the provisioners, the machines and which of them may boot. Every host computes the same. */
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
 import { type Netboot, netbootError } from '../schema.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import {
@@ -15,7 +14,6 @@ import {
 import { approvalMs } from '../constants.ts';
 import { machineIdOf } from '../machine-id.ts';
 import type { MachineRow } from '../answers.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';

@@ -1,13 +1,18 @@
 /** The `hw` commands that control and show network boots. */
 import commands from '../commands.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { selfHost, findHost, runOn } from '../../../daemon/operations/find-host.ts';
-import { until } from '../../../daemon/operations/until.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -39,7 +44,6 @@ import { netbootError, subnetError, provisionerRole } from '../schema.ts';
 import { addressText, rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type OpenParams = ParamsOf<(typeof commands)['hw open']>;
 

@@ -1,11 +1,9 @@
 /** Decides what a machine is installed on: one of its disks, or a volume. */
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import { findHost } from '../../../daemon/operations/find-host.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import { findHost, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { planRootVolume, type RootVolumePlan } from '../../block/service.ts';
 import type commands from '../commands.ts';
 import type { KnownMachine } from '../netboot/machines.ts';

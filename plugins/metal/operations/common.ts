@@ -1,32 +1,28 @@
 /** What the operations of this plugin share. */
 import type { HostContext } from '../../../daemon/plugin.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { versionName, metalRecords, type SystemVersion, metalTopic } from '../records.ts';
 import { approvalMs } from '../constants.ts';
 import type { PluginKey } from '../../api.ts';
 import type { MetalAgent } from '../agent.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { callOf, onlyMatch, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { refuse, invalid } from '../../../daemon/errors.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import { objectToLeaves, commandSource } from '../../../crdt/kinds/object.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   type KnownMachine,
   knownMachines,
   machineRow,
   type ProvisionerPlace,
 } from '../netboot/machines.ts';
-import { onlyMatch } from '../../../daemon/operations/only-match.ts';
 import type { SegmentProbe, MachineRow } from '../answers.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import { invitedHosts } from '../../../daemon/operations/cluster/invite.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { invitedHosts } from '../../../daemon/sdk/apply.ts';
 
 export const metalKey: PluginKey<{
   readonly member: HostContext['member'];

@@ -2,17 +2,15 @@
 import commands from '../commands.ts';
 import { isDefaultDisk } from './choose-disk.ts';
 import { chooseTarget, type InstallParams, type Target } from './choose-target.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { callOf, handle, until, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import { createInvite } from '../../../daemon/trust/invites.ts';
+import { createInvite } from '../../../daemon/sdk/trust.ts';
 import { unhex } from '../../../crdt/ids.ts';
-import { rolesToGive, unknownRoles } from '../../../daemon/operations/cluster/invite.ts';
-import { hostState } from '../../../daemon/operations/hosts/host-rows.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
+import { rolesToGive, unknownRoles } from '../../../daemon/sdk/apply.ts';
+import { hostState } from '../../../daemon/sdk/services.ts';
+import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { metalKey, save, findMachine, findVersion, revokeApproval, rowWithJoin } from './common.ts';
@@ -21,7 +19,6 @@ import { type MachineApproval, metalRecords, recordPut, versionName } from '../r
 import { approvalMs } from '../constants.ts';
 import { networkFor } from './choose-address.ts';
 import type { InstallAnswer } from '../answers.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 interface Installation {
   readonly machine: KnownMachine;

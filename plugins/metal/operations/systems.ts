@@ -1,15 +1,11 @@
 /** The commands that build, list and remove systems, and `mirror check`. */
 import { join } from 'node:path';
 import commands from '../commands.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
+import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { agentOf, creationPuts, findVersion, save } from './common.ts';
@@ -25,7 +21,6 @@ import {
 } from '../systems/mirror.ts';
 import type { MetalAnswer, MirrorRow } from '../answers.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 /** Older versions are removed when no host has them any more. */
 const versionsKept = 3;

@@ -1,17 +1,23 @@
 /** The commands that update the systems of hosts. */
 import commands from '../commands.ts';
-import { proposeAfter } from '../../../daemon/operations/planning/planning.ts';
+import { proposeAfter } from '../../../daemon/sdk/edits.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import {
+  askHosts,
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { selfHost, runOn, findHost } from '../../../daemon/operations/find-host.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import { until } from '../../../daemon/operations/until.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { agentOf, findVersion, save } from './common.ts';
@@ -19,9 +25,7 @@ import { metalFactOf, versionName, type SystemVersion, type SystemUpdate } from 
 import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
 import type { MetalAnswer } from '../answers.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type UpdateParams = ParamsOf<(typeof commands)['system update']>;
 

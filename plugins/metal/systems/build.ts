@@ -5,7 +5,7 @@ import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import { defaultConfig } from '../../../daemon/config.ts';
+import { defaultConfig } from '../../../daemon/sdk/member.ts';
 import { type SystemDefinition, debianArchive } from '../schema.ts';
 import type { SystemVersion } from '../records.ts';
 import { basePackages, onDemandPackages, keptPaths } from './contents.ts';

@@ -2,14 +2,9 @@
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { type Baseline, healthReport, quorumBlocker, baselineOf } from '../../upgrade/service.ts';
 import { soleCopyBlocker } from '../../block/service.ts';
-import { selfHost } from '../../../daemon/operations/find-host.ts';
-import {
-  remainingInstances,
-  formatRemaining,
-  isHeldUp,
-} from '../../../daemon/operations/hosts/remaining-instances.ts';
-import { zoneOffset } from '../../../daemon/time-zones.ts';
-import { formatNextWindow } from '../../../daemon/plan/schedule/windows.ts';
+import { selfHost } from '../../../daemon/sdk/operations.ts';
+import { formatRemaining, isHeldUp, remainingInstances } from '../../../daemon/sdk/services.ts';
+import { formatNextWindow, zoneOffset } from '../../../daemon/sdk/schedule.ts';
 import type { SystemUpdate } from '../records.ts';
 
 export interface SystemBaseline extends Baseline {

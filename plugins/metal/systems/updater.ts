@@ -1,7 +1,7 @@
 /** Carries out this host's part of an update. Every step is saved, and is safe to repeat after a power cut. */
 import { z } from 'zod';
 import { asClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { Partitions } from './partitions.ts';
 import type { Readiness } from './readiness.ts';
@@ -9,7 +9,6 @@ import { type SystemUpdate, type UpdateStep, metalShape } from '../records.ts';
 import { activeUpdate, hostAhead, isUpdating, hasFailed, systemStatus } from './status.ts';
 import { slotFiles } from '../constants.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import type { Clock } from '../../../daemon/ports.ts';
 import { baselineShape } from '../../upgrade/service.ts';
 import { type StateFile, defineState } from '../../shared/state.ts';
 

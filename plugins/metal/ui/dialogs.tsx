@@ -1,10 +1,16 @@
 /** The dialogs that open network boot and install machines. */
 import { useSignal, type Signal } from '@preact/signals';
-import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { ActionForm, Field, wordsOf, optional, Switch } from '../../../daemon/ui/parts/forms.tsx';
+import {
+  ActionForm,
+  Field,
+  optional,
+  Switch,
+  wordsOf,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 export function OpenDialog({ onClose }: Closable) {
   const [macs, range] = [useSignal(''), useSignal('')];

@@ -1,12 +1,22 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
 import { useSignal } from '@preact/signals';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
-import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
-import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { AdminButton, AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  AdminAction,
+  AdminButton,
+  capitalize,
+  ExpandButton,
+  notice,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  Card,
+  Clock,
+  DataTable,
+  MessageText,
+  PageHead,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';

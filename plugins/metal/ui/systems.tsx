@@ -1,15 +1,20 @@
 /** The versions of each system, their package differences, and the progress of an update. */
 import { useSignal } from '@preact/signals';
-import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { DataTable, Row, ListTable, Card } from '../../../daemon/ui/parts/page.tsx';
-import { Badge, MessageText, Problem, Paragraph } from '../../../daemon/ui/parts/status.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
+import { useAnswer, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { AdminAction, capitalize, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Age,
+  Badge,
+  Card,
+  DataTable,
+  ListTable,
+  MessageText,
+  Paragraph,
+  Problem,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import { AdminAction, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
 import type { SystemList } from '../answers.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
 
 export function Systems() {
   const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');

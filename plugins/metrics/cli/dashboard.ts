@@ -1,5 +1,5 @@
 /** The Grafana dashboard. Every scraped host reports all hosts, so each query removes duplicates with `max`. */
-import type { Run } from '../../../daemon/cli/spec.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 
 const datasource = { type: 'prometheus', uid: '${datasource}' };
 

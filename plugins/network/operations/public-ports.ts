@@ -4,7 +4,7 @@ import { freeNumber, isInRange } from '../../../crdt/addresses/numbers.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { autoPort } from '../../../crdt/kinds/ports.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { membersOf } from '../mesh.ts';
 import { formatPortRange } from '../schema.ts';
 

@@ -3,21 +3,19 @@ import { encryptionStages, type EncryptionStage } from '../../../crdt/facts/tunn
 import { firstOf } from '../../../crdt/listed.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { askHosts, callOf, until } from '../../../daemon/sdk/operations.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { editAndPlan, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import { rangeConflict } from '../host/routes.ts';
 import { isRemote, membersOf, rangeOf, type Member } from '../mesh.ts';
 import { formatPortRange, mtuMin, settingParsers, type SettingKey } from '../schema.ts';
 import { networkProblems } from './status.ts';
 import { defaultRange } from '../../../crdt/addresses/tunnel-address.ts';
-import { liveInstances } from '../../../daemon/operations/hosts/live-instances.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { liveInstances } from '../../../daemon/sdk/services.ts';
 
 /** After a reload, haproxy's previous process still uses the previous path for clients that have been idle this long. */
 const keepAliveMs = 62_000;

@@ -1,7 +1,7 @@
 /** Implements `trellis channel add`. The URL never appears on a command line, where other users could see it. */
 import { decodeFile } from '../../../crdt/file/file-text.ts';
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { urlExamples, type ChannelType } from '../schema/channel-types.ts';
 

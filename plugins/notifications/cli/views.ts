@@ -1,8 +1,7 @@
 /** Formats the output of the `channel` commands. */
 import { formatDuration } from '../../../crdt/durations.ts';
 import { recordTable } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
-import { edited } from '../../../daemon/cli/views/edits.ts';
+import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { ChannelAdded, ChannelRow, ChannelTest } from '../answers.ts';
 
 export function channelTable(rows: readonly ChannelRow[], { style }: ViewContext): string {

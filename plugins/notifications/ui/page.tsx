@@ -1,18 +1,31 @@
 /** The Notifications view: the channels with their last delivery, and a form that adds one. */
 import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
-import { notice, confirmAction, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Field, FormDialog, Switch, Select } from '../../../daemon/ui/parts/forms.tsx';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Problem, Reason } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
-import { OperatorButton, AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
+import {
+  AdminButton,
+  confirmAction,
+  Field,
+  FormDialog,
+  notice,
+  OperatorButton,
+  Select,
+  Switch,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { call, usePolled, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
+import {
+  Age,
+  Badge,
+  DataTable,
+  Empty,
+  PageHead,
+  Problem,
+  Reason,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { ChannelRow, ChannelTest } from '../answers.ts';
 import { channelTypes, urlExamples, type ChannelType } from '../schema/channel-types.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const columns = ['Name', 'Type', 'Status', 'Last delivery', 'Details', 'Actions'];
 const badges = {

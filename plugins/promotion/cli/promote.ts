@@ -1,11 +1,15 @@
 /** Runs `promote` and `change revert`: shows a dry run, asks its questions, and asks for confirmation. */
-import type { Params } from '../../../daemon/cli/client.ts';
-import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
-import { readFileText } from '../../../daemon/cli/desired-input.ts';
-import { plainData, plainText } from '../../../daemon/cli/plain-text.ts';
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
+import {
+  askForConfirmation,
+  callOperation,
+  makeStyle,
+  plainData,
+  plainText,
+  show,
+  type Params,
+} from '../../../daemon/sdk/cli.ts';
+import { readFileText } from '../../../daemon/sdk/cli-files.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { refusal } from '../refusal.ts';
 import { outcomeLine, previewLines } from './views.ts';

@@ -1,7 +1,7 @@
 /** Formats promotions, changes and differences as text. */
 import { count, firstOf, listed } from '../../../crdt/listed.ts';
 import { planTable, table, when } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type {
   ChangeDetails,
   ChangeList,

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { FileErrors, parseTree, type FileNode } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { fileError } from '../../../daemon/operations/desired/file-errors.ts';
+import { fileError } from '../../../daemon/sdk/apply.ts';
 import { changeFromJson, changeSchema, includesMax, type Change } from './change.ts';
 
 const apiVersion = 'trellis/v1';

@@ -1,7 +1,7 @@
 /** A published change, and its form as JSON, which the configuration, links and files all use. */
 import { z } from 'zod';
 import { hex } from '../../../crdt/ids.ts';
-import { systemCrypto } from '../../../daemon/crypto.ts';
+import { systemCrypto } from '../../../daemon/sdk/codes.ts';
 import { changeNamePattern } from '../../../daemon/cli/flags.ts';
 import { sorted, type Fields } from './fields.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';

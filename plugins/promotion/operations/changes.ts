@@ -1,9 +1,8 @@
 /** `trellis change ls`, `show`, `publish` and `rm`. */
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { editDocument } from '../../../daemon/operations/edit-document.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { editDocument } from '../../../daemon/sdk/edits.ts';
+import { forbidden, handle, mayView, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { ChangeDetails, ChangeList, ListedChange, PublishAnswer } from '../answers.ts';
@@ -17,7 +16,6 @@ import { settingPut, type Entry } from '../model/records.ts';
 import { newOffer, promotersOf, publish, refuseTakenName } from './publish.ts';
 import { findOffer, select, waitingIn } from './select.ts';
 import { stateFinder, statesIn } from './states.ts';
-import { forbidden, mayView } from '../../../daemon/operations/environments/access.ts';
 
 const unpublished = '(unpublished)';
 

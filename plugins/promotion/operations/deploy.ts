@@ -4,13 +4,11 @@ import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { parse } from '../../../daemon/operations/desired/compare-file.ts';
-import { applyParsed } from '../../../daemon/operations/desired/run-apply.ts';
-import { tryDocument } from '../../../daemon/operations/edit-document.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
-import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { applyParsed, parse } from '../../../daemon/sdk/apply.ts';
+import { objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
+import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { withImagePorts } from '../../../daemon/sdk/services.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
@@ -26,8 +24,7 @@ import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
 import { MergedFile } from './merged-file.ts';
 import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 
 export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
 

@@ -2,7 +2,7 @@
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
-import type { NodeApi, PastEdit } from '../../../daemon/node-api.ts';
+import type { NodeApi, PastEdit } from '../../../daemon/sdk/cluster.ts';
 import { envDoc } from '../../../daemon/operations/member-access.ts';
 import type { Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';

@@ -4,10 +4,9 @@ import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import {
@@ -30,8 +29,8 @@ import { newOffer, promotersOf, publish } from './publish.ts';
 import { blocker, sitePairs, siteQuestions, supportQuestions } from './questions.ts';
 import { select, waitingIn } from './select.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { commit, proposePresent } from '../../../daemon/operations/planning/planning.ts';
-import { waitForServices, watchMsDefault } from '../../../daemon/operations/services/waiting.ts';
+import { commit, proposePresent } from '../../../daemon/sdk/edits.ts';
+import { waitForServices, watchMsDefault } from '../../../daemon/sdk/apply.ts';
 import { digestOf } from '../model/change.ts';
 import { servicesOf, statesIn } from './states.ts';
 

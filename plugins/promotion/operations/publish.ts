@@ -1,7 +1,7 @@
 /** Turns unpublished fields into a change, and records it in their environment. */
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { editDocument } from '../../../daemon/operations/edit-document.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { editDocument } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { includesMax, makeChange } from '../model/change.ts';

@@ -1,11 +1,10 @@
 /** Copies an environment's definitions to a new one, for `env create --before`. */
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
-import { withImagePorts } from '../../../daemon/operations/images/image-config.ts';
+import { withImagePorts } from '../../../daemon/sdk/services.ts';
 import { envDoc, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
 import { difference, isLocal, snapshotOf, where } from '../model/fields.ts';
 import { ledgerOf } from '../model/ledger.ts';
 import { merge } from '../model/merge.ts';

@@ -2,8 +2,8 @@
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { idPrefixCharsMin } from '../../../daemon/operations/find-host.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { idPrefixCharsMin } from '../../../daemon/sdk/operations.ts';
 import {
   compose,
   imagePathOf,

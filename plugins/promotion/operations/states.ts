@@ -2,8 +2,8 @@
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { activeRollouts } from '../../../daemon/sdk/services.ts';
 import type { ChangeState } from '../answers.ts';
 import {
   renamed,

@@ -4,7 +4,7 @@ import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import { previousName } from '../chain.ts';
 import {

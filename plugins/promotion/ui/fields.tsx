@@ -1,7 +1,7 @@
 /** A table of fields with their old and new values. */
 import type { ChangeDetails, FieldRow } from '../answers.ts';
 import { formatValue, isObjectRow } from '../format.ts';
-import { ListTable } from '../../../daemon/ui/parts/page.tsx';
+import { ListTable } from '../../../daemon/sdk/ui-parts.ts';
 
 const columns = ['Field', 'Old value', 'New value'];
 

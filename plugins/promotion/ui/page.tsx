@@ -1,16 +1,26 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
 import { useSignal } from '@preact/signals';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Problem, Warning } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
-import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
+import {
+  Button,
+  Dialog,
+  notice,
+  OperatorButton,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  Badge,
+  Clock,
+  DataTable,
+  PageHead,
+  Problem,
+  Row,
+  Warning,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
-import { OperatorButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 const pollIntervalMs = 3_000;
 

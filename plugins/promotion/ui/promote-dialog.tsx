@@ -1,17 +1,13 @@
 /** Previews a promotion or a revert, asks its questions, and runs exactly what it showed. */
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { Warning, Problem } from '../../../daemon/ui/parts/status.tsx';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Dialog, type Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import { Plan } from '../../../daemon/ui/parts/plan.tsx';
+import { Dialog, isStale, notice, type Closable } from '../../../daemon/sdk/ui-actions.ts';
+import { Problem, Warning } from '../../../daemon/sdk/ui-parts.ts';
+import { call, useAbortable, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { Plan } from '../../../daemon/sdk/ui-apply.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
 import { FieldTable } from './fields.tsx';
-import { isStale } from '../../../daemon/ui/actions/execute.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
 
 export type Request =
   | { readonly verb: 'Promote'; readonly params: Params<'cluster/promote'> }

@@ -1,11 +1,9 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
-import type { ImageRow } from '../../../daemon/operations/images/image-answers.ts';
-import { notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { size } from '../../../daemon/ui/parts/format.ts';
-import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import type { ImageRow } from '../../../daemon/sdk/answers.ts';
+import { ActionButton, notice, size, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { DataTable, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
 
 export default function Images() {
   const images = usePolled('image/ls', {}, 5_000, notice.value?.hash ?? '');

@@ -1,7 +1,7 @@
 /** Implements `trellis secret import`. */
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import { readNamed } from '../../../daemon/compose/named-files.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
+import { readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { parseSecretsFile } from '../input.ts';
 
 export async function run(run: Run): Promise<number> {

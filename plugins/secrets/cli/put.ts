@@ -1,7 +1,7 @@
 /** Implements `trellis secret put`. The value never appears on a command line, where other users could see it. */
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import { readNamed } from '../../../daemon/compose/named-files.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
+import { readNamed } from '../../../daemon/sdk/cli-files.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import { cleanValue } from '../clean-value.ts';
 import { assertValueSize } from '../input.ts';

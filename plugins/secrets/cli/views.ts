@@ -1,9 +1,8 @@
 /** Formats the output of the `secret` commands. */
 import { count, listed } from '../../../crdt/listed.ts';
 import { listView, recordTable, when } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
-import { editedText, planLines } from '../../../daemon/cli/views/parts.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { SecretChange, SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 

@@ -5,10 +5,10 @@
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
+import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import {
   addRepositoryKey,
   repositorySecretsOf,

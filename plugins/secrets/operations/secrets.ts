@@ -7,18 +7,20 @@ import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { newFileErrors, versionPuts } from '../../../daemon/operations/desired/file-edits.ts';
-import { removalPuts } from '../../../daemon/operations/desired/remove-objects.ts';
-import { tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
-import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import {
+  authorsOf,
+  editAndPlan,
+  newFileErrors,
+  objectIds,
+  tryDocument,
+  versionPuts,
+  viewAfter,
+} from '../../../daemon/sdk/edits.ts';
+import { changeServices, removalPuts, type Change } from '../../../daemon/sdk/apply.ts';
+import { handle } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { viewAfter } from '../../../daemon/operations/planning/plan-after.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import { changeServices, type Change } from '../../../daemon/operations/services/service-change.ts';
 import commands from '../commands.ts';
 import { usersBySecret } from '../users.ts';
 import { isText } from '../vault/entry.ts';

@@ -1,10 +1,9 @@
 /** Shows the state of the vault, and implements the calls with which other hosts use this host's vault files. */
 import { z } from 'zod';
 import { secretBytesMax } from '../../../crdt/files/secrets.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { memberOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { Limiter } from '../../docker/queues.ts';
 import commands from '../commands.ts';
 import { createEntry } from '../vault/entry.ts';

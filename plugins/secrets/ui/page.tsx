@@ -2,29 +2,39 @@
 import { useSignal } from '@preact/signals';
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled, useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Paragraph } from '../../../daemon/ui/parts/status.tsx';
 import {
+  Button,
+  capitalize,
+  capitalizeMessage,
+  confirmAction,
+  notice,
+  type Action,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  at,
+  missingPermission,
+  useAnswer,
+  usePolled,
+  type Operation,
+  type Params,
+} from '../../../daemon/sdk/ui-data.ts';
+import {
+  Age,
+  Badge,
+  Card,
   DataTable,
-  Row,
+  Empty,
+  Filter,
+  filtered,
   ListTable,
   PageHead,
-  Empty,
-  Card,
-} from '../../../daemon/ui/parts/page.tsx';
-import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
-import { ServiceLinks } from '../../../daemon/ui/parts/links.tsx';
-import { at } from '../../../daemon/ui/route.ts';
+  Paragraph,
+  Row,
+  ServiceLinks,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
-import type { Operation } from '../../../daemon/ui/data/api.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import { Button } from '../../../daemon/ui/parts/buttons.tsx';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;

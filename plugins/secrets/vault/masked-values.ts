@@ -1,7 +1,7 @@
 /** Keeps track of the values that this host masks in the output of containers. */
 import { isUtf8 } from 'node:buffer';
 import { isRegistrySecret, parseRegistryLogin } from '../../../crdt/containers/registries.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { Masker } from '../../shared/masker.ts';
 import type { Entry } from './entry.ts';
 import type { Memory } from './memory.ts';

@@ -2,8 +2,8 @@
 import { refTo, versionPattern, type SecretRef } from '../../../crdt/files/secrets.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { CommittedPlan, NodeApi } from '../../../daemon/node-api.ts';
-import { secretsByRole, secretsOfHost } from '../../../daemon/plan/files/host-secrets.ts';
+import type { CommittedPlan, NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { secretsByRole, secretsOfHost } from '../../../daemon/sdk/plan.ts';
 import { entryIdOf } from './entry.ts';
 import { credentialsOfHost } from '../credentials.ts';
 

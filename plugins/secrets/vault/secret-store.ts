@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { equalBytes } from '../../../crdt/codec.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
 import { reasonOf, ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginKey } from '../../api.ts';
 import { bootsKey, withheldReason } from '../../reboots/service.ts';

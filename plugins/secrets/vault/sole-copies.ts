@@ -1,7 +1,7 @@
 /** Finds the values of secrets that only one host has in its vault files. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
+import type { CopySurvey, SoleCopy } from '../../../daemon/sdk/storage.ts';
 import { versionsInUse } from './needs.ts';
 import { digestOf, secretsTopic, type SecretsFact } from './status.ts';
 

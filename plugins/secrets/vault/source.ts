@@ -1,12 +1,12 @@
 /** Gives this host's values to the plugins that create containers and write files. */
 import { join } from 'node:path';
 import { refTo, type SecretRef } from '../../../crdt/files/secrets.ts';
-import { renderWithSecrets } from '../../../daemon/plan/files/file-content.ts';
+import { renderWithSecrets } from '../../../daemon/sdk/plan.ts';
 import type { SecretContent, SecretSource, Credential } from '../../secrets-api.ts';
 import type { BootCopies } from './boot-copies.ts';
 import { entryIdOf, isText } from './entry.ts';
 import type { Memory } from './memory.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { registrySecretOf } from '../credentials.ts';
 import { MaskedValues } from './masked-values.ts';

@@ -2,8 +2,7 @@
 import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { olderSecretsCode } from '../../../crdt/older-reasons.ts';
 import { defineFact, type FactOf } from '../../../crdt/facts/topic.ts';
 

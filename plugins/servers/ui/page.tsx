@@ -1,18 +1,28 @@
 /** The Network view: the private network, floating addresses, network servers, and outgoing traffic. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { AdminButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { Badge, MessageText } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, ListTable, PageHead, Card } from '../../../daemon/ui/parts/page.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import {
+  ActionForm,
+  AdminButton,
+  capitalize,
+  confirmAction,
+  Field,
+  notice,
+  type Action,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { store, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
+import {
+  Badge,
+  Card,
+  Connections,
+  DataTable,
+  ListTable,
+  MessageText,
+  PageHead,
+  Row,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
-import { Connections } from '../../../daemon/ui/parts/connections.tsx';
-import { Field, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
-import { store } from '../../../daemon/ui/data/store.ts';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
-import type { Params } from '../../../daemon/ui/client/api.ts';
 
 const pollIntervalMs = 3_000;
 

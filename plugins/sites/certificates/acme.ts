@@ -11,7 +11,7 @@ import { getCACertificates } from 'node:tls';
 import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
-import { loadX509 } from '../../../daemon/trust/certificates.ts';
+import { loadX509 } from '../../../daemon/sdk/trust.ts';
 import { runHook, waitForRecord, type DnsHook } from './dns-hook.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
 import type { Timers } from '../../timers.ts';

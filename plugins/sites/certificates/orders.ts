@@ -11,10 +11,8 @@ import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts'
 import { letsEncrypt } from '../schema/site-settings.ts';
 import type { SiteSettings } from '../schema/site.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import type { Hold, WithLease } from '../../../daemon/exclusive/hold.ts';
-import { jobLeaseOf } from '../../../daemon/exclusive/periodic-tasks.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import type { Clock } from '../../../daemon/ports.ts';
+import { jobLeaseOf, type Hold, type WithLease } from '../../../daemon/sdk/leases.ts';
+import type { Clock, NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { newAccount } from './account.ts';
 import type { CertificateSync, SyncParts } from './sync.ts';
 import type { DomainCheck, checkDomain } from './domain-check.ts';

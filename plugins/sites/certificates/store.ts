@@ -9,7 +9,7 @@ import { heldMax, orderAttempts } from '../schema/certificates-fact.ts';
 import type { Claim, OrderAttempt } from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import { writeSecretFile } from '../../../daemon/trust/secret-file.ts';
+import { writeSecretFile } from '../../../daemon/sdk/store.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
 import { defineState, readState } from '../../shared/state.ts';

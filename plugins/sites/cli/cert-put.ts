@@ -1,8 +1,8 @@
 /** Implements `trellis cert put`. The CLI reads the files itself, so a private key never appears on the command line. */
 import { readFile, stat } from 'node:fs/promises';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { show, callOperation } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 
 const fileBytesMax = 100_000;
 

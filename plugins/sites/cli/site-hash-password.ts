@@ -3,9 +3,8 @@
  * the command line.
  */
 import { invalid } from '../../../daemon/errors.ts';
-import { show, callOperation } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
-import type { Terminal } from '../../../daemon/cli/terminal.ts';
+import { callOperation, show, type Terminal } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 
 export async function run(run: Run): Promise<number> {
   const password = await readPassword(run.terminal);

@@ -13,9 +13,8 @@ import type {
   SiteRow,
 } from '../operations/site-answers.ts';
 import { pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
-import type { Style } from '../../../daemon/cli/terminal.ts';
-import { shellQuote } from '../../../daemon/cli/views/parts.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { Style } from '../../../daemon/sdk/cli.ts';
+import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 
 export function sitePlanLines({

@@ -8,15 +8,14 @@ import { letsEncrypt } from '../schema/site-settings.ts';
 import { describePortConflict } from '../host/listeners.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
+import type { PlanAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatDnsStatus } from './format-dns.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type Step = SiteAddAnswer['parts'][number];
 

@@ -8,19 +8,12 @@ import { objectInFile } from '../../../crdt/kinds/object.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import { handle, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import { apply } from '../../../daemon/operations/desired/run-apply.ts';
-import {
-  compare,
-  parse,
-  parseOriginalText,
-} from '../../../daemon/operations/desired/compare-file.ts';
-import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
+import { apply, compare, parse, parseOriginalText } from '../../../daemon/sdk/apply.ts';
+import { firstRoleName, inputsAfter } from '../../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { inputsAfter } from '../../../daemon/operations/planning/plan-after.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
 import { namesInDns } from './dns-records.ts';

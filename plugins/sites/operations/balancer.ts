@@ -12,22 +12,27 @@ import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { defaultConfigFile } from '../host/adopted-haproxy.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { desiredSite } from '../plan/render-balancer.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { queryFirewall } from '../../firewall/service.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { commit, editAndPlan, propose } from '../../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { commit, editAndPlan, propose } from '../../../daemon/sdk/edits.ts';
 import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.ts';
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 import type { HostView } from '../../../crdt/model.ts';
 
 const path = z

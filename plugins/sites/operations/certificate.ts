@@ -8,21 +8,29 @@ import { covers, readCertificate, type SiteCertificate } from '../certificates/p
 import { needsOf } from '../certificates/status.ts';
 import { formatUtcMinute } from '../certificates/alerts.ts';
 import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import {
+  callOf,
+  handle,
+  isHome,
+  nearestHost,
+  runOn,
+  until,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { runOn, nearestHost } from '../../../daemon/operations/find-host.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
+import {
+  editAndPlan,
+  editDocument,
+  tryDocument,
+  type EditOptions,
+} from '../../../daemon/sdk/edits.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 import { certificatesKey } from '../certificates/certificates.ts';
-import { isHome } from '../../../daemon/operations/environments/access.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const pem = z.string().max(200_000);
 /** Names that a certificate cannot have, because they have another meaning in a site's `tls` setting. */

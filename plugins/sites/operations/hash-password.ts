@@ -1,7 +1,7 @@
 /** `trellis site hash-password`: creates an entry for a site's `basicAuth`. Nothing is stored. */
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { handle } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 
 /** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */

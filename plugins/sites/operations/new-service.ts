@@ -7,9 +7,9 @@ import { balancerRole } from '../schema/resolve.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { ImageHints } from '../../container-runtime.ts';
 import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { firstRoleName } from '../../../daemon/operations/hosts/first-role.ts';
-import { pushImage } from '../../../daemon/operations/images/image.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { firstRoleName } from '../../../daemon/sdk/edits.ts';
+import { pushImage } from '../../../daemon/sdk/images.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 

@@ -2,8 +2,7 @@
  * Response types for sites, their load balancers and their certificates, shared with the CLI's views. These are a
  * stable API: add fields, but never change or remove one.
  */
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import type { UnheardHost } from '../../../daemon/operations/unreachable-host.ts';
+import type { EditAnswer, UnheardHost } from '../../../daemon/sdk/answers.ts';
 import type { RequestCount } from '../schema/balancer-fact.ts';
 
 export interface SiteRow {

@@ -1,9 +1,8 @@
 /** Finds sites that are down although their service may look healthy. Only one host reports them. */
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { siteStatuses } from './site-rows.ts';
-import { instancesOf } from '../../../daemon/operations/hosts/host-rows.ts';
-import { activeRollouts } from '../../../daemon/health/services/rollout-progress.ts';
+import { activeRollouts, instancesOf } from '../../../daemon/sdk/services.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;

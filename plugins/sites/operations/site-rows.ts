@@ -7,7 +7,7 @@ import { certificateId } from '../schema/certificate-id.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { describePortConflict } from '../host/listeners.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';

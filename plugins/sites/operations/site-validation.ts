@@ -7,14 +7,13 @@ import { covers } from '../certificates/pem.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { shownNamesMax } from '../certificates/store.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { portClashes } from '../plan/site-warnings.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
+import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const trialMsMax = 20_000;
 const askedMax = 3;

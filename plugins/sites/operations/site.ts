@@ -7,14 +7,12 @@ import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { askHosts, callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, type EditOptions } from '../../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
+import { editAndPlan, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import { addOperation } from './add.ts';
 import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
@@ -23,7 +21,6 @@ import { namesInDns } from './dns-records.ts';
 import { hashPasswordOperation } from './hash-password.ts';
 import type { SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const countMsMax = 3_000;
 

@@ -2,9 +2,8 @@
 import { ClusterError } from '../../../daemon/errors.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/operations/until.ts';
+import { reportStep, until } from '../../../daemon/sdk/operations.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';
-import { reportStep } from '../../../daemon/operations/progress.ts';
 
 /**
  * How long to wait before treating a load balancer's error as final, because its report may still describe the previous

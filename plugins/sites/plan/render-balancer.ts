@@ -19,9 +19,8 @@ import {
 } from '../schema/resolve.ts';
 import type { DesiredView, RoutePort, SiteRequest, SiteName } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
-import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
+import { isEligible, type LiveInstance } from '../../../daemon/sdk/plan.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
-import type { LiveInstance } from '../../../daemon/plan/render/render-input.ts';
 import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';

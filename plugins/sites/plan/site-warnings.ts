@@ -9,7 +9,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
-import { isEligible } from '../../../daemon/plan/placement/eligibility.ts';
+import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { listed } from '../../../crdt/listed.ts';
 
 export function siteWarnings(inputs: PlanInputs): readonly string[] {

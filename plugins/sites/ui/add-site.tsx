@@ -3,15 +3,9 @@
  * DNS records to create.
  */
 import { useSignal } from '@preact/signals';
-import { Field, Check } from '../../../daemon/ui/parts/forms.tsx';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { discard, draft } from '../../../daemon/ui/data/drafts.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction } from '../../../daemon/ui/actions/action.ts';
-import { Problem } from '../../../daemon/ui/parts/status.tsx';
-import { OperatorButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { at, go } from '../../../daemon/ui/route.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
+import { Check, confirmAction, Field, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
+import { at, call, discard, draft, go, store, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 
 /** The text fields that are sent as parameters of `site/add`, with their hints. */
 const hints = {

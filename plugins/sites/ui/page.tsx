@@ -1,17 +1,22 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
 import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
-import { nowMs } from '../../../daemon/ui/data/clock.ts';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
-import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
-import { at, route } from '../../../daemon/ui/route.ts';
+import { at, nowMs, route, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { notice } from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  DataTable,
+  Empty,
+  Filter,
+  filtered,
+  NameLink,
+  PageHead,
+  Reason,
+  Row,
+  statusLabel,
+} from '../../../daemon/sdk/ui-parts.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, pollIntervalMs, toneOf } from './site-page.tsx';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { NameLink } from '../../../daemon/ui/parts/links.tsx';
 
 const shownMax = 200;
 const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];

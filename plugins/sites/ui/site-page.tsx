@@ -2,16 +2,20 @@
 import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
-import { nowMs } from '../../../daemon/ui/data/clock.ts';
-import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Badge, StatusIcon, Reason, MessageText } from '../../../daemon/ui/parts/status.tsx';
-import { capitalize } from '../../../daemon/ui/parts/format.ts';
-import { statusLabel, type Tone } from '../../../daemon/ui/parts/tone.ts';
-import { at, go } from '../../../daemon/ui/route.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
-import { PageHead, Card, ListTable } from '../../../daemon/ui/parts/page.tsx';
-import { NameLink } from '../../../daemon/ui/parts/links.tsx';
+import { at, go, nowMs, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { ActionButton, capitalize, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Badge,
+  Card,
+  ListTable,
+  MessageText,
+  NameLink,
+  PageHead,
+  Reason,
+  StatusIcon,
+  statusLabel,
+  type Tone,
+} from '../../../daemon/sdk/ui-parts.ts';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;

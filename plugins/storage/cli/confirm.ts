@@ -1,6 +1,6 @@
 /** The confirmation prompt of `trellis storage rollback`. */
-import { dryRun } from '../../../daemon/cli/confirm.ts';
-import type { Run, ToConfirm } from '../../../daemon/cli/spec.ts';
+import { dryRun } from '../../../daemon/sdk/cli.ts';
+import type { Run, ToConfirm } from '../../../daemon/sdk/commands.ts';
 import type { RollbackAnswer } from '../operations/storage-answers.ts';
 
 /**

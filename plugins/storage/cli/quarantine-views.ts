@@ -1,7 +1,6 @@
 /** Formats the output of the commands that inspect quarantined data. */
 import { ago, table, when } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
-import { shellQuote } from '../../../daemon/cli/views/parts.ts';
+import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { CloneAnswer, FilesAnswer, QuarantinedRow } from '../operations/storage-answers.ts';
 import { inspectAdvice } from '../quarantine/text.ts';

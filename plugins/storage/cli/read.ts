@@ -1,12 +1,12 @@
 /** Implements `trellis storage cat` and `storage cp`, which stream files from quarantined data. */
 import { mkdir, rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
-import type { Params } from '../../../daemon/cli/client.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import type { Params } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
-import type { CallParams } from '../../../daemon/operations/call.ts';
+import type { CallParams } from '../../../daemon/sdk/operations.ts';
 import { startProgram } from '../../shared/start-program.ts';
 
 const progressIntervalMs = 2_000;

@@ -12,9 +12,8 @@ import type {
 } from '../operations/storage-answers.ts';
 import { describeVerified } from '../verify-text.ts';
 import { state, table, when } from '../../../daemon/cli/layout.ts';
-import type { Style } from '../../../daemon/cli/terminal.ts';
-import { shellQuote } from '../../../daemon/cli/views/parts.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { Style } from '../../../daemon/sdk/cli.ts';
+import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
 
 export function storageTable(rows: readonly StorageRow[], { style, params }: ViewContext): string {
   const lines = rows.flatMap((row) =>

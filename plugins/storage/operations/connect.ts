@@ -8,16 +8,15 @@ import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import { mountProblem } from '../../shared/container.ts';
 import type { StoragePorts } from '../host/ports.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { pauseEveryMs } from '../../../daemon/lease/holder/gate.ts';
-import { resolveProfile } from '../../../daemon/lease/profiles.ts';
+import { pauseEveryMs, resolveProfile } from '../../../daemon/sdk/leases.ts';
 import {
+  askOtherHosts,
   isOfEarlierRun,
-  storageFactFilter,
   rememberedNumbers,
-} from '../../../daemon/exclusive/storage-facts.ts';
+  storageFactFilter,
+  storageLease,
+} from '../../../daemon/sdk/storage.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import { askOtherHosts } from '../../../daemon/operations/data/copy-survey.ts';
-import { storageLease } from '../../../daemon/exclusive/storage-facts.ts';
 
 export function storagePorts(context: HostContext): StoragePorts {
   const { node, network } = context.member;

@@ -4,13 +4,12 @@ import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
+import { storageFactOf } from '../../../daemon/sdk/storage.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { findHost, forbidden, selfHost } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
-import { forbidden } from '../../../daemon/operations/environments/access.ts';
 
 export interface QuarantineParams {
   readonly env?: string | undefined;

@@ -5,13 +5,15 @@
 import type { Failover } from '../../../crdt/facts/storage-fact.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
-import { newestReport, reportsOn } from '../../../daemon/operations/data/replicas.ts';
-import type { HostReport } from '../../../daemon/operations/data/replicas.ts';
+import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import {
+  formatSpan,
+  newestReport,
+  reportsOn,
+  type HostReport,
+} from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice } from '../quarantine/text.ts';
 import type { LostWrites } from './storage-answers.ts';
-import { formatSpan } from '../../../daemon/operations/data/storage-copies.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 
 /** How long the data that was abandoned with a host is reported. The audit log keeps it permanently. */

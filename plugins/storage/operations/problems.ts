@@ -1,7 +1,7 @@
 /** Reports problems with the verification of replicas, and with the disks that storage is on. */
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { describeDifference } from '../verify-text.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';

@@ -1,9 +1,8 @@
 /** `trellis storage quarantined`, `files`, `cat` and `cp`: list quarantined data, and read it on the host that has it. */
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
-import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { callOf, handle, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
+import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { archiveIn, listFiles, readFileIn } from '../host/quarantined-files.ts';
@@ -11,8 +10,7 @@ import { quarantineCommands as commands } from '../quarantine/commands.ts';
 import { findReadable, type QuarantineParams } from './find-quarantined.ts';
 import type { FileChunk } from './storage-answers.ts';
 import { storageRows } from './storage-rows.ts';
-import { callOf, type TypedCall } from '../../../daemon/operations/call.ts';
-import { storageNotFound } from '../../../daemon/operations/data/replicas.ts';
+import { storageNotFound } from '../../../daemon/sdk/storage.ts';
 
 type Given = QuarantineParams & { readonly path: string };
 

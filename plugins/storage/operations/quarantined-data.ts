@@ -6,11 +6,11 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
+import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { allLostWrites } from './lost-writes.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 
 interface Found {
   readonly host: string;

@@ -5,9 +5,8 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
-import { mayRunStorage, placementOf } from '../../../daemon/operations/data/replicas.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { mayRunStorage, placementOf, storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
 import { replicaLagMsMax } from '../../storage-api.ts';

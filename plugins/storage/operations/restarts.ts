@@ -2,15 +2,11 @@
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import {
-  isInstanceReady,
-  liveInstances,
-  type LiveInstance,
-} from '../../../daemon/operations/hosts/live-instances.ts';
+import { isInstanceReady, liveInstances, type LiveInstance } from '../../../daemon/sdk/services.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { until } from '../../../daemon/operations/until.ts';
-import { isJob } from '../../../daemon/plan/render/render-settings.ts';
+import { until } from '../../../daemon/sdk/operations.ts';
+import { isJob } from '../../../daemon/sdk/plan.ts';
 
 /** Runs `work`, which restarts the storage's services on `host`, and waits for the instances that were ready before. */
 export async function withRestart<T>(

@@ -4,18 +4,20 @@ import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import { askHosts } from '../../../daemon/operations/ask-hosts.ts';
-import { selfHost } from '../../../daemon/operations/find-host.ts';
+import {
+  askHosts,
+  callOf,
+  isHome,
+  parseTime,
+  selfHost,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { parseTime } from '../../../daemon/operations/time-param.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { reportsOn } from '../../../daemon/operations/data/replicas.ts';
+import { isoOf } from '../../../daemon/sdk/cluster.ts';
+import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';
 import { storageKey } from '../host/running-storage.ts';
-import { isHome } from '../../../daemon/operations/environments/access.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const answerWaitMs = 5_000;
 

@@ -5,23 +5,24 @@ import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import {
+  formatSpan,
+  mayHaveHadRole,
   rememberedNumbers,
+  servicesOn,
   storageFactFilter,
   storageFactOf,
-} from '../../../daemon/exclusive/storage-facts.ts';
-import { isVoterMajority } from '../../../daemon/exclusive/reported-leases.ts';
+  storageLease,
+  withCopySets,
+  type CopySurvey,
+  type SoleCopy,
+} from '../../../daemon/sdk/storage.ts';
+import { isVoterMajority } from '../../../daemon/sdk/leases.ts';
 import { envDoc } from '../../../daemon/operations/member-access.ts';
-import { hasHeardFromOthers } from '../../../daemon/member/first-contact.ts';
-import type { CopySurvey, SoleCopy } from '../../../daemon/operations/data/copy-survey.ts';
-import { formatSpan, mayHaveHadRole } from '../../../daemon/operations/data/storage-copies.ts';
+import { hasHeardFromOthers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { servicesOn } from '../../../daemon/operations/data/replicas.ts';
-import { withCopySets } from '../../../daemon/exclusive/copy-sets.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
-import { storageLease } from '../../../daemon/exclusive/storage-facts.ts';
 
 interface Evidence {
   readonly survey: CopySurvey;

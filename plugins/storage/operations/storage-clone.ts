@@ -9,15 +9,18 @@ import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { findStorage } from '../../../daemon/operations/data/replicas.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import { handle, type ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { findStorage } from '../../../daemon/sdk/storage.ts';
+import {
+  callOf,
+  handle,
+  runOn,
+  type HostTools,
+  type ParamsOf,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { objectIds } from '../../../daemon/operations/object-ids.ts';
+import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan } from '../../../daemon/operations/planning/planning.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { noTimeoutMs, run } from '../host/btrfs/commands.ts';
@@ -28,7 +31,6 @@ import { assertMayInitialize, awaitingStorage, creationPuts } from '../service.t
 import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 

@@ -5,11 +5,17 @@ import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { runOn, selfHost } from '../../../daemon/operations/find-host.ts';
-import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import {
+  callOf,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
+import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import {
   assertReplicated,
   findStorage,
@@ -18,16 +24,13 @@ import {
   requirePrimary,
   servicesOn,
   snapshotProblems,
-} from '../../../daemon/operations/data/replicas.ts';
+} from '../../../daemon/sdk/storage.ts';
 import { isBeforeConvert } from './quarantined-data.ts';
 import { withRestart } from './restarts.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import type { ConvertAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
 import { storageKey } from '../host/running-storage.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 const progressIntervalMs = 500;
 const standbysMsMax = 15_000;

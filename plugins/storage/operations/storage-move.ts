@@ -2,23 +2,27 @@
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { refuse } from '../../../daemon/errors.ts';
-import { findStorage, reportsOn } from '../../../daemon/operations/data/replicas.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { findStorage, reportsOn } from '../../../daemon/sdk/storage.ts';
+import {
+  callOf,
+  findHost,
+  forbidden,
+  handle,
+  runOn,
+  selfHost,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
 import { withRestart } from './restarts.ts';
 import type { StorageMoveAnswer } from './storage-answers.ts';
 import { withPluginError } from './storage-plugin.ts';
-import { forbidden } from '../../../daemon/operations/environments/access.ts';
 import { isAllowedPath } from '../../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 export function moveOperation(tools: HostTools): Operation {
   return handle(commands['storage move'], async (context, given): Promise<StorageMoveAnswer> => {

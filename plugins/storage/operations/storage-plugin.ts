@@ -1,6 +1,6 @@
 /** Helpers that the storage operations share. */
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
+import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
 import type commands from '../commands.ts';
 
 export type StorageParams<Name extends keyof typeof commands> = ParamsOf<(typeof commands)[Name]>;

@@ -2,24 +2,19 @@
 import type { HostView } from '../../../crdt/model.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { runOn } from '../../../daemon/operations/find-host.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
+import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
-import { hostName, holderOfStorage } from '../../../daemon/operations/leases/lease-view.ts';
+import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
 import { stopStartCommands, usersOf } from '../service.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = StorageParams<'storage restore'>;
 

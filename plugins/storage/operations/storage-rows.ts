@@ -5,19 +5,14 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { storageFactOf } from '../../../daemon/exclusive/storage-facts.ts';
-import { isoOf } from '../../../daemon/operations/format-time.ts';
-import type { LeaseWorld } from '../../../daemon/operations/leases/lease-view.ts';
-import { holderOf, hostName } from '../../../daemon/operations/leases/lease-view.ts';
+import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { methodIn, reportsOn, servicesOn, storageFactOf } from '../../../daemon/sdk/storage.ts';
+import { holderOf, hostName, quorumOf, type LeaseWorld } from '../../../daemon/sdk/leases.ts';
 import { volumeNamed } from '../../block/service.ts';
 import { quarantineReason } from '../quarantine/text.ts';
 import { directoryOf } from './find-quarantined.ts';
 import { lostWrites } from './lost-writes.ts';
-import { methodIn, reportsOn, servicesOn } from '../../../daemon/operations/data/replicas.ts';
 import type { AsideRow, StorageCopyRow, StorageRow } from './storage-answers.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { quorumOf } from '../../../daemon/operations/environments/quorum.ts';
 import { storageTopic, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 
 /** Lists the configured storage by name, followed by the remains of removed storage by path. */

@@ -4,12 +4,18 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
-import { findHost, runOn, selfHost } from '../../../daemon/operations/find-host.ts';
-import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import {
+  callOf,
+  findHost,
+  handle,
+  runOn,
+  selfHost,
+  until,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
+import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { until } from '../../../daemon/operations/until.ts';
 import {
   assertReplicated,
   findStorage,
@@ -17,15 +23,13 @@ import {
   reportsOn,
   requirePrimary,
   servicesOn,
-} from '../../../daemon/operations/data/replicas.ts';
+} from '../../../daemon/sdk/storage.ts';
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
 import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
 
 const nextSnapshotWaitMs = 10_000;

@@ -12,16 +12,22 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { storagePathProblem } from '../../../crdt/storage-path.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { storageFactOf, storageFilesOf } from '../../../daemon/exclusive/storage-facts.ts';
-import { removeObject } from '../../../daemon/operations/desired/remove-objects.ts';
-import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
-import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { findStorage, storageFactOf, storageFilesOf } from '../../../daemon/sdk/storage.ts';
+import { removeObject } from '../../../daemon/sdk/apply.ts';
+import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
+import {
+  callOf,
+  findHost,
+  forbidden,
+  handle,
+  runOn,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { leaseWorld } from '../../../daemon/operations/leases/lease-commands.ts';
+import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { editAndPlan, refuseUnseen } from '../../../daemon/operations/planning/planning.ts';
-import { findStorage } from '../../../daemon/operations/data/replicas.ts';
+import { editAndPlan, refuseUnseen } from '../../../daemon/sdk/edits.ts';
 import { quarantineOperations } from './storage-quarantine.ts';
 import { quarantineReadOperations } from './quarantine-read.ts';
 import { cloneOperation } from './storage-clone.ts';
@@ -30,8 +36,6 @@ import { convertOperation } from './storage-convert.ts';
 import { moveOperation } from './storage-move.ts';
 import { storageRows } from './storage-rows.ts';
 import { snapshotOperations } from './storage-snapshots.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
@@ -39,9 +43,7 @@ import { diskProblemAt } from '../host/storage-paths.ts';
 import { inspectPath } from '../host/files.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { assertMayInitialize } from '../service.ts';
-import { forbidden } from '../../../daemon/operations/environments/access.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 export function storageOperations(tools: HostTools): readonly Operation[] {
   return [

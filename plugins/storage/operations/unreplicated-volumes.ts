@@ -1,8 +1,7 @@
 /** Reports services that cannot move with their storage, because they have written to a volume outside it. */
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { tiesToHost } from '../../../daemon/plan/data/volume-data.ts';
+import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { tiesToHost } from '../../../daemon/sdk/storage.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 
 export function unreplicatedVolumeProblems(node: NodeApi): readonly Symptom[] {

@@ -1,5 +1,5 @@
 /** Commands that inspect quarantined data without changing it. */
-import { command, section, typed } from '../../../daemon/cli/command.ts';
+import { command, section, typed } from '../../../daemon/sdk/commands.ts';
 import { confirmDryRun, dryRunFlag, reads } from '../../../daemon/cli/flags.ts';
 import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
 import { cloneSummary, fileTable, quarantineTable } from '../cli/quarantine-views.ts';

@@ -4,22 +4,35 @@
  */
 import { useState } from 'preact/hooks';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { size } from '../../../daemon/ui/parts/format.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { confirmAction, notice, type Action } from '../../../daemon/ui/actions/action.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Reason, MessageText, Warning } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead } from '../../../daemon/ui/parts/page.tsx';
-import { Filter, filtered } from '../../../daemon/ui/parts/filters.tsx';
-import { Menu } from '../../../daemon/ui/parts/menu.tsx';
-import { ServiceLinks, ButtonLink, NameLink } from '../../../daemon/ui/parts/links.tsx';
-import { at } from '../../../daemon/ui/route.ts';
+import { at, missingPermission, store, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  ActionButton,
+  Button,
+  confirmAction,
+  Menu,
+  notice,
+  OperatorButton,
+  size,
+  type Action,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  Age,
+  Badge,
+  ButtonLink,
+  DataTable,
+  Filter,
+  filtered,
+  MessageText,
+  NameLink,
+  PageHead,
+  Reason,
+  Row,
+  ServiceLinks,
+  Warning,
+} from '../../../daemon/sdk/ui-parts.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
-import { OperatorButton, ActionButton, Button } from '../../../daemon/ui/parts/buttons.tsx';
 import { QuarantinedFiles } from './quarantined-files.tsx';
 import { Snapshots } from './snapshots.tsx';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
 import { describeVerified } from '../verify-text.ts';
 
 /** The polling interval. The live stream does not include the replication status. */

@@ -1,16 +1,9 @@
 /** A dialog that browses quarantined data and downloads files from it. */
 import { useState } from 'preact/hooks';
-import { useAnswer } from '../../../daemon/ui/data/requests.ts';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { save, fromBase64 } from '../../../daemon/ui/data/bytes.ts';
-import { size } from '../../../daemon/ui/parts/format.ts';
-import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { Dialog } from '../../../daemon/ui/parts/dialog.tsx';
-import { Problem } from '../../../daemon/ui/parts/status.tsx';
+import { call, fromBase64, save, useAnswer, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { Button, Dialog, size } from '../../../daemon/sdk/ui-actions.ts';
+import { Clock, ListTable, Problem } from '../../../daemon/sdk/ui-parts.ts';
 import type { FileEntry } from '../operations/storage-answers.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import { Button } from '../../../daemon/ui/parts/buttons.tsx';
-import { ListTable } from '../../../daemon/ui/parts/page.tsx';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */

@@ -1,11 +1,8 @@
 /** Lists the snapshots of one storage, with buttons to take, restore and delete them. */
 import type { SnapshotRow } from '../operations/storage-answers.ts';
-import { useAnswer } from '../../../daemon/ui/data/requests.ts';
-import type { Action } from '../../../daemon/ui/actions/action.ts';
-import { Clock } from '../../../daemon/ui/parts/age.tsx';
-import { DataTable, Row } from '../../../daemon/ui/parts/page.tsx';
-import { Problem } from '../../../daemon/ui/parts/status.tsx';
-import { ActionButton } from '../../../daemon/ui/parts/buttons.tsx';
+import { useAnswer } from '../../../daemon/sdk/ui-data.ts';
+import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { Clock, DataTable, Problem, Row } from '../../../daemon/sdk/ui-parts.ts';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 

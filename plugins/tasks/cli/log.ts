@@ -1,7 +1,6 @@
 /** Implements `trellis task log`. */
-import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { plainText, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { TaskList } from '../answers.ts';
 import { callWithOutput } from './output.ts';
 

@@ -1,7 +1,5 @@
-import type { Params } from '../../../daemon/cli/client.ts';
-import { plainText } from '../../../daemon/cli/plain-text.ts';
-import { progressHooks, callOperation } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { callOperation, plainText, progressHooks, type Params } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import type { TaskList, TaskOutput } from '../answers.ts';
 import { formatNote, formatState } from '../format.ts';
 

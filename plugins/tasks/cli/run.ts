@@ -2,9 +2,8 @@
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
-import { callOperation, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { askForConfirmation, callOperation, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { TaskRunAnswer } from '../answers.ts';
 import { hasSucceeded } from '../format.ts';

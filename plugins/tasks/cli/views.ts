@@ -1,7 +1,7 @@
 /** Formats the output of the `task` commands. */
 import { recordTable, when } from '../../../daemon/cli/layout.ts';
-import type { Style } from '../../../daemon/cli/terminal.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { Style } from '../../../daemon/sdk/cli.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { HostTask, TaskList, TaskRunAnswer } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
 

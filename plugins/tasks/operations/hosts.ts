@@ -2,17 +2,22 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
-import { envMembers } from '../../../daemon/exclusive/members.ts';
-import { askHosts, withTimeout } from '../../../daemon/operations/ask-hosts.ts';
-import { isHome } from '../../../daemon/operations/environments/access.ts';
-import { findHost, runOn } from '../../../daemon/operations/find-host.ts';
+import { envMembers } from '../../../daemon/sdk/cluster.ts';
+import {
+  askHosts,
+  callOf,
+  findHost,
+  isHome,
+  runOn,
+  withTimeout,
+  type HostTools,
+  type TypedCall,
+} from '../../../daemon/sdk/operations.ts';
 import { memberOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { logsKey } from '../../logs/service.ts';
 import type { HostTask, TaskOutput, TaskReport } from '../answers.ts';
 import { statusSource } from '../runner.ts';
-import { callOf, type TypedCall } from '../../../daemon/operations/call.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const responseMsMax = 10_000;

@@ -4,11 +4,10 @@ import { hasMeta } from '../../../crdt/files/model.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
-import type { ParamsOf } from '../../../daemon/operations/handle.ts';
-import { authorsOf } from '../../../daemon/operations/history/authors.ts';
+import { callOf, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { authorsOf, isApprovalOn } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { HostTask, TaskCommand, TaskRunAnswer } from '../answers.ts';
 import type commands from '../commands.ts';
 import { formatCommand, hasSucceeded } from '../format.ts';
@@ -22,8 +21,6 @@ import {
   sendOutput,
   streamOutput,
 } from './hosts.ts';
-import { isApprovalOn } from '../../../daemon/operations/planning/approval.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
 
 type Given = ParamsOf<(typeof commands)['task run']>;
 

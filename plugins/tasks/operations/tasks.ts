@@ -1,9 +1,8 @@
 /** The operations behind the `task` commands. */
 import { reasonOf, refuse } from '../../../daemon/errors.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import { callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { HostTask } from '../answers.ts';
 import commands from '../commands.ts';
 import { runnerKey } from '../runner.ts';
@@ -16,8 +15,7 @@ import {
   type FoundTask,
 } from './hosts.ts';
 import { assertOverride, runTask } from './run.ts';
-import { reportBypass } from '../../../daemon/operations/planning/approval.ts';
-import { callOf } from '../../../daemon/operations/call.ts';
+import { reportBypass } from '../../../daemon/sdk/edits.ts';
 
 const privilege = (): string => 'run commands as root on hosts';
 

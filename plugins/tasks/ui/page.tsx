@@ -1,20 +1,37 @@
 /** The Tasks view: recent tasks with their output, and a form to run one. */
 import { useSignal } from '@preact/signals';
-import { confirmAction, current } from '../../../daemon/ui/actions/action.ts';
-import { usePolled, useAbortable, useRequest } from '../../../daemon/ui/data/requests.ts';
-import { Field, wordsOf, optional, FormDialog } from '../../../daemon/ui/parts/forms.tsx';
-import { call } from '../../../daemon/ui/data/api.ts';
-import { missingPermission } from '../../../daemon/ui/data/permissions.ts';
-import { store } from '../../../daemon/ui/data/store.ts';
-import { Age } from '../../../daemon/ui/parts/age.tsx';
-import { Badge, Problem } from '../../../daemon/ui/parts/status.tsx';
-import { DataTable, Row, PageHead, Empty } from '../../../daemon/ui/parts/page.tsx';
-import { statusLabel } from '../../../daemon/ui/parts/tone.ts';
+import {
+  Button,
+  confirmAction,
+  current,
+  ExpandButton,
+  Field,
+  FormDialog,
+  optional,
+  wordsOf,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import {
+  call,
+  missingPermission,
+  store,
+  useAbortable,
+  usePolled,
+  useRequest,
+  type Params,
+} from '../../../daemon/sdk/ui-data.ts';
+import {
+  Age,
+  Badge,
+  DataTable,
+  Empty,
+  PageHead,
+  Problem,
+  Row,
+  statusLabel,
+} from '../../../daemon/sdk/ui-parts.ts';
 import type { HostTask, TaskOutput } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import { Button, ExpandButton } from '../../../daemon/ui/parts/buttons.tsx';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const columns = ['Task', 'Host', 'Status', 'Details', 'Started', 'Actions'];
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Hash } from '../../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
-import { runningBuild } from '../../../daemon/running-build.ts';
+import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isSwitching, upgradeTopic, type Step, stepShape } from '../builds.ts';
 import { latestUpgrade, type Target, type Upgrade } from '../request.ts';
 import { turnBlocker, upgradeStatus } from '../status.ts';

@@ -4,7 +4,7 @@ import { chmod, copyFile, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path';
 import { contentHash } from '../../../bootstrap/archive.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
-import { freeBytes } from '../../../daemon/load/free-bytes.ts';
+import { freeBytes } from '../../../daemon/sdk/usage.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { runTool } from '../../shared/tools.ts';
 import { addedEntries, archiveProblem } from '../archive-listing.ts';

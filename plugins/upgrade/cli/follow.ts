@@ -1,8 +1,7 @@
 /** Starts an upgrade or a rollback, and follows it, also while this host's own daemon restarts. */
 import { resolve } from 'node:path';
-import { askForConfirmation } from '../../../daemon/cli/confirm.ts';
-import { callOperation, progressHooks, show } from '../../../daemon/cli/show.ts';
-import type { Run } from '../../../daemon/cli/spec.ts';
+import { askForConfirmation, callOperation, progressHooks, show } from '../../../daemon/sdk/cli.ts';
+import type { Run } from '../../../daemon/sdk/commands.ts';
 import { asClusterError, ClusterError, refuse } from '../../../daemon/errors.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import type { UpgradeStatus } from '../answers.ts';

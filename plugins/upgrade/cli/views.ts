@@ -1,6 +1,6 @@
 /** Formats the output of the `upgrade` commands. */
 import { recordTable } from '../../../daemon/cli/layout.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { UpgradeAnswer, UpgradeStatus } from '../answers.ts';
 
 export function statusView(status: UpgradeStatus, { style }: ViewContext): string {

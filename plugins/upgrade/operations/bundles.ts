@@ -9,7 +9,7 @@ import { knownLevel } from '../../../crdt/levels.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { runningBuild } from '../../../daemon/running-build.ts';
+import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { archiveProblem } from '../archive-listing.ts';
 import { buildShape } from '../builds.ts';

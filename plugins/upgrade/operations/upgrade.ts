@@ -5,14 +5,18 @@ import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/node-api.ts';
-import { editDocument, tryDocument } from '../../../daemon/operations/edit-document.ts';
-import { findHost, selfHost } from '../../../daemon/operations/find-host.ts';
-import { handle } from '../../../daemon/operations/handle.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { editDocument, tryDocument } from '../../../daemon/sdk/edits.ts';
+import {
+  findHost,
+  handle,
+  selfHost,
+  until,
+  type HostTools,
+} from '../../../daemon/sdk/operations.ts';
 import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { runningBuild } from '../../../daemon/running-build.ts';
+import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';
 import { formatBuild, isSwitching, supportedLevel, type BuildId } from '../builds.ts';
 import commands from '../commands.ts';
@@ -28,9 +32,8 @@ import {
   describeSwitch,
   type Choice,
 } from './select.ts';
-import { reportedVoters } from '../../../daemon/exclusive/reported-leases.ts';
-import { until } from '../../../daemon/operations/until.ts';
-import { hostFactOf } from '../../../daemon/operations/hosts/host-rows.ts';
+import { reportedVoters } from '../../../daemon/sdk/leases.ts';
+import { hostFactOf } from '../../../daemon/sdk/services.ts';
 
 export function upgradeOperations(tools: HostTools): readonly Operation[] {
   let running = 0;

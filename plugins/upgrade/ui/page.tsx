@@ -1,15 +1,19 @@
 /** The Upgrade view: the build of each host, and the progress of the latest upgrade. */
 import { useSignal } from '@preact/signals';
-import { notice } from '../../../daemon/ui/actions/action.ts';
-import { usePolled } from '../../../daemon/ui/data/requests.ts';
-import { Field, wordsOf, optional, ActionForm } from '../../../daemon/ui/parts/forms.tsx';
-import { Badge, Reason } from '../../../daemon/ui/parts/status.tsx';
+import {
+  ActionButton,
+  ActionForm,
+  AdminAction,
+  AdminButton,
+  Field,
+  notice,
+  optional,
+  wordsOf,
+  type Closable,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { Badge, ListTable, PageHead, Reason } from '../../../daemon/sdk/ui-parts.ts';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
-import { PageHead, ListTable } from '../../../daemon/ui/parts/page.tsx';
-import type { Operation } from '../../../daemon/ui/data/api.ts';
-import type { Params } from '../../../daemon/ui/client/api.ts';
-import { AdminButton, ActionButton, AdminAction } from '../../../daemon/ui/parts/buttons.tsx';
-import type { Closable } from '../../../daemon/ui/parts/dialog.tsx';
 
 const pollIntervalMs = 2_000;
 const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];

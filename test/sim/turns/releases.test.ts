@@ -9,6 +9,7 @@ import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { imageNamed } from '../sim-image.ts';
 import { serviceLeaves, TrellisWorld } from '../trellis-world.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const ids = { service: 'a'.repeat(16) as ObjectId, role: 'b'.repeat(16) as ObjectId };
 const spec = {
@@ -45,7 +46,7 @@ const running = (world: TrellisWorld): ReadonlySet<string> =>
       .nodesUp()
       .flatMap(({ node }) =>
         node
-          .facts('docker')
+          .facts('docker' as Topic)
           .flatMap(({ value }) =>
             (value as { instances: { image: string }[] }).instances.map((one) => one.image),
           ),

@@ -21,6 +21,7 @@ import { engineFlushed } from '../../../plugins/names/host/engine-rules.ts';
 import { createChosenConfig, FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { alertsOfAll } from '../../../daemon/health/alerts/alert.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 class PublishingNode extends FakeNode {
   /** Hosts that this daemon has not heard from since it started. */
@@ -385,7 +386,7 @@ describe('alert watcher', () => {
   test('emits an event and publishes a fact when an alert is raised or cleared', () => {
     const watching = watch();
     watching.look();
-    expect(node.facts('alerts')).toEqual([]);
+    expect(node.facts('alerts' as Topic)).toEqual([]);
     leases.gateFault = 'no freezer';
     watching.look();
     // The alert is delayed, because the gate may not have been tested yet.
@@ -490,7 +491,7 @@ describe('alert watcher', () => {
         watching.look();
         nowMs += 5_000;
         watching.look();
-        const published = own.facts('alerts').map(({ value }) => JSON.stringify(value));
+        const published = own.facts('alerts' as Topic).map(({ value }) => JSON.stringify(value));
         expect(published.join()).toContain('all-failed:service db');
         expect(published.join()).not.toContain('observers');
         return own.eventList.length > 0;

@@ -10,6 +10,7 @@ import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const text = 'h2 has not come back after its reboot';
 const todo = 'check its console';
@@ -76,7 +77,7 @@ test('a host fault from a check is published with only the fields that older rel
     find,
   });
   await alertsAt(7);
-  expect(JSON.stringify(node.facts('alerts')[0]?.value)).toBe(
+  expect(JSON.stringify(node.facts('alerts' as Topic)[0]?.value)).toBe(
     '{"v":1,"alerts":[{"id":"host-fault:site a.test on h1","kind":"host-fault","severity":"alarm",' +
       '"subject":"site a.test on h1","text":"h1: it is down","todo":"check its console","sinceWallMs":7}]}',
   );

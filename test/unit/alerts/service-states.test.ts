@@ -7,6 +7,7 @@ import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import { statusIn } from '../../../daemon/health/status.ts';
 import { ChannelQueue, type Item } from '../../../plugins/notifications/queue.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 let world: FakeCluster;
 let alerts: ServiceAlerts;
@@ -190,7 +191,7 @@ test('the alerts of a host end when its daemon restarts', () => {
   const inRun = (run: number) =>
     alertsOfAll({
       hosts: () => node.hosts(),
-      facts: () => node.facts('alerts'),
+      facts: () => node.facts('alerts' as Topic),
       fact: () => ({ run }),
     } as never);
   expect([inRun(0).length, inRun(2).length]).toEqual([1, 0]);

@@ -11,6 +11,7 @@ import { soleCopyBlocker } from '../../../plugins/block/service.ts';
 import { blockWorld, volumeFile } from '../../page/block-world.ts';
 import type { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 let world: PageWorld;
 let reserved: Reservation[];
@@ -35,15 +36,15 @@ test('a new volume reserves fresh copies in the two freest pools, whose hosts ad
 test('the host with the last complete copy is neither drained nor removed', async () => {
   const { copies, sizeBytes } = volume('pg')!;
   const preview = (params: object) => ({ ...params, dryRun: true });
-  const published = node().fact('block', node().self.node)!.value as BlockFact;
+  const published = node().fact('block' as Topic, node().self.node)!.value as BlockFact;
   const setComplete = (complete: readonly string[]): void => {
     const volumes = published.volumes.map((one) => ({ ...one, complete }));
-    node().publishFact('block', { ...published, volumes });
+    node().publishFact('block' as Topic, { ...published, volumes });
   };
   const stored = { volume: 'pg', sizeBytes, epoch: 1, generation: 1, attached: [], isFresh: false };
   const other = world.host(1).node;
-  const before = other.fact('block', other.self.node)!.value as BlockFact;
-  other.publishFact('block', { ...before, copies: [{ ...stored, ...copies[1] }] });
+  const before = other.fact('block' as Topic, other.self.node)!.value as BlockFact;
+  other.publishFact('block' as Topic, { ...before, copies: [{ ...stored, ...copies[1] }] });
   world.pass(3_000);
   await expect(world.call('host/drain', preview({ host: 'h1' }))).rejects.toThrow(
     'only copy of iSCSI volume pg',
@@ -56,8 +57,8 @@ test('the host with the last complete copy is neither drained nor removed', asyn
   await expect(world.call('host/remove', preview({ host: 'h2', drain: true }))).rejects.toThrow(
     'only copy of iSCSI volume pg',
   );
-  node().publishFact('block', published);
-  other.publishFact('block', before);
+  node().publishFact('block' as Topic, published);
+  other.publishFact('block' as Topic, before);
   world.pass(3_000);
 });
 

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { environmentsMax } from '../../../crdt/environments.ts';
 import { worldWith } from './world.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const text =
   'apiVersion: trellis/v1\nroles: { web: {} }\nservices: { site: { role: web, image: demo/site:1 } }';
@@ -39,8 +40,8 @@ describe('env create', () => {
   test('is refused while a host has an older release', async () => {
     const world = await worldWith(['prod', 'prod']);
     const host = world.host(1);
-    const fact = host.node.fact('host', host.node.self.node)?.value as object;
-    host.publish = () => host.node.publishFact('host', { ...fact, level: 6 });
+    const fact = host.node.fact('host' as Topic, host.node.self.node)?.value as object;
+    host.publish = () => host.node.publishFact('host' as Topic, { ...fact, level: 6 });
     host.publish();
     world.pass(1_000);
     await expect(world.call('env/create', { name: 'staging' })).rejects.toThrow(

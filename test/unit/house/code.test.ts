@@ -46,7 +46,10 @@ test('nothing is mocked by the test runner', () => {
 
 test('no barrel files: import the file that defines the thing', () => {
   expect(sources.filter((file) => /(^|\/)index\.(ts|mjs)$/.test(file))).toEqual([]);
-  expect(places(sources, /^export (?:\*|\{[^}]*\}) from /)).toEqual([]);
+  expect(places(sources, /^export \* /)).toEqual([]);
+  // The interface for plugins consists of named re-exports; see ADR 48.
+  const others = sources.filter((file) => !file.startsWith('daemon/sdk/'));
+  expect(others.filter((file) => /^export \{[^}]*\} from /m.test(texts.get(file)!))).toEqual([]);
 });
 
 test('raw templates are ASCII, because the build escapes other characters', () => {

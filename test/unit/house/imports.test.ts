@@ -5,6 +5,7 @@ import { expect, test } from 'vitest';
 import { filesOf, root } from './repository.ts';
 import { pluginLists } from '../../../bootstrap/plugin-lists.ts';
 import { plugins } from '../../../plugins/list.ts';
+import { pluginContracts } from 'bootstrap/boundary-rules.mjs';
 
 const files = new Set(filesOf('{daemon,crdt,plugins,bootstrap}/**/*.{ts,tsx,mjs}'));
 
@@ -64,4 +65,14 @@ test('the core reaches plugins only through the generated lists, and plugins onl
 test('the plugin lists are up to date (otherwise run npm run generate)', () => {
   for (const [file, text] of pluginLists())
     expect(readFileSync(path.join(root, file), 'utf8'), file).toBe(text);
+});
+
+test('plugins may import at most 40 modules of the daemon, which the guide lists', () => {
+  const modules = [
+    ...pluginContracts,
+    ...filesOf('daemon/sdk/*.ts').map((file) => path.relative('daemon', file)),
+  ];
+  expect(modules.length).toBeLessThanOrEqual(40);
+  const guide = readFileSync(path.join(root, 'daemon/docs/internals/extending.md'), 'utf8');
+  expect(modules.filter((module) => !guide.includes(`\`${module}\``))).toEqual([]);
 });

@@ -9,6 +9,7 @@ import { situationOf } from '../../../daemon/health/situation.ts';
 import type { Situation } from '../../../daemon/health/situation.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 export const hostNames = ['h1', 'h2', 'h3', 'h4', 'h5'];
 
@@ -133,7 +134,9 @@ export class FakeCluster {
   say(service: string, changes: Partial<InstanceFact>, where?: string): void {
     for (const { name, node } of this.node.hostList) {
       if (where !== undefined && where !== name) continue;
-      const fact = this.node.fact('docker', node)?.value as { instances?: InstanceFact[] } | null;
+      const fact = this.node.fact('docker' as Topic, node)?.value as {
+        instances?: InstanceFact[];
+      } | null;
       const instances = (fact?.instances ?? []).map((one) =>
         one.service === service ? { ...one, ...changes } : one,
       );
@@ -151,7 +154,7 @@ export class FakeCluster {
   /** Adds an alert that a host raised `sinceMs` ago. */
   alert(kind: string, subject: string, sinceMs = 60_000, host = 'h1'): void {
     const { node } = this.node.host(host);
-    const fact = this.node.fact('alerts', node)?.value as { alerts?: object[] } | null;
+    const fact = this.node.fact('alerts' as Topic, node)?.value as { alerts?: object[] } | null;
     const alert = {
       id: `${kind}:${subject}`,
       kind,

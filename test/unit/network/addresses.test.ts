@@ -5,6 +5,7 @@ import { noTunnel, tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
 import { PageWorld } from '../../page/world.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const [ipv6, tunnel] = ['2001:db8::1', '10.212.0.1'];
 let world: PageWorld;
@@ -25,8 +26,8 @@ afterAll(() => world.stop());
 describe('a host with only an IPv6 address', () => {
   function desiredView() {
     const { node } = world.host(0);
-    const fact = node.fact('host', node.self.node)!.value as HostFact;
-    node.publishFact('host', { ...fact, advertise: ipv6, addresses: [ipv6] });
+    const fact = node.fact('host' as Topic, node.self.node)!.value as HostFact;
+    node.publishFact('host' as Topic, { ...fact, advertise: ipv6, addresses: [ipv6] });
     const key = Buffer.alloc(32).toString('base64');
     node.publishFact(tunnelTopic, { ...noTunnel, key, state: 'up', address: tunnel });
     return node.desiredView(ipv6)!;

@@ -15,6 +15,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import { eventually } from '../../await.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const file = (image = 'demo/site:1', more = '') => `
 apiVersion: trellis/v1
@@ -969,7 +970,7 @@ services:
         onProgress: (text) => reported.push(text),
       });
       await reportInstance({ state: 'exited', restarts: 5, lastEnd });
-      const old = node.fact('docker', node.host(where()).node)?.value;
+      const old = node.fact('docker' as Topic, node.host(where()).node)?.value;
       node.setFact('docker', where(), old, 60_000);
       await eventually(() => reported.includes('waiting for crash (0/1 healthy)'), {
         withinMs: 5_000,

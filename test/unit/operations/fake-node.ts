@@ -147,7 +147,12 @@ export class FakeNode implements NodeApi {
 
   setFact(topic: string, host: string, value: unknown, ageMs = 0): void {
     const owner = this.host(host).node;
-    this.factList.set(`${topic} ${owner}`, { owner, topic, value: readFact(topic, value), ageMs });
+    this.factList.set(`${topic} ${owner}`, {
+      owner,
+      topic,
+      value: readFact(topic as Topic, value),
+      ageMs,
+    });
     this.changed();
   }
 

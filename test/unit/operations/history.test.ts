@@ -25,6 +25,7 @@ import { serviceOperations } from '../../../daemon/operations/services/service.t
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { TrellisWorld } from '../../sim/trellis-world.ts';
 import { runOperation } from './fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const operations = [
   ...applyOperations,
@@ -479,7 +480,10 @@ describe('undoing the removal of a storage', () => {
     if (epochs !== undefined)
       world
         .node(0)
-        .node.publishFact('storage-epochs', { v: 1, epochs: Object.assign(epochs, { [id]: 1 }) });
+        .node.publishFact('storage-epochs' as Topic, {
+          v: 1,
+          epochs: Object.assign(epochs, { [id]: 1 }),
+        });
     world.run({ forMs: 1_000 });
     const { hash } = await run('desired/apply', {
       ...empty,

@@ -23,6 +23,7 @@ import { fakeTerminal } from '../cli/terminal.ts';
 import { newCluster, newHost } from '../trust/cluster.ts';
 import type { TestCluster } from '../trust/cluster.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 let cluster: TestCluster;
 let node: FakeNode;
@@ -129,7 +130,8 @@ describe('a witness', () => {
     'copies of logs': () => copyTargets(node.self.host, node.hosts(), undefined),
     'sending notifications': () => sendersOf(node.planInputs(), {} as never),
     'a site for the API': () =>
-      apiPool({ hosts: node.hosts(), facts: () => node.facts('host') } as never).candidates,
+      apiPool({ hosts: node.hosts(), facts: () => node.facts('host' as Topic) } as never)
+        .candidates,
   };
 
   test.each(Object.entries(choices))('is not chosen for %s', (_, choose) => {

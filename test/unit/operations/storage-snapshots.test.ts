@@ -31,6 +31,7 @@ import { ManualClock } from '../reconcile/manual-clock.ts';
 import { quarantineProblems } from '../../../plugins/storage/operations/quarantined-data.ts';
 import type { View } from '../../../daemon/cli/view.ts';
 import { snapshotsCheck } from '../../../daemon/health/doctor/doctor-host.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const text = `apiVersion: trellis/v1
 roles: { db: {} }
@@ -64,7 +65,7 @@ function reportStorage(host: string, row: object, fact: object = {}): void {
 
 function pluginOn(host: string): Partial<RunningStorage> {
   return {
-    facts: () => node.fact('storage', node.host(host).node)?.value as never,
+    facts: () => node.fact('storage' as Topic, node.host(host).node)?.value as never,
     snapshots: () => stored[host] ?? [],
     takeSnapshot: async (_id, label) => {
       if (label === 'twice') throw new Error('a snapshot named twice already exists');

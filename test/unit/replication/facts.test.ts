@@ -59,7 +59,7 @@ describe('status facts', () => {
     expect(own.publish('weather', 2, { monotonicMs: 0, wallMs: 5 })).toBeNull();
     expect(peer.accept(later.signed, 0, 0, anybody)).toMatchObject({ owner: h1.node });
     expect(peer.accept(old.signed, 0, 0, anybody)).toBe('known');
-    expect(peer.get('weather', h1.node, 0)?.value).toBe(2);
+    expect(peer.get('weather' as Topic, h1.node, 0)?.value).toBe(2);
     expect(peer.digest()).toBe(own.digest());
   });
 
@@ -70,13 +70,13 @@ describe('status facts', () => {
     const passedOn = second.missingFrom({})[0];
     expect(passedOn).toBeDefined();
     third.accept(fact.signed, 70_400 - (passedOn?.bornMs ?? 0), 300, anybody);
-    expect(third.get('weather', h1.node, 300)?.ageMs).toBe(500);
-    expect(third.get('weather', h1.node, 400)?.ageMs).toBe(600);
+    expect(third.get('weather' as Topic, h1.node, 300)?.ageMs).toBe(500);
+    expect(third.get('weather' as Topic, h1.node, 400)?.ageMs).toBe(600);
 
     third.forget(799, anybody);
-    expect(third.get('weather', h1.node, 799)).not.toBeNull();
+    expect(third.get('weather' as Topic, h1.node, 799)).not.toBeNull();
     third.forget(800, anybody);
-    expect(third.get('weather', h1.node, 800)).toBeNull();
+    expect(third.get('weather' as Topic, h1.node, 800)).toBeNull();
     // A peer that still has the expired fact cannot reintroduce it.
     expect(third.accept(fact.signed, 1_000, 800, anybody)).toBe('known');
     expect(third.versions()).toEqual({});
@@ -87,7 +87,7 @@ describe('status facts', () => {
     (age) => {
       const peer = factsOf(h2);
       peer.accept(signedFact(h1, {}), age, 50, anybody);
-      expect(peer.get('weather', h1.node, 60)?.ageMs).toBe(10);
+      expect(peer.get('weather' as Topic, h1.node, 60)?.ageMs).toBe(10);
     },
   );
 
@@ -147,9 +147,9 @@ describe('status facts', () => {
     publish(restored, 'weather', 'now');
     publish(restored, 'tides', 'now');
     exchange(restored, peer, 10);
-    expect(peer.get('weather', h1.node, 10)?.value).toBe('now');
-    expect(peer.get('tides', h1.node, 10)?.value).toBe('now');
-    expect(restored.get('weather', h1.node, 10)?.value).toBe('now');
+    expect(peer.get('weather' as Topic, h1.node, 10)?.value).toBe('now');
+    expect(peer.get('tides' as Topic, h1.node, 10)?.value).toBe('now');
+    expect(restored.get('weather' as Topic, h1.node, 10)?.value).toBe('now');
     expect(restored.digest()).toBe(peer.digest());
   });
 
@@ -159,8 +159,8 @@ describe('status facts', () => {
     const restarted = factsOf(h1, 2);
     publish(restarted, 'weather', 1);
     exchange(restarted, peer, 0);
-    expect(restarted.get('events', h1.node, 0)).toBeNull();
-    expect(restarted.all('events', 0)).toEqual([]);
+    expect(restarted.get('events' as Topic, h1.node, 0)).toBeNull();
+    expect(restarted.all('events' as Topic, 0)).toEqual([]);
     expect(restarted.digest()).toBe(peer.digest());
     const published = publish(restarted, 'events', 'new');
     expect(peer.accept(published.signed, 0, 0, anybody)).not.toBe('known');

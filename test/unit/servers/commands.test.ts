@@ -5,6 +5,7 @@ import type { DesiredView } from '../../../plugins/api.ts';
 import { mailRelays } from '../../../plugins/servers/service.ts';
 import { PageWorld } from '../../page/world.ts';
 import { runLine } from '../cli/simulated-cli.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const address = '192.0.2.100';
 let world: PageWorld;
@@ -24,7 +25,9 @@ const apply = (roles: object, operator = 'anna'): Promise<unknown> =>
   );
 
 function report(index: number, status: object): void {
-  world.host(index).node.publishFact('address', { [address]: { isReady: true, ...status } });
+  world
+    .host(index)
+    .node.publishFact('address' as Topic, { [address]: { isReady: true, ...status } });
   world.pass(2_000);
 }
 

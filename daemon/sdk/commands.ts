@@ -1,0 +1,9 @@
+/** Command definitions and their text output. The CLI loads this module when it starts, so it must stay light. */
+export { command, section, typed } from '../cli/command.ts';
+export { containerCommands, imagePattern } from '../cli/commands/containers.ts';
+export { fileFlags } from '../cli/commands/desired.ts';
+export type { Command, Run, ToConfirm } from '../cli/spec.ts';
+export type { ViewContext } from '../cli/view.ts';
+export { applyReport } from '../cli/views/desired.ts';
+export { edited } from '../cli/views/edits.ts';
+export { editedText, planLines, shellQuote } from '../cli/views/parts.ts';

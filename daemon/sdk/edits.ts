@@ -1,0 +1,36 @@
+/** Changes of the configuration, with their plans and approvals. */
+export {
+  newFileErrors,
+  usersIn,
+  valueParam,
+  versionPuts,
+} from '../operations/desired/file-edits.ts';
+export { editDocument, tryDocument } from '../operations/edit-document.ts';
+export {
+  assertRole,
+  editSettings,
+  settingItems,
+} from '../operations/environments/edit-settings.ts';
+export { parseWindowSetting } from '../operations/environments/window-setting.ts';
+export { authorsOf } from '../operations/history/authors.ts';
+export { firstRoleName, hostRolePut, newRolePuts } from '../operations/hosts/first-role.ts';
+export { objectIds } from '../operations/object-ids.ts';
+export { approvalSetting } from '../operations/planning/approval-setting.ts';
+export {
+  isApprovalOn,
+  needsApproval,
+  reportBypass,
+  requestApproval,
+} from '../operations/planning/approval.ts';
+export { inputsAfter, viewAfter } from '../operations/planning/plan-after.ts';
+export {
+  commit,
+  editAndPlan,
+  isPlanStale,
+  makePlan,
+  propose,
+  proposeAfter,
+  proposePresent,
+  refuseUnseen,
+  type EditOptions,
+} from '../operations/planning/planning.ts';

@@ -1,0 +1,6 @@
+/** The current problems of the whole environment. Not available to `hooks.ts`, whose checks produce them. */
+export { ranks } from '../health/findings/draft.ts';
+export { sentenceOf, type Finding } from '../health/findings/finding.ts';
+export { findingsIn } from '../health/findings/findings.ts';
+export { isInformational } from '../health/findings/kinds.ts';
+export { situationOf, type Situation } from '../health/situation.ts';

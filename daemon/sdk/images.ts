@@ -1,0 +1,5 @@
+/** The images that the cluster stores. */
+export { convertImage } from '../operations/images/convert-image.ts';
+export { refuseUnrunnable } from '../operations/images/image-hosts.ts';
+export { pushImage, pushPrefix, putOf, recordPush } from '../operations/images/image.ts';
+export { imageUsers, removalPuts } from '../operations/images/unused-images.ts';

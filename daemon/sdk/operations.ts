@@ -1,0 +1,25 @@
+/** Implements commands: parameters, permissions, waiting, and calls to other hosts. */
+export { askHosts, withTimeout } from '../operations/ask-hosts.ts';
+export { callOf, type Call, type CallParams, type TypedCall } from '../operations/call.ts';
+export type { Control, InitRequest } from '../operations/cluster/lifecycle.ts';
+export {
+  assertCanActIn,
+  assertExists,
+  assertLatest,
+  forbidden,
+  isHome,
+  mayView,
+} from '../operations/environments/access.ts';
+export {
+  findHost,
+  idPrefixCharsMin,
+  nearestHost,
+  runOn,
+  selfHost,
+} from '../operations/find-host.ts';
+export { handle, type ParamsOf } from '../operations/handle.ts';
+export { onlyMatch } from '../operations/only-match.ts';
+export { reportStep } from '../operations/progress.ts';
+export { parseTime, timeParam } from '../operations/time-param.ts';
+export type { HostTools } from '../operations/tools.ts';
+export { until } from '../operations/until.ts';

@@ -1,0 +1,23 @@
+/** The state of hosts, services and instances. */
+export { activeRollouts } from '../health/services/rollout-progress.ts';
+export { isExclusive } from '../health/services/service-rows.ts';
+export { serviceStates } from '../health/services/service-states.ts';
+export type { ServiceStatus } from '../health/services/service-status.ts';
+export { hostFactOf, hostState, instanceRows, instancesOf } from '../operations/hosts/host-rows.ts';
+export {
+  isInstanceReady,
+  liveInstances,
+  type LiveInstance,
+} from '../operations/hosts/live-instances.ts';
+export {
+  formatRemaining,
+  isHeldUp,
+  remainingInstances,
+} from '../operations/hosts/remaining-instances.ts';
+export { withImagePorts } from '../operations/images/image-config.ts';
+export {
+  findService,
+  serviceName,
+  serviceNamed,
+  servicesOfProject,
+} from '../operations/services/named-service.ts';

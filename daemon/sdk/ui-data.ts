@@ -1,0 +1,12 @@
+/** The web UI's typed calls, live data, routes and formatters. */
+export type { Params } from '../ui/client/api.ts';
+export { call, type Operation } from '../ui/data/api.ts';
+export { base64, fromBase64, save } from '../ui/data/bytes.ts';
+export { nowMs } from '../ui/data/clock.ts';
+export { discard, draft } from '../ui/data/drafts.ts';
+export { missingPermission } from '../ui/data/permissions.ts';
+export { useAbortable, useAnswer, usePolled, useRequest } from '../ui/data/requests.ts';
+export { store } from '../ui/data/store.ts';
+export { stripAnsi } from '../ui/log/ansi.ts';
+export { dayOf, formatTime } from '../ui/log/times.ts';
+export { at, go, route, setQuery } from '../ui/route.ts';

@@ -1,0 +1,16 @@
+/** The web UI's components that display data. */
+export { Age, Clock } from '../ui/parts/age.tsx';
+export { Connections } from '../ui/parts/connections.tsx';
+export { Choice, choicesOf, Filter, filtered, NameChoice } from '../ui/parts/filters.tsx';
+export { ButtonLink, NameLink, ServiceLinks } from '../ui/parts/links.tsx';
+export { Card, DataTable, Empty, ListTable, PageHead, Row } from '../ui/parts/page.tsx';
+export {
+  Badge,
+  MessageText,
+  Paragraph,
+  Problem,
+  Reason,
+  StatusIcon,
+  Warning,
+} from '../ui/parts/status.tsx';
+export { statusLabel, type Tone } from '../ui/parts/tone.ts';
