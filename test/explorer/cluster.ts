@@ -19,18 +19,24 @@ export interface Reply {
   readonly host: string;
   /** All writes in the data that the instance reads. A write is acknowledged if its own reply contains it. */
   readonly writes: readonly string[];
+  /** The content of the instance's secret. Only simulated databases report it. */
+  readonly password?: string | undefined;
 }
 
 export interface Disk {
   readonly isMember: boolean;
+  /** Whether a volume has the file of the service `notes`. */
+  readonly hasNotes?: boolean;
   /** The writes in all copies on the disk, including replicas and quarantined data. */
   readonly writes: readonly string[];
 }
 
 export interface Cluster {
-  /** Whether `jump` works. Real test hosts share the clock of their machine. */
+  /** Whether `jump` and the extras of a setup work. Real test hosts share the clock of their machine. */
   readonly canJump: boolean;
   nowMs(): number;
+  /** The hosts' wall clock, if it is not that of this machine. */
+  wallMs?(): number;
   wait(delayMs: number): Promise<void>;
   trellis(host: string, args: readonly string[], input?: string): Promise<CommandResult>;
   writeFile(host: string, path: string, text: string): void;

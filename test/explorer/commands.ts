@@ -1,6 +1,7 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
+import { releases, repositoryArgs } from './extras.ts';
 import { composePath } from './projects.ts';
-import { role } from './setup.ts';
+import { rentedHost, role, type Extra } from './setup.ts';
 import type { CommandStep } from './steps.ts';
 
 /** Randomly chosen values for a command's arguments. */
@@ -26,6 +27,7 @@ export interface GeneratedCommand {
 
 const ofProject = ({ project }: Choices): string => project;
 const ofDatabase = ({ project }: Choices): string => `${project}-db`;
+const ofSecret = ({ project }: Choices): string => `${project}.password`;
 const ofHost = ({ host }: Choices): string => host;
 const ofRole = ({ host }: Choices): string => `${role} --host ${host}`;
 const ofQuarantined = ({ quarantined }: Choices): string | undefined => quarantined;
@@ -90,7 +92,64 @@ export const otherCommands: Group = {
   'storage discard': { weight: 2, args: ofQuarantined },
 };
 
-export const generated: Group = { ...serviceCommands, ...hostCommands, ...otherCommands };
+export const secretCommands: Group = {
+  'secret put': { weight: 4, args: ofSecret },
+  'secret import': { weight: 1, args: ({ project }) => `- --prefix ${project}.` },
+  'secret rollback': { weight: 2, args: ofSecret },
+  'secret rm': { weight: 1, args: ofSecret },
+};
+
+/** The commands for each extra of a cluster. */
+export const extraCommands: Readonly<Record<Extra, Group>> = {
+  backups: {
+    'backup run': { weight: 4, args: () => 'shop' },
+    'backup restore': {
+      weight: 8,
+      args: ({ pick, host }) => `shop ${pick('', '', `--on ${host}`, '--as copy')}`,
+    },
+    'backup resume': { weight: 1, args: () => 'shop' },
+    'backup check': { weight: 1, args: () => 'offsite' },
+    'repository add': { weight: 1, args: () => repositoryArgs },
+    'repository init': { weight: 1, args: () => 'offsite' },
+    'repository rm': { weight: 1, args: () => 'offsite' },
+    'storage rm': { weight: 1, args: ({ pick }) => pick('shop', 'copy') },
+  },
+  upgrade: {
+    upgrade: {
+      weight: 6,
+      args: ({ pick, host }) =>
+        `${pick('--all', host)} --release ${pick('latest', 'latest', releases.broken)} --observe 3s ${pick('--detach', '--timeout 20s')}`,
+    },
+    'upgrade cancel': { weight: 1, args: () => '' },
+    'upgrade rollback': { weight: 2, args: () => '--timeout 20s' },
+  },
+  provider: {
+    apply: {
+      weight: 6,
+      args: ({ pick }) =>
+        `-f /root/${pick('release', 'release', 'idle', 'rent')}/notes.yaml --no-push`,
+    },
+    'volume rm': { weight: 2, args: () => `NOTES --host ${rentedHost}` },
+    'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
+  },
+  iscsi: {
+    'pool add': { weight: 1, args: ({ host }) => `${host} --size 6Gi` },
+    'pool rm': { weight: 4, args: ({ host }) => `${host} --timeout 30s` },
+    'pool discard': { weight: 1, args: () => 'shop' },
+    'storage grow': { weight: 2, args: () => 'shop +1Gi --timeout 20s' },
+    'storage repair': { weight: 3, args: () => 'shop' },
+  },
+};
+
+export const generated: Group = Object.fromEntries(
+  [
+    ...Object.values(extraCommands),
+    secretCommands,
+    serviceCommands,
+    hostCommands,
+    otherCommands,
+  ].flatMap((group) => Object.entries(group)),
+);
 
 /** Commands that stop something on purpose, and those that undo them. */
 const opposites: readonly (readonly [RegExp, string])[] = [

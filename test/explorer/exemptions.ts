@@ -14,6 +14,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'link *',
       'plan approve',
       'plan withdraw',
+      'upgrade approve',
     ],
   ],
   ['It only acknowledges or notifies', ['alert ack', 'host ack', 'channel *', 'check *']],
@@ -32,24 +33,14 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
   ],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
-    'It installs, rents or copies machines, or replaces the release',
-    [
-      'hw *',
-      'system *',
-      'mirror *',
-      'capacity *',
-      'host reid',
-      'prepare-image',
-      'upgrade',
-      'upgrade *',
-    ],
+    'It installs or copies machines',
+    ['hw *', 'system *', 'mirror *', 'host reid', 'prepare-image'],
   ],
   [
     'It edits the configuration, and restarts services as `service update` does',
     [
       'config *',
       'file *',
-      'secret *',
       'image *',
       'conflicts pick',
       'import',
@@ -59,19 +50,22 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     ],
   ],
   [
-    'It needs a backup repository, which the explorer has none of yet',
-    ['repository *', 'backup *', 'storage rm'],
+    'It backs up the configuration, with a plugin that simulated hosts do not run',
+    ['backup create', 'backup cluster'],
+  ],
+  [
+    'It stores a random value as `secret put` does, and no project has a generated secret',
+    ['secret renew'],
   ],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
-  ['It needs iSCSI, which simulated hosts lack', ['pool *', 'storage grow', 'storage repair']],
   [
     'It needs btrfs or a second disk, which simulated hosts lack',
     ['storage snapshot', 'storage rollback', 'storage convert', 'storage move'],
   ],
   [
     'It applies only to services or storage without a lease, and every generated project has one',
-    ['service move', 'service split', 'plan make-room', 'volume rm', 'storage init'],
+    ['service move', 'service split', 'plan make-room', 'storage init'],
   ],
   ['It removes what `down` and `role rm` remove', ['service rm', 'role create', 'role delete']],
   [

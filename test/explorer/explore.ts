@@ -1,12 +1,12 @@
 /** Runs one sequence on a cluster and checks it. Read this file first. */
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
-import type { Cluster } from './cluster.ts';
+import type { Cluster, CommandResult } from './cluster.ts';
 import { act, isolate, powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
-import { hostsOf, type Setup } from './setup.ts';
+import { hostsOf, isOnVolume, rentedHost, type Setup } from './setup.ts';
 import { Violation } from './state.ts';
 import {
   formatSequence,
@@ -48,7 +48,10 @@ export async function explore(
       print(`> ${formatStep(step)}`);
       steps.push(step);
       if (run.state.isWriting) await Promise.all(run.clients.map((client) => client.probe(true)));
-      if (!(await runStep(run, step))) steps.pop();
+      if (!(await runStep(run, step))) {
+        if ('expected' in step) throw new Violation('Outcome', `\`${step.line}\` could not run`);
+        steps.pop();
+      }
       run.throwIfFailed();
       await run.checkDisks();
     }
@@ -75,12 +78,15 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 }
 
 /** Creates the cluster, and waits until every project has its first write on all of its hosts. */
-async function deploy(run: Run): Promise<void> {
+export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
+  if (state.setup.extras.length > 0 && !state.canJump)
+    throw new Violation('Setup', `only simulated hosts have ${state.setup.extras.join(' and ')}`);
   await operator.createCluster();
   for (const client of run.clients) {
     const { name } = client.project;
     await operator.until(`${name} accepts a write`, () => client.probe(true));
+    if (isOnVolume(state.setup, client.project)) continue;
     const env = state.envOf(client.project);
     for (const host of hostsOf(state.setup).filter(
       (one) => one.env === env && one.hasRole && !one.isSpare,
@@ -89,9 +95,18 @@ async function deploy(run: Run): Promise<void> {
         client.writes.isOnDisks((await run.cluster.readDisk(host.name)).writes),
       );
   }
+  if (state.setup.extras.includes('provider')) await untilRented(run);
   // Let the hosts report their copies to each other.
   await run.wait(1_500);
   for (const client of run.clients) client.start();
+}
+
+async function untilRented({ cluster, operator, state }: Run): Promise<void> {
+  await operator.until(
+    `${rentedHost} has data`,
+    async () => (await cluster.readDisk(rentedHost)).hasNotes === true,
+  );
+  state.mustKeepNotes = true;
 }
 
 /** Returns false if the step does not apply. */
@@ -148,6 +163,7 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   const finished = runCommand(run, host, step.line).then((result) => {
     if (outputOf(result).includes('error USAGE'))
       throw new Violation('Setup', `\`${step.line}\` is malformed: ${outputOf(result)}`);
+    checkOutcome(step, result);
     run.unsettledUntilMs = Math.max(run.unsettledUntilMs, run.cluster.nowMs() + commandEffectMs);
   });
   if (!step.isBackground) return await finished.then(() => true);
@@ -158,9 +174,17 @@ async function runCommandStep(run: Run, step: CommandStep): Promise<boolean> {
   return true;
 }
 
+function checkOutcome({ line, expected }: CommandStep, result: CommandResult): void {
+  if (expected === undefined) return;
+  const [outcome, output] = [result.code === 0 ? 'ok' : 'fails', outputOf(result)];
+  if (outcome !== expected.outcome || !new RegExp(expected.pattern, 's').test(output))
+    throw new Violation('Outcome', `\`${line}\` exited with ${result.code}:\n${output}`);
+}
+
 async function join(run: Run, name: string): Promise<boolean> {
   const host = run.state.host(name)!;
   const [through] = run.state.usable(host.env);
+  if (name === rentedHost) return false;
   if (host.isMember || host.isRemoved || host.isDiskFull || through === undefined) return false;
   if (!host.isOn) await run.operator.install(host);
   await act(run, host, 'start daemon');

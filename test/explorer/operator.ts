@@ -1,15 +1,22 @@
 /** Runs commands as an operator would: logs in when asked to, and creates and joins hosts. */
 import type { Cluster, CommandResult } from './cluster.ts';
+import { preparationOf } from './extras.ts';
 import { composePath, filesOf } from './projects.ts';
 import { hostsOf, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
-const passphrasePath = '/root/passphrase';
+export const passphrasePath = '/root/passphrase';
 const passphrase = 'vk7qa-m2xdw-9hrtz-c4bne';
 const setupMsMax = 120_000;
 
 export function outputOf({ stdout, stderr }: CommandResult): string {
   return `${stderr}${stdout}`.trim();
+}
+
+/** Returns the standard input of a command. The time makes the value of a secret unique. */
+export function inputOf(line: string, nowMs: number): string {
+  if (line.startsWith('secret import ')) return `password=value-${nowMs}`;
+  return line.startsWith('secret put ') ? `value-${nowMs}` : '';
 }
 
 export class Operator {
@@ -24,8 +31,8 @@ export class Operator {
   }
 
   /** Runs a command, and prints it with its output. */
-  async run(host: string, line: string): Promise<CommandResult> {
-    const result = await this.#run(host, line);
+  async run(host: string, line: string, input?: string): Promise<CommandResult> {
+    const result = await this.#run(host, line, input);
     this.#print(`${host}: trellis ${line} exited with ${result.code}`);
     for (const text of outputOf(result).split('\n')) this.#print(`    ${text}`);
     return result;
@@ -56,6 +63,7 @@ export class Operator {
     await this.until(`the voters of ${count} hosts are chosen`, async () => {
       return (await this.voters('h1')).length >= (count < 3 ? 1 : 3);
     });
+    for (const line of preparationOf(setup).commands) await this.#must('h1', `${line} --yes`);
     for (const project of setup.projects) {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.#must(host!.name, `apply -f ${composePath(project)} --no-push --yes`);
@@ -66,8 +74,13 @@ export class Operator {
   async install(host: HostState): Promise<void> {
     await this.#cluster.act(host.name, 'power on');
     Object.assign(host, { isOn: true, hasDaemon: true });
-    const files = this.#state.setup.projects.flatMap((project) => Object.entries(filesOf(project)));
-    for (const [path, text] of [...files, [passphrasePath, passphrase] as const])
+    const { setup } = this.#state;
+    const { files, settings } = preparationOf(setup);
+    const ofProjects = setup.projects.map((one) =>
+      filesOf(one, one.name === 'shop' ? settings : {}),
+    );
+    const all = [...ofProjects, files, { [passphrasePath]: passphrase }];
+    for (const [path, text] of all.flatMap((one) => Object.entries(one)))
       this.#cluster.writeFile(host.name, path, text);
   }
 
@@ -98,14 +111,16 @@ export class Operator {
     if (result.code !== 0) throw new Violation('Setup', `${line} failed: ${outputOf(result)}`);
   }
 
-  async #run(host: string, line: string): Promise<CommandResult> {
+  async #run(host: string, line: string, input = inputOf(line, 0)): Promise<CommandResult> {
     const args = line.split(' ');
     if (line.startsWith('plan apply ID'))
       args[2] = (await this.query<{ id: string }>(host, 'plan'))?.id ?? 'unknown';
+    if (line.startsWith('volume rm NOTES'))
+      args[2] =
+        /trellis-[\w.-]+/.exec((await this.#run(host, 'volume ls')).stdout)?.[0] ?? 'unknown';
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);
-    const input = line.startsWith('secret put ') ? 'new value' : '';
     const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args, input);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;

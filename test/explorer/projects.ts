@@ -20,6 +20,7 @@ export interface Project {
 /** With a registry in its name, `apply` does not push the image. Every host has it or pulls it. */
 export const image = '127.0.0.1:5000/writer:1';
 export const dataPath = '/data';
+export const firstPassword = 'not a secret';
 export const logName = 'writes';
 /** A file that tells the database on which host it runs. */
 export const hostFile = '/etc/hostname';
@@ -32,8 +33,8 @@ export function composePath({ name }: Pick<Project, 'name'>): string {
   return `/root/${name}/compose.yaml`;
 }
 
-/** Returns a project's files by their paths. */
-export function filesOf(project: Project): Readonly<Record<string, string>> {
+/** Returns a project's files by their paths. `settings` are added to `x-trellis`. */
+export function filesOf(project: Project, settings: object = {}): Readonly<Record<string, string>> {
   const { name } = project;
   const has = (feature: Feature): boolean => project.features.includes(feature);
   const common = { image, restart: 'unless-stopped', stop_grace_period: '3s' };
@@ -60,11 +61,12 @@ export function filesOf(project: Project): Readonly<Record<string, string>> {
     volumes: { data: null, ...(has('second-volume') && { uploads: null }) },
     ...(has('secret') && { secrets: { password: { file: './password' } } }),
     'x-trellis': {
+      ...settings,
       paths: { [hostFile]: 'local' },
       ...(has('site') && {
         sites: { [`:${portOf(project) + 100}`]: { service: 'web', port: 80 } },
       }),
     },
   };
-  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: 'not a secret' };
+  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: firstPassword };
 }

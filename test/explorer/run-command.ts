@@ -4,15 +4,17 @@
  */
 import { commands } from '../../daemon/cli/table.ts';
 import type { CommandResult } from './cluster.ts';
-import { outputOf } from './operator.ts';
+import { inputOf, outputOf } from './operator.ts';
+import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
+import { rentedHost } from './setup.ts';
 import { Violation, type HostState } from './state.ts';
 
 /** Commands with which an operator chooses to run a service on other data. */
 const replacesData =
-  /^(lease force-active|env force-voters|storage (restore|rollback|init))\b|^apply .*--empty/;
+  /^(lease force-active|env force-voters|backup restore|storage (restore|rollback|init))\b|^apply .*--empty/;
 /** Commands with which an operator chooses to give up a copy. */
-const deletesData = /^storage discard\b|^(leave|host remove) .*--force\b/;
+const deletesData = /^(storage|pool) discard\b|^(leave|host remove) .*--force\b/;
 /** The exit codes of a command that timed out or was killed, and so may still take effect. */
 const unfinishedCodes = [5, 137];
 /** How long after a command an interruption still counts as its effect. */
@@ -23,7 +25,8 @@ export function isDestructive(line: string): boolean {
 }
 
 export function definitionOf(line: string): (typeof commands)[number] | undefined {
-  return commands.find(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
+  const matching = commands.filter(({ words }) => `${line} `.startsWith(`${words.join(' ')} `));
+  return matching.toSorted((a, b) => b.words.length - a.words.length)[0];
 }
 
 function removedBy(line: string): string {
@@ -57,15 +60,32 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
   const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
   const preview = await previewOf(run, host.name, line);
   const named = clients.filter(({ project }) => preview?.includes(project.name));
+  const restore = await planRestore(run, host.name, line);
   const startMs = cluster.nowMs();
   const settledUntilMs = run.unsettledUntilMs;
   const steady = clients.filter(({ isServed }) => isServed && startMs >= settledUntilMs);
-  const consents = replacesData.test(line) ? named.map(({ writes }) => writes.consent()) : [];
+  const consents = replacesData.test(line)
+    ? named.map(({ writes }) => writes.consent(restore?.lostFromMs))
+    : [];
 
-  const result = host.hasDaemon ? await operator.run(host.name, line) : notRun;
+  const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
+  if (isForcedOut || line.startsWith('volume rm ')) state.mustKeepNotes = false;
+  const input = inputOf(line, startMs);
+  const isAlone = (): boolean =>
+    run.background.size === 0 &&
+    startMs >= run.unsettledUntilMs &&
+    state.members(host.env).every((one) => one.hasDaemon && !one.isIsolated && !one.isDiskFull);
+  const wasAlone = isAlone();
+  const result = host.hasDaemon
+    ? await operator.run(host.name, restore?.line ?? line, input)
+    : notRun;
   const mayHaveActed =
     result.code === 0 || unfinishedCodes.includes(result.code) || !host.hasDaemon;
   for (const end of consents) end(mayHaveActed ? cluster.nowMs() : null);
+  for (const { secret } of clients) {
+    secret.record(line, input, result.code === 0 && wasAlone && isAlone());
+    secret.mayBeLost ||= mayHaveActed && /^(leave|host remove) .*--force\b/.test(line);
+  }
   const removed = state.host(removedBy(line));
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });
@@ -75,6 +95,7 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
       if (!isServed || removed !== undefined || !host.isMember) writes.keepOnly(onDisks);
 
   await run.wait(effectMs);
+  if (result.code === 0) await restore?.check();
   const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
   const surprised = steady.find(
     (client) => client.interruptedMs > startMs && !named.includes(client),

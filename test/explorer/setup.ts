@@ -10,10 +10,21 @@ export const layouts = {
   five: { data: 5, witnesses: 0 },
 } as const;
 
+/**
+ * What only simulated clusters can have.
+ * - `backups`: `shop` is backed up every hour.
+ * - `upgrade`: the hosts are installed from a published release.
+ * - `provider`: the service `notes` has its only copy on a rented host.
+ * - `iscsi`: `shop` is on a volume, and the hosts with the role have pools.
+ */
+export const extras = ['backups', 'upgrade', 'provider', 'iscsi'] as const;
+export type Extra = (typeof extras)[number];
+
 export interface Setup {
   readonly layout: keyof typeof layouts;
   /** Whether there is a second environment with one host. It runs the project `blog`, if there is one. */
   readonly hasStaging: boolean;
+  readonly extras: readonly Extra[];
   readonly projects: readonly Project[];
 }
 
@@ -26,6 +37,7 @@ export interface HostPlan {
 }
 
 export const role = 'main';
+export const rentedHost = 'rented-1';
 
 export function hostsOf({ layout, hasStaging }: Setup): readonly HostPlan[] {
   const { data, witnesses } = layouts[layout];
@@ -44,4 +56,8 @@ export function hostCountOf(setup: Setup): number {
 
 export function envOf({ hasStaging }: Setup, { name }: Project): string {
   return hasStaging && name === 'blog' ? 'staging' : 'prod';
+}
+
+export function isOnVolume(setup: Setup, { name }: Project): boolean {
+  return name === 'shop' && setup.extras.includes('iscsi');
 }

@@ -14,6 +14,8 @@ export class Inode {
   readonly entries = new Map<string, Inode>();
   /** A file's content or a link's target. */
   data: Buffer = empty;
+  /** Whether reading fails, as on a bad sector, until the file is emptied or replaced. */
+  isUnreadable = false;
   mode: number;
   uid = 0;
   gid = 0;
@@ -87,17 +89,26 @@ export class FileSystem {
     return inode;
   }
 
+  symlink(path: string, target: string): void {
+    this.makeDirectories(dirname(path));
+    this.create(path, 'link').data = Buffer.from(target);
+  }
+
   write(inode: Inode, data: Buffer): void {
     if (inode.kind === 'directory') throw systemError('EISDIR', 'is a directory');
     if (data.length > inode.data.length) this.#assertSpace(inode);
     inode.data = data;
+    if (data.length === 0) inode.isUnreadable = false;
     this.#touch(inode);
   }
 
   /** Appends to a file in a directory that a process has open, wherever that directory is now. */
   append(directory: Inode, name: string, text: string): void {
     if (!directory.entries.has(name)) {
-      directory.entries.set(name, new Inode('file', this.#nextIno++, this.#wallMs(), false));
+      directory.entries.set(
+        name,
+        new Inode('file', this.#nextIno++, this.#wallMs(), directory.isVolatile),
+      );
       this.#touch(directory);
     }
     const file = directory.entries.get(name)!;

@@ -1,13 +1,13 @@
 /** A simulated Linux machine with a disk, a container engine and a network address. */
 import { bootIdFile } from '../../../crdt/facts/boot-id.ts';
-import { ContainerEngine } from './container-engine.ts';
+import { ContainerEngine, volumesDir } from './container-engine.ts';
 import { FileSystem } from './file-system.ts';
 import type { Kernel, SimProcess } from './kernel.ts';
 import type { SimServer } from './socket.ts';
 
 export const cgroupRoot = '/sys/fs/cgroup';
 
-const volatileDirectories = ['/run', '/proc', '/sys', '/tmp'];
+const volatileDirectories = ['/run', '/proc', '/sys', '/tmp', '/dev/md'];
 /** A routing table with the default gateway 10.0.0.254. */
 const routes = 'Iface\neth0 00000000 FE00000A 0003 0 0 0 00000000 0 0 0\n';
 
@@ -21,14 +21,18 @@ export class Machine {
   readonly processes = new Map<number, SimProcess>();
   /** The listening sockets, by port or path. */
   readonly listeners = new Map<string, SimServer>();
+  /** Creates further files at every boot. */
+  readonly onBoot = new Set<(machine: Machine) => void>();
+  /** The error with which the last daemon exited. */
+  daemonFailure: string | null = null;
   isOn = false;
   bootId = '';
   #bootedMs = 0;
 
-  constructor(kernel: Kernel) {
+  constructor(kernel: Kernel, name?: string) {
     this.kernel = kernel;
     this.index = kernel.machines.push(this) - 1;
-    this.name = `h${this.index + 1}`;
+    this.name = name ?? `h${this.index + 1}`;
     this.address = `10.0.0.${this.index + 1}`;
     this.files = new FileSystem(() => kernel.wallMs);
     this.engine = new ContainerEngine(this);
@@ -54,6 +58,7 @@ export class Machine {
     files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
     files.put('/proc/swaps', 'Filename\n');
     files.put('/proc/net/route', routes);
+    for (const prepare of this.onBoot) prepare(this);
     files.makeDirectories(cgroupRoot);
     this.engine.boot();
     kernel.connectivityChanged();
@@ -62,6 +67,21 @@ export class Machine {
   powerOff(): void {
     this.isOn = false;
     for (const process of this.processes.values()) process.exit();
+  }
+
+  /** Powers the machine off, and deletes its data, state and containers. */
+  erase(): void {
+    const { files, engine } = this;
+    this.powerOff();
+    files.isFull = false;
+    for (const path of ['/var/lib/trellis', volumesDir]) files.remove(path);
+    for (const all of [
+      files.get('/srv').entries,
+      engine.containers,
+      engine.networks,
+      engine.volumes,
+    ])
+      all.clear();
   }
 
   process(name: string): SimProcess | undefined {

@@ -26,12 +26,15 @@ const partial: Readonly<Record<string, string>> = {
   'node:crypto': 'crypto.ts',
   '@libp2p/crypto/keys': 'libp2p-keys.ts',
   'bootstrap/bundle-source.ts': 'bundle-source.ts',
+  'crdt/facts/tunnel-fact.ts': 'tunnel-fact.ts',
   'daemon/api/create-api.ts': 'api.ts',
   'daemon/crypto.ts': 'signatures.ts',
   'daemon/guard/memory/volatile-store.ts': 'volatile-store.ts',
   'daemon/guard/mesh/secure-channel.ts': 'secure-channel.ts',
   'daemon/net/local-addresses.ts': 'local-addresses.ts',
+  'daemon/running-build.ts': 'running-build.ts',
   'daemon/trust/certificates.ts': 'certificates.ts',
+  'plugins/backups/restic/locks.ts': 'restic-locks.ts',
   'plugins/generated/daemon.ts': 'plugins.ts',
   'plugins/inventory/inventory.ts': 'inventory.ts',
   'plugins/shared/find-program.ts': 'find-program.ts',
@@ -95,9 +98,13 @@ export function replaceModules(): void {
   });
 }
 
-/** Loads the modules that commands import on demand, because reading them later would take real time. */
+/** Loads the modules that commands and plugins import on demand, because reading them later would take real time. */
 export async function preloadModules(): Promise<void> {
-  const patterns = ['daemon/{cli,compose,operations}/**/*.ts', 'plugins/*/{commands,cli/*}.ts'];
+  const patterns = [
+    'daemon/{cli,compose,operations}/**/*.ts',
+    'plugins/*/{commands,cli/*}.ts',
+    'plugins/{backups,block,capacity,secrets,upgrade}/{daemon,!(ui)/*,operations}.ts',
+  ];
   for (const file of globSync(patterns, { cwd: repository })) {
     const url = new URL(file, repository);
     for (const [, path = ''] of readFileSync(url, 'utf8').matchAll(/\bimport\('(\.[^']+)'\)/g))

@@ -1,27 +1,65 @@
 /** The programs that are installed on a simulated machine. Any other program is missing. */
 import type { Readable, Writable } from 'node:stream';
+import { iscsiadm, startTgtd, tgtadm } from './block/iscsi.ts';
+import { blockScript, mdadm, mount, umount } from './block/raid.ts';
 import { current } from './kernel.ts';
+import { curl, tar } from './releases.ts';
+import { restic } from './restic.ts';
 import { rsync } from './rsync.ts';
 
 export interface Invocation {
   readonly args: readonly string[];
+  readonly env: Readonly<Record<string, string | undefined>>;
+  readonly cwd: string;
+  input(): Promise<string>;
+  /** Takes some time. Never resolves if the program is killed meanwhile. */
+  work(delayMs: number): Promise<void>;
   /** The program's file descriptors, which are created on first use. */
   pipe(descriptor: number): Readable & Writable;
 }
 
-/** Resolves to the exit code. */
-type Program = (invocation: Invocation) => number | Promise<number>;
+/** Returns the exit code, or the output of a success. A system error makes the program fail with its message. */
+type Program = (invocation: Invocation) => number | string | Promise<number | string>;
 
 const succeed: Program = () => 0;
 
 export const programs: Readonly<Record<string, Program>> = {
   rsync,
+  restic,
+  cp: rsync,
+  curl,
+  tar,
+  // Only an upgrade uses `env`, to ask a new build for its version.
+  env: succeed,
+  'systemd-run': async (invocation) => (await import('./upgrade-script.ts')).systemdRun(invocation),
+  systemctl,
+  '/etc/trellis/providers/simulated': async (invocation) =>
+    (await import('./provider.ts')).provider(invocation),
   sync: succeed,
   // Only flushing uses `find`, to list the files that are not on disk yet.
   find: succeed,
   ping: () => (current().kernel.isolated.has(current().machine) ? 1 : 0),
   '/bin/sh': shell,
+  sh: blockScript,
+  iscsiadm,
+  tgtadm,
+  mdadm,
+  mount,
+  umount,
+  tgtd: startTgtd,
+  modprobe: succeed,
+  udevadm: succeed,
+  'mkfs.ext4': succeed,
+  resize2fs: succeed,
+  stat: () => 'ext2/ext3',
 };
+
+function systemctl({ args }: Invocation): number | string {
+  const [verb, unit] = [args[0], args.at(-1)!];
+  if (verb === 'is-active') return current().machine.process(unit) ? 'active' : 'inactive';
+  if (unit === 'trellis-iscsi') return verb === 'enable' ? startTgtd() : 0;
+  return verb === 'daemon-reload' ? 0 : 1;
+}
 
 /** Runs the guard's supervisor. The only other script is the deadman, which acts only if the guard fails. */
 async function shell({ args }: Invocation): Promise<number> {

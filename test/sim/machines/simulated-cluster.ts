@@ -1,5 +1,6 @@
 /** The explorer's view of simulated machines. */
 import { hash } from 'node:crypto';
+import { posix } from 'node:path';
 import {
   brokenPluginPath,
   commandMsMax,
@@ -10,26 +11,39 @@ import {
   type Reply,
 } from '../../explorer/cluster.ts';
 import { dataPath, logName, type Project } from '../../explorer/projects.ts';
+import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
+import { allowVolumes, contentOf, writeThrough } from './block/raid.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
-import { runCommand, startDaemon } from './trellis.ts';
+import { programs } from './programs.ts';
+import { installRelease } from './releases.ts';
+import { runCommand, startDaemon, stopProcess } from './trellis.ts';
+import { revertSwitch, upgradeUnit } from './upgrade-script.ts';
 
 const daemonStartMs = 50;
-const daemonStopMsMax = 30_000;
+const guardRestartMs = 200;
 const slowTimerStepMs = 500;
 
 export class SimulatedCluster implements Cluster {
   readonly kernel: Kernel;
   readonly canJump = true;
   readonly #machines = new Map<string, Machine>();
-  readonly #stopDaemon = new Map<Machine, () => void>();
 
-  constructor(hostCount: number, print: ((line: string) => void) | null) {
+  constructor(
+    hostCount: number,
+    print: ((line: string) => void) | null,
+    extras: readonly Extra[] = [],
+  ) {
     // The steps alone determine a run, so that a shrunk sequence needs no seed.
     this.kernel = new Kernel('machines', print);
-    for (let count = 0; count < hostCount; count++) {
-      const machine = new Machine(this.kernel);
+    const machines = Array.from({ length: hostCount }, () => new Machine(this.kernel));
+    if (extras.includes('provider')) machines.push(new Machine(this.kernel, rentedHost));
+    for (const machine of machines) {
+      for (const name of Object.keys(programs))
+        machine.files.put(posix.resolve('/usr/bin', name), '');
+      if (extras.includes('upgrade')) installRelease(machine);
+      if (extras.includes('iscsi')) machine.onBoot.add(allowVolumes);
       this.#machines.set(machine.name, machine);
     }
   }
@@ -42,6 +56,10 @@ export class SimulatedCluster implements Cluster {
 
   nowMs(): number {
     return this.kernel.nowMs;
+  }
+
+  wallMs(): number {
+    return this.kernel.wallMs;
   }
 
   wait(delayMs: number): Promise<void> {
@@ -62,14 +80,15 @@ export class SimulatedCluster implements Cluster {
     switch (action) {
       case 'power on':
         machine.boot();
+        revertSwitch(machine, 'the host rebooted during the switch');
         return await this.act(host, 'start daemon');
       case 'power off':
         return machine.powerOff();
       case 'start daemon':
-        this.#stopDaemon.set(machine, startDaemon(machine));
+        startDaemon(machine);
         return await this.wait(daemonStartMs);
       case 'stop daemon':
-        return await this.#stopGracefully(machine);
+        return await stopProcess(machine.process('daemon'), (delayMs) => this.wait(delayMs));
       case 'kill daemon':
         return machine.process('daemon')?.exit();
       case 'fill disk':
@@ -97,38 +116,56 @@ export class SimulatedCluster implements Cluster {
     this.kernel.timerStepMs = slowTimerStepMs;
   }
 
-  async request(host: string, { name }: Project, write: string | null): Promise<Reply | null> {
-    const { engine, files } = this.#machine(host);
-    const directory = engine
+  async request(
+    host: string,
+    { name, features }: Project,
+    write: string | null,
+  ): Promise<Reply | null> {
+    const machine = this.#machine(host);
+    const { engine, files } = machine;
+    // A real request would wait while the guard's restart keeps the database frozen.
+    if (
+      machine.process(upgradeUnit) !== undefined &&
+      engine.executing().length < engine.containers.size
+    )
+      await this.wait(guardRestartMs);
+    const mounted = engine
       .executing()
-      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))
-      ?.mounted.get(dataPath);
+      .find(({ options }) => options.Env?.includes(`PROJECT=${name}`))?.mounted;
+    const directory = mounted?.get(dataPath);
     if (directory === undefined) return null;
-    if (write !== null && !files.isFull) files.append(directory, logName, `${write}\n`);
+    const append = (): void => {
+      if (write !== null) files.append(directory, logName, `${write}\n`);
+    };
+    if (!writeThrough(machine, directory, append)) return null;
     const log = directory.entries.get(logName)?.data.toString() ?? '';
-    return { host, writes: log.split('\n') };
+    const secret = mounted?.get('/run/secrets/password')?.data.toString() ?? '';
+    return {
+      host,
+      writes: log.split('\n'),
+      ...(features.includes('secret') && { password: secret }),
+    };
   }
 
   async readDisk(host: string): Promise<Disk> {
     const { files } = this.#machine(host);
-    const logs = [...files.below(files.get('/srv'))].filter(([path]) =>
-      path.endsWith(`/${logName}`),
+    // The files of a mounted volume are volatile, because they are stored in the pools.
+    const own = [...files.below(files.get('/srv'))].flatMap(([path, { data, isVolatile }]) =>
+      isVolatile ? [] : { path, data },
+    );
+    const copies = [...(files.find('/var/lib/trellis-pool/volumes')?.entries.values() ?? [])];
+    const logs = [...own, ...copies.flatMap((one) => contentOf(one)?.entries ?? [])].filter(
+      ({ path }) => path.endsWith(`/${logName}`),
     );
     return {
       isMember: files.find(membershipPath) !== null,
-      writes: logs.flatMap(([, { data }]) => data.toString().split('\n')),
+      hasNotes: files.below(files.get('/var/lib/docker')).some(([path]) => path.endsWith('/note')),
+      writes: logs.flatMap(({ data }) => data.toString().split('\n')),
     };
   }
 
   crashes(): readonly string[] {
     return this.kernel.crashes;
-  }
-
-  async #stopGracefully(machine: Machine): Promise<void> {
-    this.#stopDaemon.get(machine)?.();
-    const untilMs = this.nowMs() + daemonStopMsMax;
-    while (machine.process('daemon') !== undefined && this.nowMs() < untilMs) await this.wait(50);
-    machine.process('daemon')?.exit();
   }
 
   #machine(host: string): Machine {

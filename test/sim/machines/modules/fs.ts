@@ -1,6 +1,7 @@
 /** `node:fs` on the current machine's files. The repository itself is readable, as an installed release would be. */
 import * as real from 'node:fs';
 import { resolve } from 'node:path';
+import { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { FileSystem, Inode } from '../file-system.ts';
 import { current, systemError, type SimProcess } from '../kernel.ts';
@@ -50,6 +51,12 @@ function opened(descriptor: number): OpenFile {
 
 function inodeOf(path: Path | number): Inode {
   return typeof path === 'number' ? opened(path).inode : files().get(nameOf(path));
+}
+
+function contentOf({ data, kind, isUnreadable }: Inode): Buffer {
+  if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
+  if (isUnreadable) throw systemError('EIO', 'i/o error, read');
+  return data;
 }
 
 class Entry {
@@ -134,9 +141,15 @@ export function accessSync(path: Path): void {
 export function readFileSync(path: Path | number, options?: Encoding): string | Buffer {
   const encoding = typeof options === 'string' ? options : options?.encoding;
   if (isInstalled(path)) return real.readFileSync(path, { encoding: encoding ?? null });
-  const { data, kind } = inodeOf(path);
-  if (kind === 'directory') throw systemError('EISDIR', 'is a directory');
+  const data = contentOf(inodeOf(path));
   return encoding == null ? Buffer.from(data) : data.toString(encoding);
+}
+
+export function createReadStream(path: Path, options?: { readonly start?: number }): Readable {
+  function* chunks(): Generator<Buffer> {
+    yield Buffer.from(readFileSync(path)).subarray(options?.start);
+  }
+  return Readable.from(chunks(), { objectMode: false });
 }
 
 export function writeFileSync(
@@ -190,7 +203,7 @@ export function readSync(
 ): number {
   const file = opened(descriptor);
   const start = position ?? file.position;
-  const bytes = file.inode.data.subarray(start, start + length);
+  const bytes = contentOf(file.inode).subarray(start, start + length);
   buffer.set(bytes, offset);
   if (position === null) file.position += bytes.length;
   return bytes.length;
