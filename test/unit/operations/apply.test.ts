@@ -7,7 +7,7 @@ import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { exportOperations } from '../../../daemon/operations/desired/export.ts';
 import { hasRegistry } from '../../../daemon/operations/images/apply-images.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
-import { serviceStatuses } from '../../../daemon/operations/services/service-rows.ts';
+import { serviceStatuses } from '../../../daemon/health/services/service-rows.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
@@ -15,6 +15,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import { eventually } from '../../await.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
+import type { Topic } from '../../../crdt/facts/topic.ts';
 
 const file = (image = 'demo/site:1', more = '') => `
 apiVersion: trellis/v1
@@ -969,7 +970,7 @@ services:
         onProgress: (text) => reported.push(text),
       });
       await reportInstance({ state: 'exited', restarts: 5, lastEnd });
-      const old = node.fact('docker', node.host(where()).node)?.value;
+      const old = node.fact('docker' as Topic, node.host(where()).node)?.value;
       node.setFact('docker', where(), old, 60_000);
       await eventually(() => reported.includes('waiting for crash (0/1 healthy)'), {
         withinMs: 5_000,
