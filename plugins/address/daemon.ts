@@ -23,7 +23,8 @@ export default definePlugin({
   host: ({ runDir }) => ({
     plugin: {
       name: addressTopic,
-      start: async (context) => new RunningAddresses(context, join(runDir, 'address')),
+      start: async (context) =>
+        new RunningAddresses(context, join(runDir, 'address'), setFloatingAddresses),
     },
     privateFields: ['floating'],
     ignoredFields: ['instances', 'routes', 'keep', 'leaving'],

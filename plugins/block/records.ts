@@ -13,13 +13,14 @@ export const copiesPerPoolMax = 256;
 /** Offers are rounded down to this, so that other writes to the disk do not change the status all the time. */
 export const freeStepBytes = 64 << 20;
 
+const id = z.string().regex(/^[0-9a-f]{12}$/);
+const name = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,79}$/);
+const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
+const iqn = z.string().regex(/^iqn\.[a-z0-9.:-]{1,219}$/);
+const sizeBytes = z.int().min(volumeBytes.min).max(volumeBytes.max);
+
 /** Created on first use, so that clusters without pools do not pay for them. */
 function createSchemas() {
-  const id = z.string().regex(/^[0-9a-f]{12}$/);
-  const name = z.string().regex(/^[a-z0-9][a-z0-9._-]{0,79}$/);
-  const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
-  const iqn = z.string().regex(/^iqn\.[a-z0-9.:-]{1,219}$/);
-  const sizeBytes = z.int().min(volumeBytes.min).max(volumeBytes.max);
   /** The copies that were in the array at one time. The highest generation is the latest. */
   const history = z.object({ generation: z.int().min(0), attached: id.array().max(4) });
   return {

@@ -1,4 +1,4 @@
-import type { PluginContext, PortForwarding } from '../api.ts';
+import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
 import type { Engine } from './engine/engine.ts';
 import type { PreviousIdentity } from './containers/previous-identity.ts';
@@ -12,6 +12,7 @@ import type { ContainerResources } from './containers/container-resources.ts';
 import type { TrialRecords } from './rollout/trial-records.ts';
 import type { StartOrder } from './containers/start-order.ts';
 import type { Volumes } from './volumes/volumes.ts';
+import type { PortForwarding } from '../routes-api.ts';
 
 /** The parts that `plugin.ts` creates for the reconciler and the observer. Each class picks those that it needs. */
 export interface BaseParts {

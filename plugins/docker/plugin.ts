@@ -9,7 +9,6 @@ import {
   type DesiredView,
   type Plugin,
   type PluginContext,
-  type PortForwarding,
   type RunningPlugin,
   type PluginKey,
   type Blobs,
@@ -52,6 +51,7 @@ import { hostFilter, type Self } from './labels.ts';
 import type { BaseParts } from './parts.ts';
 import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
+import type { PortForwarding } from '../routes-api.ts';
 
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */

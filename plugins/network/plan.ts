@@ -3,7 +3,7 @@ import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { definePlanHooks, type RenderContext } from '../../daemon/plan/plan-hooks.ts';
-import type { NamedAddress } from '../api.ts';
+import type { NamedAddress } from '../routes-api.ts';
 
 export default definePlanHooks({
   render: (context) =>

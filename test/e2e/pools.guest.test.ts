@@ -4,9 +4,9 @@
  */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { PoolList } from '../../plugins/block/answers.ts';
-import type { CopyState } from '../../plugins/block/copy-gate.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
+import type { CopyState } from '../../plugins/block/records.ts';
 
 const [soon, slow] = [{ withinMs: 90_000, everyMs: 300 }, { timeout: 300_000 }];
 const dir = '/var/lib/trellis-pool/volumes';

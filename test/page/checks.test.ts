@@ -64,7 +64,7 @@ beforeAll(async () => {
   agent = new CheckAgent({
     member,
     store: { pluginDir: () => dir },
-    statePlace: () => ({ stateDir: dir, reportDamage: expect.fail }),
+    statePlace: () => ({ stateDir: dir, reportDamage: (file: string) => expect.fail(file) }),
     clock: world.clock,
     timers,
     blobs,

@@ -2,13 +2,13 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
-import type { ServiceRoute } from '../../plugins/api.ts';
 import { renderHostsBlock, replaceHostsBlock } from '../../plugins/names/host/hosts-block.ts';
 import { openPortsOf } from '../../plugins/names/host/fixed-rules.ts';
 import { contains } from '../../plugins/names/host/host-network.ts';
 import type { RuleInputs } from '../../plugins/names/host/rule-inputs.ts';
 import { chainsOf, renderRules, restoreText } from '../../plugins/names/host/rules.ts';
 import { isIpv4, usableRoutes } from '../../plugins/names/host/usable-routes.ts';
+import type { ServiceRoute } from '../../plugins/routes-api.ts';
 
 const hex = (length: number) => fc.stringMatching(new RegExp(`^[0-9a-f]{${length}}$`));
 const hostId = hex(32) as fc.Arbitrary<HostId>;

@@ -4,8 +4,9 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { ClusterId, HostId } from '../../crdt/ids.ts';
 import { serviceAddressOf } from '../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
-import type { DesiredView, ReconcileOutcome, RoutePort } from '../../plugins/api.ts';
+import type { DesiredView, ReconcileOutcome } from '../../plugins/api.ts';
 import type { NamesCall } from './names-runner.ts';
+import type { RoutePort } from '../../plugins/routes-api.ts';
 
 export const clusterId = '5a'.repeat(16) as ClusterId;
 export const virtualAddress = virtualAddressOf(clusterId);

@@ -344,7 +344,7 @@ function deadHost(node: NodeApi, hasReported: (last: TurnsFact) => boolean): Hos
   });
 }
 
-const momentsOf = memoized((_: PlanInputs) => new Map<ObjectId, number | null>());
+const momentsOf = memoized((_inputs: PlanInputs) => new Map<ObjectId, number | null>());
 
 /**
  * Returns when an operator last changed the service, ignoring scaling, or null if that change is no longer in the

@@ -6,8 +6,9 @@ import { clusterName } from '../../../crdt/compose/project-name.ts';
 import { hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { DesiredInstance, NameTarget, ServiceRoute } from '../../../plugins/api.ts';
+import type { DesiredInstance, NameTarget } from '../../../plugins/api.ts';
 import { isRoutable, sharesHost } from './render-settings.ts';
+import type { ServiceRoute } from '../../../plugins/routes-api.ts';
 
 interface NameIndex {
   /** The services that have each name, by network. */

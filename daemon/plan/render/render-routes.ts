@@ -8,11 +8,11 @@ import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { leaseNameOfService } from '../leases/leases.ts';
 import { isRoutable } from './render-settings.ts';
-import type { FixedPort, RoutePort, ServiceRoute } from '../../../plugins/api.ts';
 
 import type { LiveInstance, RenderInput } from './render-input.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
 import { aliasOf } from '../../../crdt/addresses/tunnel-address.ts';
+import type { ServiceRoute, RoutePort, FixedPort } from '../../../plugins/routes-api.ts';
 
 /**
  * Routes traffic to healthy instances, or to all running ones if none is healthy. Hosts that have stopped responding

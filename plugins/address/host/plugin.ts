@@ -30,7 +30,6 @@ import {
   unitPrograms,
   type Instance,
 } from './keepalived.ts';
-import { setFloatingAddresses } from '../../../daemon/sdk/network.ts';
 
 const pollMs = 1_000;
 
@@ -47,9 +46,15 @@ export class RunningAddresses implements RunningPlugin {
   readonly #holders = new Map<string, Holder>();
   #recorded: readonly string[];
   #held: readonly string[];
+  readonly #declare: (addresses: readonly string[]) => void;
   #stopPolling = (): void => {};
 
-  constructor(context: PluginContext, runDir: string) {
+  constructor(
+    context: PluginContext,
+    runDir: string,
+    declare: (addresses: readonly string[]) => void,
+  ) {
+    this.#declare = declare;
     this.#context = context;
     this.#dirs = { stateDir: context.stateDir, runDir };
     this.#keepalived = new ManagedProgram(context, keepalivedSpec(context.stateDir), this.#dirs);
@@ -76,7 +81,7 @@ export class RunningAddresses implements RunningPlugin {
     await this.#release();
     for (const name of await readdir(stateDir)) await rm(join(stateDir, name));
     this.#holders.clear();
-    setFloatingAddresses((this.#recorded = this.#held = []));
+    this.#declare((this.#recorded = this.#held = []));
   }
 
   async #release(): Promise<void> {
@@ -150,7 +155,7 @@ export class RunningAddresses implements RunningPlugin {
     );
     this.#recorded = [...new Set([...kept, ...instances.map(({ address }) => address)])];
     // The daemon must know the addresses before keepalived can add them.
-    setFloatingAddresses(this.#recorded);
+    this.#declare(this.#recorded);
     const { stateDir } = this.#dirs;
     await writeIfChanged(join(stateDir, 'helper.sh'), helperScript, 0o600);
     const lines = this.#recorded.map((one) => `${one}\n`).join('');

@@ -6,7 +6,7 @@ import type {
   HostConfig,
 } from 'dockerode';
 import { cpuMin, memoryBytesMin } from '../../../crdt/resource-minimums.ts';
-import type { DesiredInstance, DesiredView, PortForwarding } from '../../api.ts';
+import type { DesiredInstance, DesiredView } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { type HostMount, hostMounts } from './host-resources.ts';
 import { servesText } from './container-specs.ts';
@@ -15,6 +15,7 @@ import { label } from '../labels.ts';
 import { type NetworkPlace, networkOptions } from './namespaces.ts';
 import { hostSettings, labelsOf, settingsOptions } from './settings.ts';
 import { bindOf, published } from '../network/published.ts';
+import type { PortForwarding } from '../../routes-api.ts';
 
 export interface Place extends NetworkPlace {
   readonly view: Pick<DesiredView, 'clusterId' | 'hostId' | 'env' | 'advertise'>;

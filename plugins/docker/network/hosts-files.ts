@@ -6,17 +6,12 @@
 import { existsSync, rmSync } from 'node:fs';
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import type {
-  DesiredInstance,
-  DesiredView,
-  NameTarget,
-  ServiceRoute,
-  PluginContext,
-} from '../../api.ts';
+import type { DesiredInstance, DesiredView, NameTarget, PluginContext } from '../../api.ts';
 import { ownHosts, type OwnHosts } from './instance-hosts.ts';
 import { hostnameOf } from '../containers/spec.ts';
 import { namesIn } from '../state-files.ts';
 import { readText } from '../../shared/atomic-file.ts';
+import type { ServiceRoute } from '../../routes-api.ts';
 
 /** How long a cached file is trusted. External changes are repaired after this time. */
 const trustMs = 30_000;

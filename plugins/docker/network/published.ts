@@ -9,7 +9,8 @@
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import type { PortReach, ServicePort } from '../../../crdt/objects.ts';
 import { hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
-import type { DesiredInstance, FixedPort, PortForwarding } from '../../api.ts';
+import type { DesiredInstance } from '../../api.ts';
+import type { FixedPort, PortForwarding } from '../../routes-api.ts';
 
 export interface Publishing {
   /** The address at which other cluster members reach this host. */

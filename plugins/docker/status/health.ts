@@ -10,9 +10,10 @@
 import { type ClientRequest, request } from 'node:http';
 import { type Socket, connect, isIP } from 'node:net';
 import type { HealthCheck } from '../../../crdt/objects.ts';
-import type { PluginContext, SiteRequest } from '../../api.ts';
+import type { PluginContext } from '../../api.ts';
 import { Limiter } from '../queues.ts';
 import type { Timers } from '../../timers.ts';
+import type { SiteRequest } from '../../routes-api.ts';
 
 /** The maximum number of concurrent probes. */
 const probesMax = 16;

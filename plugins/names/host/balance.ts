@@ -5,9 +5,10 @@
  * gets 1/n. A container is not sent to itself if there is another target. That would need hairpin mode on its bridge
  * port, which a container loses if it restarts while the daemon is down.
  */
-import type { RoutePort, DesiredView } from '../../api.ts';
+import type { DesiredView } from '../../api.ts';
 import { sanitizeComment, itemOf, type UsableRoute } from './usable-routes.ts';
 import { hash32 } from '../../../crdt/hash32.ts';
+import type { RoutePort } from '../../routes-api.ts';
 
 export interface Target {
   readonly address: string;

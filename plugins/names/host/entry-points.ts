@@ -2,11 +2,12 @@
  * Lists the addresses and ports on this host through which clients reach each service, and where their connections are
  * currently forwarded. No side effects.
  */
-import type { DesiredView, FixedPort } from '../../api.ts';
+import type { DesiredView } from '../../api.ts';
 import { targetsOf } from './balance.ts';
 import { addressOf, openKey } from './fixed-rules.ts';
 import type { OpenPort } from './rule-inputs.ts';
 import { isIpv4, type UsableRoute } from './usable-routes.ts';
+import type { FixedPort } from '../../routes-api.ts';
 
 export interface EntryPoint {
   /** The key under which this entry point's targets are saved: the port, or 'address:port' for a specific address. */

@@ -6,7 +6,7 @@
  * program opens it while the daemon is down, the service keeps the port, and the program is reported.
  */
 import { accessSync, constants } from 'node:fs';
-import type { FixedPort, ItemFailure, PortForwarding } from '../../api.ts';
+import type { ItemFailure } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { addressOf, isOnLoopback, openKey } from './fixed-rules.ts';
 import { withoutConflicts, ReservedPorts, type PortBinding } from './reserved-ports.ts';
@@ -16,6 +16,7 @@ import type { Bridge, OpenPort } from './rule-inputs.ts';
 import { runTool } from '../../shared/tools.ts';
 import { itemOf } from './usable-routes.ts';
 import { conflict, hasNetAdmin } from '../../shared/network-rules.ts';
+import type { FixedPort, PortForwarding } from '../../routes-api.ts';
 
 export interface PortContext {
   readonly hostName: string;

@@ -7,11 +7,11 @@
  * specific address is forwarded to all instances too, but only by the host that has that address.
  */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
-import type { FixedPort, RoutePort } from '../../api.ts';
 import { balance, inboundTargetsOf, targetsOf, type Target, type Entrance } from './balance.ts';
 import type { OpenPort, RuleInputs, ChainRules } from './rule-inputs.ts';
 import { isIpv4, type UsableRoute, isLoopback } from './usable-routes.ts';
 import { isPort } from '../../shared/network-rules.ts';
+import type { RoutePort, FixedPort } from '../../routes-api.ts';
 
 /**
  * Picks the published ports to open on this host. If two services use the same number, a host-only port wins over a

@@ -4,7 +4,7 @@
  */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredView, ItemFailure, PluginContext, RoutePort } from '../../api.ts';
+import type { DesiredView, ItemFailure, PluginContext } from '../../api.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
 import { inboundOf } from './balance.ts';
 import {
@@ -40,6 +40,7 @@ import { watchHost } from './watch.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import type { StateFile } from '../../shared/state.ts';
 import type { NamesState } from './state.ts';
+import type { RoutePort } from '../../routes-api.ts';
 
 export interface Found {
   readonly routes: readonly UsableRoute[];

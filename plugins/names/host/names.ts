@@ -13,7 +13,6 @@ import type {
   DesiredView,
   ItemFailure,
   Plugin,
-  PortForwarding,
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
@@ -58,6 +57,7 @@ import { leadsOf } from './balance.ts';
 import { runTool } from '../../shared/tools.ts';
 import { StateFile } from '../../shared/state.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
+import type { PortForwarding } from '../../routes-api.ts';
 
 export interface NamesConfig {
   /** The iptables command. Use 'iptables-nft' or 'iptables-legacy' if it must match the engine's backend. */

@@ -1,9 +1,9 @@
 /** The inputs from which a host's iptables rules are generated. */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { FixedPort } from '../../api.ts';
 import type { Target } from './balance.ts';
 import type { NameServers } from './name-servers.ts';
 import type { UsableRoute, OtherPorts } from './usable-routes.ts';
+import type { FixedPort } from '../../routes-api.ts';
 
 /** A bridge that local containers are attached to. */
 export interface Bridge {

@@ -3,10 +3,11 @@
  * and the rules are text for tools that run as root, so only exact addresses, numbers and plain names are let through.
  */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
-import type { DesiredView, ItemFailure, RoutePort, ServiceRoute } from '../../api.ts';
+import type { DesiredView, ItemFailure } from '../../api.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { octetsOf } from '../../../crdt/addresses/networks.ts';
 import { isPort } from '../../shared/network-rules.ts';
+import type { ServiceRoute, RoutePort } from '../../routes-api.ts';
 
 export interface UsableRoute {
   readonly service: string;

@@ -100,7 +100,11 @@ export class ConfigApplier {
     const waitMs = this.#reloadedMs + reloadGapMs - this.#parts.context.clock.monotonicMs();
     if (running !== null && waitMs > 0) return { draft: wanted, changes: [], waitMs };
     const draft = await this.#write(input);
-    await this.#load(running, draft, signal).finally(() => this.#settle());
+    try {
+      await this.#load(running, draft, signal);
+    } finally {
+      await this.#settle();
+    }
     const sites = count(draft.balancer.sites.length, 'site');
     const change = `load balancer ${running === null ? 'started' : 'reloaded'} with ${sites}`;
     return { draft, changes: [change], waitMs: null };

@@ -17,7 +17,7 @@ import {
   timeoutMsOf,
   type ResolvedSite,
 } from '../schema/resolve.ts';
-import type { DesiredView, RoutePort, SiteRequest, SiteName } from '../../api.ts';
+import type { DesiredView } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
 import { isEligible, type LiveInstance } from '../../../daemon/sdk/plan.ts';
 import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
@@ -27,6 +27,7 @@ import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { unverifiedRepositoryHosts } from '../../backups/service.ts';
 import { apiPool } from './api-pool.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
+import type { RoutePort, SiteRequest, SiteName } from '../../routes-api.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a

@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { SiteProtocol } from './site.ts';
-import type { SiteRequest } from '../../api.ts';
+import type { SiteRequest } from '../../routes-api.ts';
 
 export interface DesiredBalancer {
   /** The sites to serve, sorted by name. */

@@ -5,9 +5,10 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { InstancesFact } from '../../../crdt/facts/instances-fact.ts';
-import type { DesiredView, PluginContext, RoutePort } from '../../../plugins/api.ts';
+import type { DesiredView, PluginContext } from '../../../plugins/api.ts';
 import type { RunningDocker } from '../../../plugins/docker/plugin.ts';
 import { type RunningNames, namesPlugin } from '../../../plugins/names/host/names.ts';
+import type { RoutePort } from '../../../plugins/routes-api.ts';
 
 /** The port number assigned to the first port of the first service. The others count up from it. */
 export const firstNumber = 20_000;

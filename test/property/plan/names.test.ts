@@ -4,9 +4,9 @@ import { expect, test } from 'vitest';
 import type { Service } from '../../../crdt/objects.ts';
 import { namesInNetworks } from '../../../daemon/plan/render/network-names.ts';
 import { isRoutable, sharesHost } from '../../../daemon/plan/render/render-settings.ts';
-import type { ServiceRoute } from '../../../plugins/api.ts';
 import { testSize } from '../../run/test-size.ts';
 import { serviceOf } from './plan-arbitraries.ts';
+import type { ServiceRoute } from '../../../plugins/routes-api.ts';
 
 const names = ['db', 'api', 'web', 'store'];
 

@@ -158,7 +158,10 @@ test('removing an account names the hosts that were not reached', async () => {
 test('a host without accounts writes and publishes nothing', async () => {
   // The context has no clock and no `publish`, so any work would throw.
   const stateDir = `/tmp/trellis-no-accounts-${process.pid}`;
-  const context = { stateDir, reportDamage: expect.fail } as unknown as PluginContext;
+  const context = {
+    stateDir,
+    reportDamage: (file: string) => expect.fail(file),
+  } as unknown as PluginContext;
   const running = await accountsPlugin.start(context);
   const { signal } = new AbortController();
   expect(await running.reconcile({} as DesiredView, signal)).toEqual({ changes: [], failures: [] });

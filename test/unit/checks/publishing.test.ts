@@ -38,7 +38,7 @@ test.each([
     let nowMs = 0;
     const agent = new CheckAgent({
       member: { node, bootId: 'boot 0' },
-      statePlace: () => ({ stateDir: dir.path, reportDamage: expect.fail }),
+      statePlace: () => ({ stateDir: dir.path, reportDamage: (file: string) => expect.fail(file) }),
       timers: new Timers(new ManualClock()),
       clock: { monotonicMs: () => nowMs, wallMs: () => startMs + nowMs },
       find: () => null,

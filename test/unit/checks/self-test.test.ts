@@ -23,7 +23,7 @@ test('a daemon runs its self-test after it starts, and other hosts see which par
   ];
   const agent = new CheckAgent({
     member: { node: world.host(0).node, bootId: 'boot 0' },
-    statePlace: () => ({ stateDir: dir.path, reportDamage: expect.fail }),
+    statePlace: () => ({ stateDir: dir.path, reportDamage: (file: string) => expect.fail(file) }),
     clock: world.clock,
     timers: new Timers(new ManualClock()),
     find: () => null,

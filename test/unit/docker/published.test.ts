@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import type { DesiredInstance, PortForwarding } from '../../../plugins/api.ts';
+import type { DesiredInstance } from '../../../plugins/api.ts';
 import { bindMismatch, bindOf, unpublished } from '../../../plugins/docker/network/published.ts';
+import type { PortForwarding } from '../../../plugins/routes-api.ts';
 
 const http = {
   name: 'http',

@@ -4,12 +4,13 @@ import { formatPortClash, clusterPortClashes } from '../../../crdt/addresses/clu
 import { readHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { levelOfPuts } from '../../../crdt/levels.ts';
 import type { PortReach } from '../../../crdt/objects.ts';
-import type { DesiredView, FixedPort, RoutePort } from '../../../plugins/api.ts';
+import type { DesiredView } from '../../../plugins/api.ts';
 import { fixedRules, openPortsOf } from '../../../plugins/names/host/fixed-rules.ts';
 import type { RuleInputs } from '../../../plugins/names/host/rule-inputs.ts';
 import { entryPointsOf } from '../../../plugins/names/host/entry-points.ts';
 import { exportedAgain, service } from '../compose/project.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
+import type { RoutePort, FixedPort } from '../../../plugins/routes-api.ts';
 
 test.each([
   ['192.168.1.5', '192.168.1.5'],

@@ -144,12 +144,12 @@ export function spawnSync(program: string): object {
 type Done = (error: Error | null, stdout: string, stderr: string) => void;
 
 export function execFile(program: string, args: readonly string[], ...rest: unknown[]): Child {
-  const done = rest.at(-1) as Done;
+  const report = rest.at(-1) as Done;
   const child = spawn(program, args);
   void child.result().then(({ code, stdout, stderr }) => {
-    if (child.pid === undefined) return done(systemError('ENOENT', `spawn ${program}`), '', '');
+    if (child.pid === undefined) return report(systemError('ENOENT', `spawn ${program}`), '', '');
     const error = code === 0 ? null : Object.assign(new Error(`${program} failed`), { code });
-    done(error, stdout, stderr);
+    report(error, stdout, stderr);
   });
   return child;
 }
@@ -157,8 +157,8 @@ export function execFile(program: string, args: readonly string[], ...rest: unkn
 Object.assign(execFile, {
   [promisify.custom]: (program: string, args: readonly string[]) =>
     new Promise((resolve, reject) => {
-      const done: Done = (error, stdout, stderr) =>
+      const report: Done = (error, stdout, stderr) =>
         error === null ? resolve({ stdout, stderr }) : reject(error);
-      execFile(program, args, done);
+      execFile(program, args, report);
     }),
 });
