@@ -2,6 +2,7 @@
 import type { Plugin, RunningPlugin } from '../../../../plugins/api.ts';
 import { inventoryKey } from '../../../../plugins/inventory/inventory.ts';
 import { inventoryOf } from '../../../page/facts.ts';
+import { inventoryTopic } from '../../../../crdt/facts/inventory-fact.ts';
 
 export function inventoryPlugin(): Plugin {
   const running: RunningPlugin = {
@@ -12,7 +13,7 @@ export function inventoryPlugin(): Plugin {
   return {
     name: inventoryKey,
     start: async (context) => {
-      context.publish('inventory', { ...inventoryOf(0), interfaces: [] });
+      context.publish(inventoryTopic, { ...inventoryOf(0), interfaces: [] });
       return running;
     },
   };
