@@ -2,7 +2,7 @@
 import type { Plugin, RunningPlugin } from '../../../../plugins/api.ts';
 import { inventoryKey } from '../../../../plugins/inventory/inventory.ts';
 import { inventoryOf } from '../../../page/facts.ts';
-import { inventoryTopic } from '../../../../crdt/facts/inventory-fact.ts';
+import { inventoryTopic, type InventoryFact } from '../../../../crdt/facts/inventory-fact.ts';
 
 export function inventoryPlugin(): Plugin {
   const running: RunningPlugin = {
@@ -13,7 +13,7 @@ export function inventoryPlugin(): Plugin {
   return {
     name: inventoryKey,
     start: async (context) => {
-      context.publish(inventoryTopic, { ...inventoryOf(0), interfaces: [] });
+      context.publish(inventoryTopic, { ...(inventoryOf(0) as InventoryFact), interfaces: [] });
       return running;
     },
   };
