@@ -1,9 +1,6 @@
-/**
- * Reads the instances from the container status that a host publishes. The status was validated on arrival; see
- * `crdt/facts/instances-fact.ts`.
- */
+/** Reads the instances from the container status that a host publishes. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { InstanceFact, InstancesFact, VolumeFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { EndedJob } from './render/render-input.ts';
 
@@ -14,10 +11,6 @@ export function reportedInstances(
   value: InstancesFact | null | undefined,
 ): readonly InstanceFact[] {
   return value?.instances ?? [];
-}
-
-export function reportedVolumes(value: InstancesFact | null | undefined): readonly VolumeFact[] {
-  return value?.volumes ?? [];
 }
 
 /**

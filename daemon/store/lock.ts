@@ -18,7 +18,7 @@ export interface StateLock {
 export function lockStateDir(stateDir: string): StateLock {
   const fd = openSync(join(stateDir, 'lock'), 'a+', privateFileMode);
   try {
-    const owner = readFileSync(fd, 'utf8').trim();
+    const owner = ownerOf(fd);
     if (!tryLock(fd, owner)) {
       const pid = owner.split(' ')[0] ?? '';
       throw new ClusterError('STATE_LOCKED', { dir: stateDir, pid: pid === '' ? 'unknown' : pid });
@@ -30,6 +30,14 @@ export function lockStateDir(stateDir: string): StateLock {
     throw error;
   }
   return { release: () => closeSync(fd) };
+}
+
+function ownerOf(fd: number): string {
+  try {
+    return readFileSync(fd, 'utf8').trim();
+  } catch {
+    return ''; // The kernel holds the lock, and the file only names its owner.
+  }
 }
 
 function tryLock(fd: number, owner: string): boolean {
