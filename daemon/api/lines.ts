@@ -3,7 +3,7 @@
  * operations/wire.ts.
  */
 import type { Writable } from 'node:stream';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import type { StreamIo } from '../operations/operation.ts';
 import {
   progressCodeOf,
@@ -93,7 +93,7 @@ export class LineWriter {
 /** Parses a stream of JSON lines. Throws INVALID for a line that is not valid JSON or is too long. */
 export async function* readJsonLines(source: AsyncIterable<unknown>): AsyncGenerator<unknown> {
   const reason = `an input line exceeds the limit of ${wireLineBytesMax} bytes`;
-  const tooLong = (): Error => new ClusterError('INVALID', { reason });
+  const tooLong = (): Error => invalid(reason);
   for await (const line of splitLines(source, { bytesMax: wireLineBytesMax, tooLong }))
     yield parseJson(line, 'an input line is not valid JSON');
 }

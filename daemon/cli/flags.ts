@@ -3,28 +3,51 @@ import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
 import { dryRun } from './views/edits.ts';
 import type { Operation } from '../operations/operation.ts';
 
+type FlagOptions = Omit<Flag, 'name' | 'kind' | 'value' | 'summary'>;
+
+/** Keeps a flag's literal types, from which `handle` derives the type of its parameter. */
+type FlagOf<Name, Kind, Options> = Readonly<{ name: Name; kind: Kind; summary: string }> &
+  NoInfer<Options>;
+
+export function booleanFlag<
+  const Name extends string,
+  const Options extends FlagOptions = Record<never, never>,
+>(name: Name, summary: string, options?: Options) {
+  return { name, kind: 'boolean', summary, ...options } as FlagOf<Name, 'boolean', Options>;
+}
+
+/** Returns the function that defines flags of this kind. Its `value` is the placeholder in the help. */
+function valueFlag<Kind extends Flag['kind']>(kind: Kind) {
+  return <const Name extends string, const Options extends FlagOptions = Record<never, never>>(
+    name: Name,
+    value: string,
+    summary: string,
+    options?: Options,
+  ) =>
+    ({ name, kind, value, summary, ...options }) as FlagOf<Name, Kind, Options> & {
+      readonly value: string;
+    };
+}
+
+export const stringFlag = valueFlag('string');
+export const stringsFlag = valueFlag('strings');
+export const integerFlag = valueFlag('integer');
+export const durationFlag = valueFlag('duration');
+
 export const waitMsMax = 3_600_000;
 export const waitMsDefault = 120_000;
 
 /** The `timeLimitMs` of operations that accept `--timeout`. It lets the longest wait end with its own message. */
 export const waitTimeLimitMs = waitMsMax + 100_000;
 
-export const waitFlag = {
-  name: 'wait',
-  kind: 'boolean',
-  summary: 'Wait until all online hosts have received the change',
-} as const satisfies Flag;
+export const waitFlag = booleanFlag('wait', 'Wait until all online hosts have received the change');
 
-export const timeoutFlag = {
-  name: 'timeout',
-  kind: 'duration',
-  value: 'TIME',
+export const timeoutFlag = durationFlag('timeout', 'TIME', 'Maximum time to wait (default: 120s)', {
   param: 'timeoutMs',
-  summary: 'Maximum time to wait (default: 120s)',
   min: 1,
   max: waitMsMax,
   default: waitMsDefault,
-} as const satisfies Flag;
+});
 
 /** The `--timeout` of commands that wait for services. Without it, the services' own time limits apply. */
 export const serviceTimeoutFlag = {
@@ -37,65 +60,51 @@ export const serviceTimeoutFlag = {
 export const waitFlags = [waitFlag, timeoutFlag] as const;
 
 /** The `--watch` flag, which implies `--wait`. */
-export const watchFlag = {
-  name: 'watch',
-  kind: 'duration',
-  value: 'TIME',
-  param: 'watchMs',
-  summary: 'Wait until all instances have run this long without exiting (default: 5s)',
-  min: 0,
-  max: waitMsMax,
-} as const satisfies Flag;
+export const watchFlag = durationFlag(
+  'watch',
+  'TIME',
+  'Wait until all instances have run this long without exiting (default: 5s)',
+  { param: 'watchMs', min: 0, max: waitMsMax },
+);
 
-export const dryRunFlag = {
-  name: 'dry-run',
-  kind: 'boolean',
-  summary: 'Show what would happen without changing anything',
-  view: dryRun,
-} as const satisfies Flag;
+export const dryRunFlag = booleanFlag(
+  'dry-run',
+  'Show what would happen without changing anything',
+  { view: dryRun },
+);
 
 /**
  * Rejects a change that would now produce a different plan than its dry run did. This matters because a plan also
  * includes the changes that other operators have saved but not yet applied.
  */
-export const expectedPlanFlag = {
-  name: 'plan',
-  kind: 'string',
-  value: 'ID',
-  param: 'seenPlan',
-  summary: 'Proceed only if the plan still has this ID, as printed by --dry-run',
-  pattern: [/^[0-9a-f]{8,64}$/, 'must be a plan ID'],
-} as const satisfies Flag;
+export const expectedPlanFlag = stringFlag(
+  'plan',
+  'ID',
+  'Proceed only if the plan still has this ID, as printed by --dry-run',
+  { param: 'seenPlan', pattern: [/^[0-9a-f]{8,64}$/, 'must be a plan ID'] },
+);
 
 /** The same parameter for commands that do not offer the flag. Confirmation prompts and the web UI send it. */
 export const expectedPlanParam = { ...expectedPlanFlag, only: 'api' } as const;
 
-export const nowFlag = {
-  name: 'now',
-  kind: 'boolean',
-  summary: 'Replace all instances at once instead of doing a rolling update',
-} as const satisfies Flag;
+export const nowFlag = booleanFlag(
+  'now',
+  'Replace all instances at once instead of doing a rolling update',
+);
 
-export const maxFlag = {
-  name: 'max',
+export const maxFlag = integerFlag('max', 'N', 'Maximum number of entries to show (default: 50)', {
   short: 'n',
-  kind: 'integer',
-  value: 'N',
-  summary: 'Maximum number of entries to show (default: 50)',
   min: 1,
   max: 10_000,
   default: 50,
-} as const satisfies Flag;
+});
 
-export const historyFlag = {
-  name: 'since',
-  kind: 'duration',
-  value: 'TIME',
-  param: 'sinceMs',
-  summary: 'Show recorded usage, traffic and availability for this period, from 10m to 35d',
-  min: 600_000,
-  max: 35 * 86_400_000,
-} as const satisfies Flag;
+export const historyFlag = durationFlag(
+  'since',
+  'TIME',
+  'Show recorded usage, traffic and availability for this period, from 10m to 35d',
+  { param: 'sinceMs', min: 600_000, max: 35 * 86_400_000 },
+);
 
 export const changeNamePattern = [
   /^[A-Za-z0-9][\w./-]{0,79}$/,
@@ -104,20 +113,12 @@ export const changeNamePattern = [
 
 /** Flags of the commands whose edits can be promoted to another environment. */
 export const labelFlags = [
-  {
-    name: 'change',
-    kind: 'string',
-    value: 'NAME',
-    summary: 'Label the edit, so that it can be promoted separately',
+  stringFlag('change', 'NAME', 'Label the edit, so that it can be promoted separately', {
     pattern: changeNamePattern,
-  },
-  {
-    name: 'draft',
-    kind: 'string',
-    value: 'NAME',
-    summary: 'Add the edit to a draft instead of applying it',
+  }),
+  stringFlag('draft', 'NAME', 'Add the edit to a draft instead of applying it', {
     pattern: changeNamePattern,
-  },
+  }),
 ] as const;
 
 /** Flags shared by commands that change the cluster's configuration. */
@@ -125,17 +126,12 @@ export const editFlags = [dryRunFlag, ...waitFlags, expectedPlanParam] as const;
 
 /** Flags shared by commands that change something that services use, and then update those services. */
 export const rolloutFlags = [
-  { name: 'dry-run', kind: 'boolean', summary: 'Show what would happen without changing anything' },
-  {
-    name: 'no-plan',
-    kind: 'boolean',
-    summary: 'Save the change without deploying it; deploy it later with `trellis plan`',
-  },
-  {
-    name: 'now',
-    kind: 'boolean',
-    summary: 'Update all instances at once instead of doing a rolling update',
-  },
+  booleanFlag('dry-run', 'Show what would happen without changing anything'),
+  booleanFlag(
+    'no-plan',
+    'Save the change without deploying it; deploy it later with `trellis plan`',
+  ),
+  booleanFlag('now', 'Update all instances at once instead of doing a rolling update'),
   { ...waitFlag, summary: 'Wait until all affected services have been updated or have failed' },
   watchFlag,
   serviceTimeoutFlag,
@@ -167,7 +163,7 @@ export const hostArg = {
 } as const satisfies Positional;
 
 export function hostFlag(summary: string) {
-  return { name: 'host', kind: 'string', value: 'H', summary, complete: 'host', max: 64 } as const;
+  return stringFlag('host', 'H', summary, { complete: 'host', max: 64 });
 }
 
 /** A flag for a file that the CLI reads itself. */
@@ -176,13 +172,13 @@ export function localFileFlag<const Name extends string>(
   value: string,
   summary: string,
 ) {
-  return { name, kind: 'string', value, summary, complete: 'file', only: 'cli' } as const;
+  return stringFlag(name, value, summary, { complete: 'file', only: 'cli' });
 }
 
 export function followFlag(summary: string) {
-  return { name: 'follow', short: 'f', kind: 'boolean', summary } as const;
+  return booleanFlag('follow', summary, { short: 'f' });
 }
 
 export function verboseFlag(summary: string) {
-  return { name: 'verbose', kind: 'boolean', summary, only: 'cli' } as const;
+  return booleanFlag('verbose', summary, { only: 'cli' });
 }

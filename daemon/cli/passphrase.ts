@@ -64,5 +64,5 @@ export function recoveryIn(text: string): string {
   if (line !== undefined) return line.trim();
   const reason =
     'no recovery key found in the input: expected a line that starts with trellis-recovery-';
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(reason);
 }

@@ -1,7 +1,7 @@
 /** Runs one CLI command, from parsing its arguments to returning its exit code. */
 import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
-import { asClusterError, errorTable, ClusterError } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, refuse } from '../errors.ts';
 import { parseArgs, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
@@ -139,10 +139,7 @@ function contextFor(
     words[0] === 'ui'
       ? 'open https://HOST:8443/ in a browser, and log in with your passphrase'
       : 'run it on a host, or add `--context local` for this machine';
-  throw new ClusterError('CONFLICT', {
-    reason: `\`trellis ${words.join(' ')}\` cannot run through context ${context.name}`,
-    todo,
-  });
+  refuse(`\`trellis ${words.join(' ')}\` cannot run through context ${context.name}`, todo);
 }
 
 async function parsed(argv: readonly string[], terminal: Terminal): Promise<Parsed> {

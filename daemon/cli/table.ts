@@ -5,7 +5,7 @@
  * Users and scripts depend on these names. When you rename a command or flag, keep the old name as its `alias`.
  */
 import { pluginCommands } from '../../plugins/generated/commands.ts';
-import { cliCommands } from './command.ts';
+import { cliCommands, type AnswersOf } from './command.ts';
 import { adviceCommands } from './commands/advice.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { containerCommands } from './commands/containers.ts';
@@ -20,7 +20,6 @@ import { serviceCommands } from './commands/services.ts';
 import { approvalCommands } from './commands/approval.ts';
 import { environmentCommands } from './commands/environments.ts';
 import { totpCommands } from './commands/totp.ts';
-import type { AnswersOf } from './command.ts';
 
 const sections = [
   clusterCommands,

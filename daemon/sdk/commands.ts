@@ -2,7 +2,7 @@
 export { command, section, typed } from '../cli/command.ts';
 export { containerCommands, imagePattern } from '../cli/commands/containers.ts';
 export { fileFlags } from '../cli/commands/desired.ts';
-export type { Command, Run, ToConfirm } from '../cli/spec.ts';
+export type { Run, ToConfirm } from '../cli/spec.ts';
 export type { ViewContext } from '../cli/view.ts';
 export { applyReport } from '../cli/views/desired.ts';
 export { edited } from '../cli/views/edits.ts';

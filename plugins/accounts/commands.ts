@@ -1,20 +1,25 @@
 /** Commands for managing accounts and logging in to hosts. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, confirmDryRun, editFlags, hostArg, reads } from '../../daemon/cli/flags.ts';
+import {
+  booleanFlag,
+  changes,
+  confirmDryRun,
+  editFlags,
+  hostArg,
+  reads,
+  stringFlag,
+  stringsFlag,
+} from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { accountChanged, accountTable } from './cli/views.ts';
 import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
 
 const nameArg = { name: 'NAME', param: 'name', complete: 'account', min: 1, max: 200 } as const;
 
-const roleFlag = {
-  name: 'role',
-  kind: 'string',
-  value: 'ROLE',
-  summary: 'Limit the account to the hosts with this role',
+const roleFlag = stringFlag('role', 'ROLE', 'Limit the account to the hosts with this role', {
   complete: 'role',
   isName: true,
-} as const;
+});
 
 const edits = {
   ...changes,
@@ -41,17 +46,13 @@ export default section('hosts', {
       { name: 'FILE', param: 'file', complete: 'file', isOptional: true, only: 'cli' },
     ],
     flags: [
-      {
-        name: 'key',
-        kind: 'strings',
-        value: 'KEY',
+      stringsFlag('key', 'KEY', 'A public key, as in a .pub file', {
         param: 'keys',
-        summary: 'A public key, as in a .pub file',
         countMax: 32,
         default: [],
-      },
+      }),
       roleFlag,
-      { name: 'sudo', kind: 'boolean', summary: 'Allow sudo without a password' },
+      booleanFlag('sudo', 'Allow sudo without a password'),
       ...editFlags,
     ],
     examples: [
@@ -67,14 +68,8 @@ export default section('hosts', {
     positionals: [nameArg],
     flags: [
       roleFlag,
-      { name: 'all-hosts', kind: 'boolean', summary: 'Put the account on all hosts' },
-      {
-        name: 'sudo',
-        kind: 'string',
-        value: 'on|off',
-        summary: 'Allow sudo without a password',
-        choices: ['on', 'off'],
-      },
+      booleanFlag('all-hosts', 'Put the account on all hosts'),
+      stringFlag('sudo', 'on|off', 'Allow sudo without a password', { choices: ['on', 'off'] }),
       ...editFlags,
     ],
     examples: ['trellis account set carla --sudo off', 'trellis account set deploy --all-hosts'],
@@ -88,14 +83,10 @@ export default section('hosts', {
     answer: typed<EditAnswer>(),
     positionals: [nameArg],
     flags: [
-      {
-        name: 'key',
-        kind: 'string',
-        value: 'KEY',
-        summary: 'Remove only the key with this fingerprint or comment',
+      stringFlag('key', 'KEY', 'Remove only the key with this fingerprint or comment', {
         min: 1,
         max: 20_000,
-      },
+      }),
       ...editFlags,
     ],
     examples: ['trellis account rm carla --key carla@laptop', 'trellis account rm deploy'],
@@ -119,24 +110,16 @@ export default section('hosts', {
       { name: 'CMD', param: 'cmd', isRest: true, isOptional: true, only: 'cli' },
     ],
     flags: [
-      {
-        name: 'identity',
+      stringFlag('identity', 'FILE', 'The private key to log in with', {
         short: 'i',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'The private key to log in with',
         complete: 'file',
         only: 'cli',
-      },
-      {
-        name: 'option',
+      }),
+      stringsFlag('option', 'NAME=VALUE', 'An option for ssh, such as Port=2222', {
         short: 'o',
-        kind: 'strings',
-        value: 'NAME=VALUE',
-        summary: 'An option for ssh, such as Port=2222',
         only: 'cli',
-      },
-      { name: 'tty', short: 't', kind: 'boolean', summary: 'Allocate a TTY for CMD', only: 'cli' },
+      }),
+      booleanFlag('tty', 'Allocate a TTY for CMD', { short: 't', only: 'cli' }),
     ],
     examples: ['trellis ssh h2', 'trellis ssh carla@h2 -- uptime'],
     answer: typed<SshTarget>(),

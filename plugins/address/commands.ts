@@ -1,12 +1,16 @@
 /** Commands for managing the floating addresses of roles and the static address of a host. */
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
   changes,
   confirmDryRun,
   dryRunFlag,
+  durationFlag,
   editFlags,
   mutation,
   reads,
+  stringFlag,
+  stringsFlag,
   waitTimeLimitMs,
 } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
@@ -49,13 +53,12 @@ const floating = section('sites', {
     access: 'admin',
     positionals: [roleArg, { name: 'ADDRESS', param: 'address', max: 100 }],
     flags: [
-      {
-        name: 'hook',
-        kind: 'string',
-        value: 'PROGRAM',
-        summary: "Program that a host runs when it takes over the address, or 'off'",
-        max: 200,
-      },
+      stringFlag(
+        'hook',
+        'PROGRAM',
+        "Program that a host runs when it takes over the address, or 'off'",
+        { max: 200 },
+      ),
       ...editFlags,
     ],
     examples: ['trellis address set edge 192.0.2.10'],
@@ -86,27 +89,19 @@ const ofHost = section('hosts', {
     timeLimitMs: waitTimeLimitMs,
     positionals: [{ name: 'ADDRESS', param: 'address', isOptional: true, max: 100 }],
     flags: [
-      { name: 'gateway', kind: 'string', value: 'IP', summary: 'Default gateway', max: 100 },
-      {
-        name: 'dns',
-        kind: 'strings',
-        value: 'IP',
-        summary: 'DNS server (default: keep the configured ones)',
+      stringFlag('gateway', 'IP', 'Default gateway', { max: 100 }),
+      stringsFlag('dns', 'IP', 'DNS server (default: keep the configured ones)', {
         max: 100,
         countMax: 8,
-      },
-      {
-        name: 'confirm-timeout',
-        kind: 'duration',
-        value: 'TIME',
+      }),
+      durationFlag('confirm-timeout', 'TIME', 'Time until the rollback (default: 60s)', {
         param: 'confirmTimeoutMs',
-        summary: 'Time until the rollback (default: 60s)',
         min: 10_000,
         max: 600_000,
         default: 60_000,
-      },
-      { name: 'keep', kind: 'boolean', summary: 'Confirm the change that is in progress' },
-      { name: 'revert', kind: 'boolean', summary: "Return to the host's own network settings" },
+      }),
+      booleanFlag('keep', 'Confirm the change that is in progress'),
+      booleanFlag('revert', "Return to the host's own network settings"),
       dryRunFlag,
     ],
     examples: [

@@ -1,12 +1,14 @@
 /** Commands for backup repositories and for backups of storage. */
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
   changes,
   confirmDryRun,
   dryRunFlag,
   editFlags,
   mutation,
   reads,
+  stringFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type * as Answers from './answers.ts';
@@ -22,7 +24,7 @@ const storageArg = {
   complete: 'storage',
   isName: true,
 } as const;
-const here = { name: 'here', kind: 'boolean', summary: 'Use only this host', only: 'api' } as const;
+const here = booleanFlag('here', 'Use only this host', { only: 'api' });
 const secretFlag = { kind: 'string', value: 'SECRET', complete: 'secret', max: 200 } as const;
 const passwordParam = {
   name: 'secret-value',
@@ -58,14 +60,13 @@ const own = section('desired state', {
         name: 'credentials-secret',
         summary: 'The secret with AWS_… variables for S3, or with a private key for SFTP',
       },
-      {
-        name: 'host-key',
-        kind: 'string',
-        value: 'KEY',
-        summary: "The SFTP server's public key (default: trust the first key seen)",
-        max: 4_000,
-      },
-      { name: 'cluster', kind: 'boolean', summary: "Also store the cluster's daily backup there" },
+      stringFlag(
+        'host-key',
+        'KEY',
+        "The SFTP server's public key (default: trust the first key seen)",
+        { max: 4_000 },
+      ),
+      booleanFlag('cluster', "Also store the cluster's daily backup there"),
       ...editFlags,
     ],
     examples: [
@@ -175,7 +176,7 @@ const own = section('desired state', {
     ...mutation('operator'),
     timeLimitMs,
     positionals: [{ ...nameArg, name: 'REPOSITORY' }],
-    flags: [{ name: 'read-data', kind: 'boolean', summary: 'Read back all data' }, here],
+    flags: [booleanFlag('read-data', 'Read back all data'), here],
     examples: ['trellis backup check offsite --read-data'],
     answer: typed<Answers.CheckResult>(),
     view: ({ repository, readPercent }) =>

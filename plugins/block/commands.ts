@@ -6,6 +6,7 @@ import {
   hostArg,
   mutation,
   reads,
+  stringFlag,
   timeoutFlag,
   waitFlag,
 } from '../../daemon/cli/flags.ts';
@@ -28,7 +29,7 @@ const copyArg = {
   pattern: [/^[0-9a-f]{12}$/, 'must be an ID'],
 } as const;
 const text = <const Name extends string>(name: Name, value: string, summary: string) =>
-  ({ name, kind: 'string', value, summary, min: 1, max: 300 }) as const;
+  stringFlag(name, value, summary, { min: 1, max: 300 });
 const longTimeoutFlag = {
   ...timeoutFlag,
   summary: 'Maximum time to wait (default: 12h)',

@@ -1,5 +1,12 @@
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, reads, editFlags, mutation } from '../../daemon/cli/flags.ts';
+import {
+  booleanFlag,
+  changes,
+  editFlags,
+  mutation,
+  reads,
+  stringFlag,
+} from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { CapacityAnswer } from './answers.ts';
@@ -13,14 +20,7 @@ export default section('services', {
     ...changes,
     positionals: [{ name: 'INSTANCE', param: 'instance', complete: 'service', max: 200 }],
     flags: [
-      {
-        name: 'to',
-        kind: 'string',
-        value: 'HOST',
-        summary: 'Host to move it to',
-        complete: 'host',
-        isRequired: true,
-      },
+      stringFlag('to', 'HOST', 'Host to move it to', { complete: 'host', isRequired: true }),
       ...editFlags,
     ],
     examples: ['trellis service move site-0 --to h2 --yes'],
@@ -40,13 +40,9 @@ export default section('services', {
     ...changes,
     positionals: [{ name: 'SERVICE', param: 'service', complete: 'service', max: 200 }],
     flags: [
-      {
-        name: 'role',
-        kind: 'string',
-        value: 'ROLE',
-        summary: "Name of the new role (default: the service's name)",
+      stringFlag('role', 'ROLE', "Name of the new role (default: the service's name)", {
         isName: true,
-      },
+      }),
       ...editFlags,
     ],
     examples: ['trellis service split site --role blog'],
@@ -99,11 +95,7 @@ export default section('services', {
       },
     ],
     flags: [
-      {
-        name: 'revoke',
-        kind: 'boolean',
-        summary: 'Withdraw the permission, so that no machine is created or deleted',
-      },
+      booleanFlag('revoke', 'Withdraw the permission, so that no machine is created or deleted'),
     ],
     examples: ['trellis capacity authorize'],
     answer: typed<{ readonly roles: readonly string[]; readonly hosts: readonly string[] }>(),

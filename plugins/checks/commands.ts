@@ -1,6 +1,13 @@
 /** Commands for the checks that hosts run. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { hostFlag, maxFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
+import {
+  hostFlag,
+  maxFlag,
+  mutation,
+  reads,
+  stringFlag,
+  waitTimeLimitMs,
+} from '../../daemon/cli/flags.ts';
 import type {
   CheckAccepted,
   CheckDiff,
@@ -32,14 +39,10 @@ export default section('looking', {
     positionals: [nameArg],
     flags: [
       onHost,
-      {
-        name: 'line',
-        kind: 'string',
-        value: 'TEXT',
+      stringFlag('line', 'TEXT', 'Only test whether this line would match', {
         param: 'text',
-        summary: 'Only test whether this line would match',
         max: 16_384,
-      },
+      }),
     ],
     examples: ['trellis check run disk', 'trellis check run hardware --host h2'],
     answer: typed<CheckRunAnswer>(),
@@ -73,13 +76,9 @@ export default section('looking', {
     positionals: [nameArg],
     flags: [
       onHost,
-      {
-        name: 'id',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Accept only the changes that `check diff` showed with this ID',
+      stringFlag('id', 'ID', 'Accept only the changes that `check diff` showed with this ID', {
         max: 64,
-      },
+      }),
     ],
     examples: ['trellis check accept hardware --host h2'],
     audited: ['id'],

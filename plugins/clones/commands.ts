@@ -1,6 +1,6 @@
 /** Commands for copied machines and disk images. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { confirmDryRun, dryRunFlag, mutation } from '../../daemon/cli/flags.ts';
+import { booleanFlag, confirmDryRun, dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
 import type { ReportAnswer } from './protocol.ts';
 
 export interface MachineAnswer {
@@ -28,16 +28,8 @@ export default section('hosts', {
       'If the machine is the same host with new hardware, run `trellis host ack HOST` on another host instead, or use --keep if no other host is running.',
     ...onThisMachine,
     flags: [
-      {
-        name: 'keep',
-        kind: 'boolean',
-        summary: 'Keep the identity and end the quarantine; the original must be off',
-      },
-      {
-        name: 'force',
-        kind: 'boolean',
-        summary: 'Replace the identity even if this machine is not quarantined',
-      },
+      booleanFlag('keep', 'Keep the identity and end the quarantine; the original must be off'),
+      booleanFlag('force', 'Replace the identity even if this machine is not quarantined'),
       dryRunFlag,
     ],
     examples: ['trellis host reid', 'trellis host reid --keep'],
@@ -53,9 +45,8 @@ export default section('hosts', {
   }),
   'machine report': command({
     summary: 'Receive the signed report of a quarantined machine',
+    ...reads,
     access: 'public',
-    privilege: 'none',
-    isMutation: false,
     answer: typed<ReportAnswer>(),
   }),
 });

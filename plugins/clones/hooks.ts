@@ -1,6 +1,6 @@
 /** Reports clones and held or old hosts, and adds `env set host-lifetime`. */
 import { formatDuration, parseDuration } from '../../crdt/durations.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/errors.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
@@ -75,7 +75,7 @@ const hostLifetime: EnvSetting = {
     const value = text === 'off' ? null : (parseDuration(text) ?? 0);
     if (value !== null && value < lifetimeMsMin) {
       const reason = `host-lifetime takes a duration of at least 1h, such as 90d, or off; got ${JSON.stringify(text)}`;
-      throw new ClusterError('INVALID', { reason });
+      throw invalid(reason);
     }
     const message = `environment ${nodeOf(context, options).env}: host-lifetime ${text}`;
     const puts = [{ object: 'settings', pointer: lifetimePointer, value }] as const;

@@ -1,6 +1,6 @@
 /** Commands that back up the cluster's configuration, operators and secrets. `init --restore` is in the core. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
+import { booleanFlag, mutation, reads, waitTimeLimitMs } from '../../daemon/cli/flags.ts';
 import type { BackupAnswer, BackupStatus } from './answers.ts';
 import { backupText, statusText } from './cli/views.ts';
 
@@ -19,9 +19,7 @@ export default section('cluster', {
     isSocketOnly: true,
     timeLimitMs: waitTimeLimitMs,
     positionals: [{ name: 'FILE', param: 'file', complete: 'file', min: 1, max: 4_000 }],
-    flags: [
-      { name: 'images', kind: 'boolean', summary: 'Include the images that the cluster stores' },
-    ],
+    flags: [booleanFlag('images', 'Include the images that the cluster stores')],
     examples: ['trellis backup create shop.backup', 'trellis backup create shop.backup --images'],
     isClusterWide: true,
     audited: ['file'],
@@ -53,9 +51,7 @@ export default section('cluster', {
     summary: "Write this vault host's copy of the daily backup; other hosts call this",
     ...mutation('operator'),
     timeLimitMs: waitTimeLimitMs,
-    flags: [
-      { name: 'deliver', kind: 'boolean', summary: 'Pass it to the command and the repositories' },
-    ],
+    flags: [booleanFlag('deliver', 'Pass it to the command and the repositories')],
     answer: typed<unknown>(),
   }),
 });

@@ -1,12 +1,16 @@
 /** Commands for managing configuration values and configuration files. */
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
+  confirmDryRun,
   editFlags,
   hostFlag,
-  reads,
-  waitTimeLimitMs,
-  rolloutFlags,
   labelFlags,
+  mutation,
+  reads,
+  rolloutFlags,
+  stringFlag,
+  waitTimeLimitMs,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, fileDetails, fileTable, valueDetails, valueTable } from './cli/views.ts';
@@ -16,9 +20,7 @@ const valueName = { name: 'NAME', param: 'name', complete: 'value', min: 1, max:
 const fileName = { name: 'NAME', param: 'name', complete: 'config-file', min: 1, max: 63 } as const;
 
 const changes = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
+  ...mutation('operator'),
   timeLimitMs: waitTimeLimitMs,
 } as const;
 
@@ -89,7 +91,7 @@ export default section('desired state', {
     examples: ['trellis file rm nginx.conf'],
     answer: typed<EditAnswer>(),
     view: edited,
-    confirm: async (run) => (await import('../../daemon/cli/confirm.ts')).previewDryRun(run),
+    confirm: confirmDryRun,
   }),
   'file put': command({
     summary: 'Create or replace a configuration file and update its services',
@@ -98,20 +100,13 @@ export default section('desired state', {
     ...changes,
     positionals: [fileName, { name: 'FILE', param: 'text', complete: 'file' }],
     flags: [
-      {
-        name: 'as',
-        kind: 'string',
-        value: 'KIND',
-        summary:
-          'Store the file as a template or as literal content (default: unchanged, or content for a new file)',
-        choices: ['template', 'content'],
-      },
-      {
-        name: 'exact',
-        kind: 'boolean',
-        summary: 'Preserve the byte-order mark and carriage returns',
-        only: 'cli',
-      },
+      stringFlag(
+        'as',
+        'KIND',
+        'Store the file as a template or as literal content (default: unchanged, or content for a new file)',
+        { choices: ['template', 'content'] },
+      ),
+      booleanFlag('exact', 'Preserve the byte-order mark and carriage returns', { only: 'cli' }),
       {
         name: 'blob',
         kind: 'string',

@@ -1,6 +1,13 @@
 /** Commands for managing the firewall. */
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
-import { editFlags, hostFlag, reads } from '../../daemon/cli/flags.ts';
+import {
+  editFlags,
+  hostFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
+} from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { firewallReport } from './cli/views.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './operations/firewall-answers.ts';
@@ -12,14 +19,7 @@ const changes = { access: 'operator', privilege: 'none', isMutation: true } as c
 
 const whereFlags = [
   hostFlag('Apply only to the given host (default: all hosts)'),
-  {
-    name: 'role',
-    kind: 'string',
-    value: 'ROLE',
-    summary: 'Apply only to hosts with this role',
-    complete: 'role',
-    max: 63,
-  },
+  stringFlag('role', 'ROLE', 'Apply only to hosts with this role', { complete: 'role', max: 63 }),
 ] as const;
 
 export default section('sites', {
@@ -30,13 +30,12 @@ export default section('sites', {
     ...reads,
     flags: [
       hostFlag('Host to query (default: this host)'),
-      {
-        name: 'as',
-        kind: 'string',
-        value: 'POLICY',
-        summary: 'Preview the rules under another policy: own, declared, closed or off',
-        choices: ['own', 'declared', 'closed', 'off'],
-      },
+      stringFlag(
+        'as',
+        'POLICY',
+        'Preview the rules under another policy: own, declared, closed or off',
+        { choices: ['own', 'declared', 'closed', 'off'] },
+      ),
     ],
     examples: ['trellis firewall show', 'trellis firewall show --host h2 --as closed'],
     otherEnv: 'forward',
@@ -48,9 +47,7 @@ export default section('sites', {
     about:
       'Rules that could lock you out are reverted after one minute unless you confirm them. Open a new session and run this command ' +
       'there, because an existing session does not prove that you can still connect. If the rules were already reverted, a new trial period starts.',
-    access: 'local',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('local'),
     flags: [hostFlag('Host whose rules to confirm (default: this host)')],
     examples: ['trellis firewall keep'],
     answer: typed<FirewallKeptAnswer>(),
@@ -64,15 +61,11 @@ export default section('sites', {
     ...changes,
     positionals: [portArg],
     flags: [
-      {
-        name: 'from',
-        kind: 'strings',
-        value: 'NETWORK',
-        summary: 'Allow only this network or address (default: any)',
+      stringsFlag('from', 'NETWORK', 'Allow only this network or address (default: any)', {
         max: 1_000,
         countMax: 200,
         default: [],
-      },
+      }),
       ...whereFlags,
       ...editFlags,
     ],

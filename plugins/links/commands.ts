@@ -1,6 +1,6 @@
 /** Commands that connect separate clusters. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { dryRunFlag, mutation, reads } from '../../daemon/cli/flags.ts';
+import { dryRunFlag, mutation, reads, stringFlag } from '../../daemon/cli/flags.ts';
 import { table } from '../../daemon/cli/layout.ts';
 import { addressesMax, clusterIdPattern, type LinkChanged, type LinksAnswer } from './answers.ts';
 
@@ -37,14 +37,12 @@ export default section('cluster', {
       },
     ],
     flags: [
-      {
-        name: 'cluster',
-        kind: 'string',
-        value: 'ID',
-        summary: 'ID of the other cluster, as printed there by `trellis link ls`',
-        isRequired: true,
-        pattern,
-      },
+      stringFlag(
+        'cluster',
+        'ID',
+        'ID of the other cluster, as printed there by `trellis link ls`',
+        { isRequired: true, pattern },
+      ),
       dryRunFlag,
     ],
     examples: ['trellis link add dev 10.0.8.4 --cluster 81ab3c5e0d7f49a2b6c8e1f3a5d7092c'],

@@ -1,6 +1,6 @@
 /** `trellis logs`, which reads either a service's containers or the stored log, and the operations of the stored log. */
 import { command, containerCommands, section, typed } from '../../daemon/sdk/commands.ts';
-import { hostFlag, reads } from '../../daemon/cli/flags.ts';
+import { booleanFlag, hostFlag, reads } from '../../daemon/cli/flags.ts';
 import type { LogSearchAnswer } from './answers.ts';
 import { searchFlags } from './cli/flags.ts';
 
@@ -16,12 +16,11 @@ export default section('services', {
     positionals,
     flags: [
       ...flags,
-      {
-        name: 'stored',
-        kind: 'boolean',
-        summary: 'Read the stored log instead of the containers (implied by the flags below)',
-        only: 'cli',
-      },
+      booleanFlag(
+        'stored',
+        'Read the stored log instead of the containers (implied by the flags below)',
+        { only: 'cli' },
+      ),
       ...searchFlags.map((flag) => ({ ...flag, only: 'cli' as const })),
     ],
     examples: [

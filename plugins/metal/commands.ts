@@ -1,13 +1,18 @@
 /** Commands for bare-metal machines and their operating systems. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
-  reads,
-  mutation,
+  booleanFlag,
   confirmDryRun,
   dryRunFlag,
+  durationFlag,
   hostArg,
-  waitFlag,
+  integerFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
   timeoutFlag,
+  waitFlag,
 } from '../../daemon/cli/flags.ts';
 import {
   machinesView,
@@ -44,23 +49,13 @@ const systemArg = {
   isOptional: true,
   default: 'default',
 } as const;
-const forFlag = {
-  name: 'for',
-  kind: 'duration',
-  value: 'TIME',
+const forFlag = durationFlag('for', 'TIME', 'How long to answer (default: 1h)', {
   param: 'forMs',
-  summary: 'How long to answer (default: 1h)',
   min: 60_000,
   max: 30 * 24 * hourMs,
   default: hourMs,
-} as const;
-const toFlag = {
-  name: 'to',
-  kind: 'integer',
-  value: 'N',
-  summary: 'Version number (default: the latest)',
-  min: 1,
-} as const;
+});
+const toFlag = integerFlag('to', 'N', 'Version number (default: the latest)', { min: 1 });
 const followFlags = [
   dryRunFlag,
   { ...waitFlag, summary: 'Wait until the hosts are ready' },
@@ -73,32 +68,20 @@ const followFlags = [
 ] as const;
 
 const newHostFlags = [
-  {
-    name: 'role',
-    kind: 'strings',
-    value: 'ROLE',
+  stringsFlag('role', 'ROLE', 'Role of the new hosts (repeatable)', {
     param: 'roles',
-    summary: 'Role of the new hosts (repeatable)',
     complete: 'role',
     isName: true,
     countMax: 32,
     default: [],
-  },
-  {
-    name: 'name',
-    kind: 'string',
-    value: 'NAME',
-    summary: 'Host name (default: ROLE-NNN)',
-    isName: true,
-  },
-  {
-    name: 'address',
-    kind: 'string',
-    value: 'IP',
-    summary: 'Static address (default: DHCP, or a free one if Trellis has a range)',
-    min: 1,
-    max: 40,
-  },
+  }),
+  stringFlag('name', 'NAME', 'Host name (default: ROLE-NNN)', { isName: true }),
+  stringFlag(
+    'address',
+    'IP',
+    'Static address (default: DHCP, or a free one if Trellis has a range)',
+    { min: 1, max: 40 },
+  ),
 ] as const;
 
 export default section('hosts', {
@@ -111,36 +94,21 @@ export default section('hosts', {
     answer: typed<MetalAnswer>(),
     flags: [
       forFlag,
-      {
-        name: 'mac',
-        kind: 'strings',
-        value: 'MAC',
+      stringsFlag('mac', 'MAC', 'Answer only this machine (repeatable)', {
         param: 'macs',
-        summary: 'Answer only this machine (repeatable)',
         max: 40,
         countMax: 256,
         default: [],
-      },
-      {
-        name: 'subnet',
-        kind: 'string',
-        value: 'SUBNET',
-        summary: "Subnet of the machines (default: this host's)",
+      }),
+      stringFlag('subnet', 'SUBNET', "Subnet of the machines (default: this host's)", { max: 40 }),
+      stringFlag('range', 'RANGE', 'Addresses to lease if the subnet has no DHCP server, or off', {
         max: 40,
-      },
-      {
-        name: 'range',
-        kind: 'string',
-        value: 'RANGE',
-        summary: 'Addresses to lease if the subnet has no DHCP server, or off',
-        max: 40,
-      },
-      {
-        name: 'private',
-        kind: 'boolean',
-        param: 'isPrivate',
-        summary: 'Declare that all machines in the subnet are trusted, which diskless hosts need',
-      },
+      }),
+      booleanFlag(
+        'private',
+        'Declare that all machines in the subnet are trusted, which diskless hosts need',
+        { param: 'isPrivate' },
+      ),
       dryRunFlag,
     ],
     examples: [
@@ -185,55 +153,26 @@ export default section('hosts', {
     positionals: [{ ...machineArg, param: 'ids', isMany: true, isOptional: true, countMax: 256 }],
     flags: [
       ...newHostFlags,
-      {
-        name: 'system',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'System to install (default: default)',
-        isName: true,
-      },
-      {
-        name: 'disk',
-        kind: 'string',
-        value: 'DISK',
-        summary: 'Empty disk to install on (default: the smallest)',
-        max: 300,
-      },
-      {
-        name: 'erase',
-        kind: 'string',
-        value: 'DISK',
-        summary: 'Install on this disk, and destroy its data',
-        max: 300,
-      },
-      {
-        name: 'next',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Approve the next N machines whose disks are all empty, while this command runs',
-        min: 1,
-        max: 256,
-      },
-      {
-        name: 'pools',
-        kind: 'boolean',
-        summary: 'Turn the other empty disks into pools for iSCSI volumes; implies --wait',
-      },
-      {
-        name: 'diskless',
-        kind: 'string',
-        value: 'SIZE',
-        summary: 'Install on an iSCSI volume of this size, such as 20Gi, instead of a disk',
-        max: 32,
-      },
-      {
-        name: 'clone',
-        kind: 'string',
-        value: 'HOST',
-        summary: 'Host to clone',
-        max: 64,
-        only: 'api',
-      },
+      stringFlag('system', 'NAME', 'System to install (default: default)', { isName: true }),
+      stringFlag('disk', 'DISK', 'Empty disk to install on (default: the smallest)', { max: 300 }),
+      stringFlag('erase', 'DISK', 'Install on this disk, and destroy its data', { max: 300 }),
+      integerFlag(
+        'next',
+        'N',
+        'Approve the next N machines whose disks are all empty, while this command runs',
+        { min: 1, max: 256 },
+      ),
+      booleanFlag(
+        'pools',
+        'Turn the other empty disks into pools for iSCSI volumes; implies --wait',
+      ),
+      stringFlag(
+        'diskless',
+        'SIZE',
+        'Install on an iSCSI volume of this size, such as 20Gi, instead of a disk',
+        { max: 32 },
+      ),
+      stringFlag('clone', 'HOST', 'Host to clone', { max: 64, only: 'api' }),
       ...followFlags,
     ],
     examples: [
@@ -292,15 +231,7 @@ export default section('hosts', {
     access: 'admin',
     withoutEnv: true,
     flags: [
-      {
-        name: 'addresses',
-        kind: 'strings',
-        value: 'IP',
-        summary: 'Addresses to check',
-        max: 15,
-        countMax: 32,
-        default: [],
-      },
+      stringsFlag('addresses', 'IP', 'Addresses to check', { max: 15, countMax: 32, default: [] }),
     ],
     answer: typed<SegmentProbe>(),
   }),
@@ -320,13 +251,7 @@ export default section('hosts', {
     answer: typed<MetalAnswer>(),
     privilege: 'depends',
     positionals: [systemArg],
-    flags: [
-      {
-        name: 'offline',
-        kind: 'boolean',
-        summary: 'Use only the packages of the previous version',
-      },
-    ],
+    flags: [booleanFlag('offline', 'Use only the packages of the previous version')],
     examples: ['trellis system build storage', 'trellis system build --offline'],
   }),
   'system update': command({
@@ -338,28 +263,19 @@ export default section('hosts', {
     positionals: [systemArg],
     flags: [
       toFlag,
-      {
-        name: 'host',
-        kind: 'strings',
-        value: 'HOST',
-        param: 'hosts',
-        summary: 'Host to update (repeatable; default: all that run this system)',
-        complete: 'host',
-        max: 64,
-        countMax: 1_000,
-        default: [],
-      },
-      {
-        name: 'trial',
-        kind: 'duration',
-        value: 'TIME',
-        param: 'trialMs',
-        summary: 'Time from boot until an unhealthy host rolls back (default: 10m)',
-        min: 120_000,
-        max: hourMs,
-        default: 600_000,
-      },
-      { name: 'now', kind: 'boolean', summary: 'Ignore maintenance windows' },
+      stringsFlag(
+        'host',
+        'HOST',
+        'Host to update (repeatable; default: all that run this system)',
+        { param: 'hosts', complete: 'host', max: 64, countMax: 1_000, default: [] },
+      ),
+      durationFlag(
+        'trial',
+        'TIME',
+        'Time from boot until an unhealthy host rolls back (default: 10m)',
+        { param: 'trialMs', min: 120_000, max: hourMs, default: 600_000 },
+      ),
+      booleanFlag('now', 'Ignore maintenance windows'),
       ...followFlags,
     ],
     examples: ['trellis system update --wait', 'trellis system update --to 1 --host h2'],
@@ -384,16 +300,12 @@ export default section('hosts', {
     otherEnv: 'forward',
     positionals: [{ name: 'HOST', param: 'host', complete: 'host', max: 64, isOptional: true }],
     flags: [
-      {
-        name: 'keep',
-        kind: 'strings',
-        value: 'PATH',
-        summary: 'Paths that the update keeps',
+      stringsFlag('keep', 'PATH', 'Paths that the update keeps', {
         max: 300,
         countMax: 500,
         pattern: [/^[\w/.@+-]+$/],
         only: 'api',
-      },
+      }),
     ],
     examples: ['trellis system show h2'],
     answer: typed<SystemChanges>(),
@@ -427,7 +339,7 @@ export default section('hosts', {
     ...mutation('operator'),
     otherEnv: 'forward',
     timeLimitMs: hourMs,
-    flags: [{ name: 'here', kind: 'boolean', summary: 'Check only this host', only: 'api' }],
+    flags: [booleanFlag('here', 'Check only this host', { only: 'api' })],
     examples: ['trellis mirror check'],
     answer: typed<readonly MirrorRow[]>(),
     view: mirrorView,

@@ -1,11 +1,14 @@
 /** Commands for notification channels. None of them shows a URL. */
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
   dryRunFlag,
   editFlags,
   hostFlag,
   mutation,
   reads,
+  stringFlag,
+  stringsFlag,
   waitTimeLimitMs,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
@@ -32,36 +35,18 @@ export default section('desired state', {
     timeLimitMs: waitTimeLimitMs,
     positionals: [name],
     flags: [
-      {
-        name: 'type',
-        kind: 'string',
-        value: 'TYPE',
-        summary: `One of ${channelTypes.join(', ')}`,
+      stringFlag('type', 'TYPE', `One of ${channelTypes.join(', ')}`, {
         choices: channelTypes,
         isRequired: true,
-      },
-      {
-        name: 'to',
-        kind: 'strings',
-        value: 'ADDRESS',
-        summary: 'Recipient of mail (repeatable)',
-        countMax: 20,
-        max: 254,
-      },
-      {
-        name: 'from',
-        kind: 'string',
-        value: 'ADDRESS',
-        summary: 'Sender of mail (default: the first recipient)',
-        max: 254,
-      },
-      {
-        name: 'severity',
-        kind: 'string',
-        value: 'LEVEL',
-        summary: 'Send all problems (warn, the default) or only failures (bad)',
-        choices: ['warn', 'bad'],
-      },
+      }),
+      stringsFlag('to', 'ADDRESS', 'Recipient of mail (repeatable)', { countMax: 20, max: 254 }),
+      stringFlag('from', 'ADDRESS', 'Sender of mail (default: the first recipient)', { max: 254 }),
+      stringFlag(
+        'severity',
+        'LEVEL',
+        'Send all problems (warn, the default) or only failures (bad)',
+        { choices: ['warn', 'bad'] },
+      ),
       {
         name: 'after',
         param: 'afterMs',
@@ -76,15 +61,11 @@ export default section('desired state', {
         min: 600_000,
         summary: 'Send unacknowledged problems again at this interval, at least 10m',
       },
-      {
-        name: 'role',
-        kind: 'string',
-        value: 'ROLE',
-        summary: 'Send only from hosts of this role',
+      stringFlag('role', 'ROLE', 'Send only from hosts of this role', {
         complete: 'role',
         isName: true,
-      },
-      { name: 'no-test', kind: 'boolean', summary: 'Do not send a test message' },
+      }),
+      booleanFlag('no-test', 'Do not send a test message'),
       // The audit log redacts parameters that have `secret` in their name.
       { name: 'secret-url', kind: 'string', summary: 'The URL', only: 'api' },
       dryRunFlag,

@@ -2,7 +2,7 @@
 import { pointerOf } from '../../crdt/document/pointer.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, invalid, reasonOf } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { removalPuts } from '../../daemon/sdk/apply.ts';
 import { assertRole, editAndPlan, objectIds, tryDocument } from '../../daemon/sdk/edits.ts';
@@ -52,7 +52,7 @@ export function channelOperations(tools: HostTools): readonly Operation[] {
 }
 
 function refuse(reason: string | null): void {
-  if (reason !== null) throw new ClusterError('INVALID', { reason });
+  if (reason !== null) throw invalid(reason);
 }
 
 function specOf(node: NodeApi, given: AddParams): ChannelSpec {

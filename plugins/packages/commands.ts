@@ -1,5 +1,5 @@
 import { applyReport, command, fileFlags, section, typed } from '../../daemon/sdk/commands.ts';
-import { changes, expectedPlanParam, waitFlags } from '../../daemon/cli/flags.ts';
+import { booleanFlag, changes, expectedPlanParam, waitFlags } from '../../daemon/cli/flags.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 
@@ -16,7 +16,7 @@ export default section('desired state', {
     flags: [
       { ...named, name: 'role', complete: 'role', summary: 'Override the preferred role' },
       { ...named, name: 'project', summary: 'Name of the project to create or update' },
-      { name: 'unsigned', kind: 'boolean', summary: 'Do not require an approved signer (admins)' },
+      booleanFlag('unsigned', 'Do not require an approved signer (admins)'),
       { ...file, name: 'hints', summary: 'Hints to merge over a Compose package' },
       { ...file, name: 'env-file', summary: 'Variables for a Compose package' },
       ...fileFlags,

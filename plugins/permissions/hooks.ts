@@ -4,7 +4,7 @@ import {
   isAllowedPath,
   normalizePath,
 } from '../../crdt/privileges/host-paths.ts';
-import { ClusterError, refuse, invalid } from '../../daemon/errors.ts';
+import { refuse, invalid } from '../../daemon/errors.ts';
 import { editSettings, viewAfter } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
@@ -25,7 +25,7 @@ function directoryOf(text: string): string {
       : null;
   if (problem === null) return path;
   const reason = `${JSON.stringify(text)} ${problem}; paths.allow takes directories such as /srv/apps or /mnt/photos, or \`default\``;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(reason);
 }
 
 function refuseNewOverlap(node: NodeApi, puts: readonly LeafPut[]): void {

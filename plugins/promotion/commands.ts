@@ -1,6 +1,7 @@
 /** Defines `promote`, `change …` and `env diff`. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
   changeNamePattern,
   changes,
   localFileFlag,
@@ -8,6 +9,7 @@ import {
   mutation,
   reads,
   serviceTimeoutFlag,
+  stringFlag,
   waitFlag,
   watchFlag,
 } from '../../daemon/cli/flags.ts';
@@ -37,11 +39,7 @@ const whatArg = {
   ...list,
 } as const;
 const nameArg = { name: 'NAME', param: 'name', pattern: changeNamePattern } as const;
-const dryRunFlag = {
-  name: 'dry-run',
-  kind: 'boolean',
-  summary: 'Show what would happen without changing anything',
-} as const;
+const dryRunFlag = booleanFlag('dry-run', 'Show what would happen without changing anything');
 const choice = { kind: 'strings', value: 'FIELD', ...list } as const;
 
 const mergeFlags = [
@@ -91,14 +89,10 @@ export default section('desired state', {
     access: 'viewer',
     positionals: [whatArg],
     flags: [
-      {
-        name: 'from',
-        kind: 'string',
-        value: 'ENV',
-        summary: 'Environment or link to promote from (default: the previous one)',
+      stringFlag('from', 'ENV', 'Environment or link to promote from (default: the previous one)', {
         complete: 'env',
         isName: true,
-      },
+      }),
       {
         ...localFileFlag('file', 'FILE', 'Promote a change from a file, or - for standard input'),
         short: 'f',
@@ -144,13 +138,9 @@ export default section('desired state', {
     ...reads,
     positionals: [{ ...nameArg, isOptional: true }],
     flags: [
-      {
-        name: 'format',
-        kind: 'string',
-        value: 'FORMAT',
-        summary: 'Print a file for `trellis promote -f`: yaml or json',
+      stringFlag('format', 'FORMAT', 'Print a file for `trellis promote -f`: yaml or json', {
         choices: ['yaml', 'json'],
-      },
+      }),
     ],
     examples: ['trellis change show', 'trellis change show 1.3 --format yaml'],
     answer: typed<ChangeDetails>(),
@@ -164,11 +154,7 @@ export default section('desired state', {
     positionals: [nameArg, whatArg],
     flags: [
       dryRunFlag,
-      {
-        name: 'if-changed',
-        kind: 'boolean',
-        summary: 'Succeed without publishing if nothing has changed',
-      },
+      booleanFlag('if-changed', 'Succeed without publishing if nothing has changed'),
     ],
     examples: ['trellis change publish v14', 'trellis change publish 1.3 login search'],
     audited: ['name'],

@@ -1,5 +1,5 @@
 /** Reports reboots, and adds `env set release` and `env set reboots`. */
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/errors.ts';
 import { editAndPlan, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
@@ -23,8 +23,7 @@ function setter(
 function parseRelease(text: string): string | null {
   if (text === 'once' || text === 'ask') return text;
   if (text === 'auto') return null;
-  const reason = `release must be auto, once or ask, not ${JSON.stringify(text)}`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(`release must be auto, once or ask, not ${JSON.stringify(text)}`);
 }
 
 export default defineHooks({

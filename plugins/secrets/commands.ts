@@ -1,13 +1,15 @@
 /** Commands for managing secrets. None of them shows a value. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
-  editFlags,
-  reads,
-  rolloutFlags,
+  booleanFlag,
   changes,
   confirmDryRun,
-  mutation,
+  editFlags,
   hostFlag,
+  mutation,
+  reads,
+  rolloutFlags,
+  stringFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, removalText, secretList, vaultText } from './cli/views.ts';
@@ -17,17 +19,12 @@ const secretName = { name: 'NAME', param: 'name', complete: 'secret', min: 1, ma
 
 const secretNames = { ...secretName, param: 'names', isMany: true, countMax: 1_000 } as const;
 
-const volatileFlag = {
-  name: 'volatile',
-  kind: 'boolean',
-  summary: 'Create a secret that hosts keep only in memory',
-} as const;
+const volatileFlag = booleanFlag('volatile', 'Create a secret that hosts keep only in memory');
 
-const forcePasswordFlag = {
-  name: 'force',
-  kind: 'boolean',
-  summary: "Change a backup repository's password without testing that it opens the repository",
-} as const;
+const forcePasswordFlag = booleanFlag(
+  'force',
+  "Change a backup repository's password without testing that it opens the repository",
+);
 
 export default section('desired state', {
   'secret ls': command({
@@ -49,17 +46,13 @@ export default section('desired state', {
     ],
     flags: [
       volatileFlag,
-      {
-        name: 'exact',
-        kind: 'boolean',
-        summary: 'Store the input unchanged, including a final line feed',
+      booleanFlag('exact', 'Store the input unchanged, including a final line feed', {
         only: 'cli',
-      },
-      {
-        name: 'add-key',
-        kind: 'boolean',
-        summary: 'Add the value as a password to the backup repositories that use the secret',
-      },
+      }),
+      booleanFlag(
+        'add-key',
+        'Add the value as a password to the backup repositories that use the secret',
+      ),
       forcePasswordFlag,
       // The audit log redacts parameters that have `secret` in their name.
       { name: 'secret-value', kind: 'string', summary: 'The value', isRequired: true, only: 'api' },
@@ -88,13 +81,7 @@ export default section('desired state', {
     ...changes,
     positionals: [{ name: 'FILE', param: 'file', complete: 'file', only: 'cli' }],
     flags: [
-      {
-        name: 'prefix',
-        kind: 'string',
-        value: 'TEXT',
-        summary: 'Text to put before each name',
-        only: 'cli',
-      },
+      stringFlag('prefix', 'TEXT', 'Text to put before each name', { only: 'cli' }),
       volatileFlag,
       ...rolloutFlags,
     ],
@@ -133,12 +120,10 @@ export default section('desired state', {
     ...changes,
     positionals: [secretNames],
     flags: [
-      {
-        name: 'force',
-        kind: 'boolean',
-        summary:
-          "Remove a registry's credentials that are in use, or a removed repository's password",
-      },
+      booleanFlag(
+        'force',
+        "Remove a registry's credentials that are in use, or a removed repository's password",
+      ),
       ...editFlags,
     ],
     examples: ['trellis secret rm old-token'],

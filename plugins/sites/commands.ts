@@ -1,16 +1,22 @@
 /** Commands for managing sites, load balancers and certificates. */
-import { command, edited, section, typed, type Command } from '../../daemon/sdk/commands.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
+  confirmDryRun,
   dryRunFlag,
+  durationFlag,
   editFlags,
   expectedPlanFlag,
   expectedPlanParam,
   hostFlag,
+  integerFlag,
+  labelFlags,
+  mutation,
   reads,
+  stringFlag,
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
-  labelFlags,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import * as views from './cli/views.ts';
@@ -33,14 +39,9 @@ const certificate = { name: 'NAME', param: 'name', complete: 'cert', min: 1, max
 const onHost = { ...hostFlag('Host to use (default: this host)'), value: 'HOST', min: 1 } as const;
 
 const changes = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
+  ...mutation('operator'),
   timeLimitMs: waitTimeLimitMs,
 } as const;
-
-const confirm: NonNullable<Command['confirm']> = async (run) =>
-  (await import('../../daemon/cli/confirm.ts')).previewDryRun(run);
 
 const addFlags = [
   {
@@ -50,44 +51,25 @@ const addFlags = [
     summary: "Address of the site: DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP",
     ...word,
   },
-  {
-    name: 'image',
-    kind: 'string',
-    value: 'IMAGE',
-    summary: 'Create a new service from this image',
+  stringFlag('image', 'IMAGE', 'Create a new service from this image', {
     complete: 'image',
     ...word,
-  },
-  {
-    name: 'service',
-    kind: 'string',
-    value: 'NAME',
-    summary: "Service that handles the site's requests, or the name for the new service",
-    complete: 'service',
-    isName: true,
-  },
-  {
-    name: 'port',
-    kind: 'string',
-    value: 'PORT',
-    summary: 'Port that the service listens on (optional if it has only one)',
-  },
-  {
-    name: 'role',
-    kind: 'string',
-    value: 'ROLE',
-    summary: 'Run the new service on hosts with this role',
+  }),
+  stringFlag(
+    'service',
+    'NAME',
+    "Service that handles the site's requests, or the name for the new service",
+    { complete: 'service', isName: true },
+  ),
+  stringFlag('port', 'PORT', 'Port that the service listens on (optional if it has only one)'),
+  stringFlag('role', 'ROLE', 'Run the new service on hosts with this role', {
     complete: 'role',
     isName: true,
-  },
-  {
-    name: 'count',
-    kind: 'integer',
-    value: 'N',
-    summary: 'Number of instances of the new service (default: one per host)',
+  }),
+  integerFlag('count', 'N', 'Number of instances of the new service (default: one per host)', {
     min: 1,
     max: 1_000,
-  },
+  }),
   {
     name: 'health',
     kind: 'string',
@@ -104,15 +86,12 @@ const addFlags = [
     pairsOf: 'env',
     summary: 'Set an environment variable for the new service (repeatable)',
   },
-  {
-    name: 'lb',
-    kind: 'string',
-    value: 'ROLE',
-    summary:
-      "Role of the hosts that load balance the site (default: lb, or else the service's role)",
-    complete: 'role',
-    isName: true,
-  },
+  stringFlag(
+    'lb',
+    'ROLE',
+    "Role of the hosts that load balance the site (default: lb, or else the service's role)",
+    { complete: 'role', isName: true },
+  ),
   {
     name: 'tls',
     kind: 'string',
@@ -138,20 +117,15 @@ const addFlags = [
     ...word,
     countMax: 1_000,
   },
-  {
-    name: 'sticky',
-    kind: 'boolean',
-    summary: 'Enable sticky sessions, which keep each client on the same host',
+  booleanFlag('sticky', 'Enable sticky sessions, which keep each client on the same host', {
     isOptional: true,
-  },
-  {
-    name: 'request-timeout',
-    kind: 'duration',
-    value: 'TIME',
-    param: 'requestTimeoutMs',
-    summary: 'Maximum time to wait for the service to respond (default: 60s)',
-    min: 1_000,
-  },
+  }),
+  durationFlag(
+    'request-timeout',
+    'TIME',
+    'Maximum time to wait for the service to respond (default: 60s)',
+    { param: 'requestTimeoutMs', min: 1_000 },
+  ),
   {
     name: 'protocol',
     kind: 'string',
@@ -169,15 +143,10 @@ const addFlags = [
     ...word,
     countMax: 100,
   },
-  {
-    name: 'strip-prefix',
-    kind: 'boolean',
-    summary: "Remove the site's path prefix from requests",
-    isOptional: true,
-  },
+  booleanFlag('strip-prefix', "Remove the site's path prefix from requests", { isOptional: true }),
   { ...dryRunFlag, view: views.sitePlan },
   expectedPlanFlag,
-  { name: 'no-wait', kind: 'boolean', summary: 'Do not wait for the site to respond' },
+  booleanFlag('no-wait', 'Do not wait for the site to respond'),
   timeoutFlag,
 ] as const;
 
@@ -240,7 +209,7 @@ export default section('sites', {
     examples: ['trellis site rm shop.example.com'],
     answer: typed<EditAnswer>(),
     view: edited,
-    confirm,
+    confirm: confirmDryRun,
   }),
   'lb show': command({
     summary: 'Show load balancers with their sites and any problems',
@@ -297,7 +266,7 @@ export default section('sites', {
     positionals: [{ name: 'FILE', param: 'file', isOptional: true, complete: 'file' }],
     flags: [
       onHost,
-      { name: 'off', kind: 'boolean', summary: 'Stop using the adopted configuration' },
+      booleanFlag('off', 'Stop using the adopted configuration'),
       dryRunFlag,
       timeoutFlag,
       { ...waitFlag, only: 'api' },
@@ -307,7 +276,7 @@ export default section('sites', {
     audited: ['file'],
     answer: typed<EditAnswer>(),
     view: edited,
-    confirm,
+    confirm: confirmDryRun,
   }),
   'cert ls': command({
     summary: 'List certificates with their expiry dates, hosts and problems',
@@ -350,6 +319,6 @@ export default section('sites', {
     examples: ['trellis cert rm office'],
     answer: typed<EditAnswer>(),
     view: edited,
-    confirm,
+    confirm: confirmDryRun,
   }),
 });

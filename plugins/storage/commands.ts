@@ -1,6 +1,15 @@
 /** Commands for managing storage. */
-import { command, edited, section, typed, type Run } from '../../daemon/sdk/commands.ts';
-import { dryRunFlag, editFlags, reads, verboseFlag, mutation } from '../../daemon/cli/flags.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import {
+  booleanFlag,
+  confirmDryRun,
+  dryRunFlag,
+  editFlags,
+  mutation,
+  reads,
+  stringFlag,
+  verboseFlag,
+} from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { PathContents } from '../storage-api.ts';
 import {
@@ -36,9 +45,6 @@ const changesData = { ...mutation('operator'), timeLimitMs: 3_600_000 } as const
 
 const quarantineFlags = [quarantineHostFlag, dryRunFlag, hereParam] as const;
 
-const confirmDryRun = async (run: Run) =>
-  (await import('../../daemon/cli/confirm.ts')).previewDryRun(run);
-
 const storageCommands = section('leases', {
   'storage ls': command({
     summary: 'List storage with its primary, replicas, lag and quarantined data',
@@ -52,14 +58,7 @@ const storageCommands = section('leases', {
     summary: 'List the snapshots of a storage',
     ...reads,
     positionals: [storageArg],
-    flags: [
-      {
-        name: 'all',
-        kind: 'boolean',
-        summary: 'Include snapshots that are kept only for replication',
-      },
-      hereParam,
-    ],
+    flags: [booleanFlag('all', 'Include snapshots that are kept only for replication'), hereParam],
     examples: ['trellis storage snapshots shop'],
     answer: typed<SnapshotsAnswer>(),
     view: snapshotTable,
@@ -83,14 +82,10 @@ const storageCommands = section('leases', {
       },
     ],
     flags: [
-      {
-        name: 'rm',
-        kind: 'string',
-        value: 'SNAPSHOT',
-        summary: 'Delete the snapshot with this ID or label',
+      stringFlag('rm', 'SNAPSHOT', 'Delete the snapshot with this ID or label', {
         min: 1,
         max: 64,
-      },
+      }),
       dryRunFlag,
       hereParam,
     ],
@@ -113,15 +108,11 @@ const storageCommands = section('leases', {
     ...changesData,
     positionals: [storageArg],
     flags: [
-      {
-        name: 'to',
-        kind: 'string',
-        value: 'SNAPSHOT|TIME',
-        summary: 'Snapshot to restore, given as an ID, a label or a time',
+      stringFlag('to', 'SNAPSHOT|TIME', 'Snapshot to restore, given as an ID, a label or a time', {
         isRequired: true,
         min: 1,
         max: 64,
-      },
+      }),
       dryRunFlag,
       hereParam,
     ],
@@ -159,14 +150,10 @@ const storageCommands = section('leases', {
     timeLimitMs: 24 * 3_600_000,
     positionals: [storageArg],
     flags: [
-      {
-        name: 'to',
-        kind: 'string',
-        value: 'METHOD',
-        summary: 'Replication method: snapshots (default) or rsync',
+      stringFlag('to', 'METHOD', 'Replication method: snapshots (default) or rsync', {
         choices: ['snapshots', 'rsync'],
         default: 'snapshots',
-      },
+      }),
       { ...dryRunFlag, view: convertSummary },
       hereParam,
     ],
@@ -184,15 +171,11 @@ const storageCommands = section('leases', {
     timeLimitMs: 24 * 3_600_000,
     positionals: [storageArg],
     flags: [
-      {
-        name: 'to',
-        kind: 'string',
-        value: 'DIRECTORY',
-        summary: 'New directory, whose parent must exist',
+      stringFlag('to', 'DIRECTORY', 'New directory, whose parent must exist', {
         isRequired: true,
         min: 1,
         max: 512,
-      },
+      }),
       storageHostFlag('Host whose files to move; defaults to the host that uses them'),
       { ...dryRunFlag, view: moveSummary },
       hereParam,

@@ -1,11 +1,15 @@
 /** Commands for running tasks on hosts. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import {
+  booleanFlag,
+  durationFlag,
   expectedPlanParam,
   followFlag,
   localFileFlag,
   maxFlag,
   reads,
+  stringFlag,
+  stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type {
   HostTask,
@@ -39,32 +43,24 @@ const textParam = {
   max: 65_536,
   pattern: withoutNul,
 } as const;
-const timeoutFlag = {
-  name: 'timeout',
-  kind: 'duration',
-  value: 'TIME',
-  param: 'timeoutMs',
-  summary: 'Stop the task after this long (default: 10m)',
-  min: 1_000,
-  max: 86_400_000,
-} as const;
-const hostsFlag = {
-  name: 'host',
+const timeoutFlag = durationFlag(
+  'timeout',
+  'TIME',
+  'Stop the task after this long (default: 10m)',
+  { param: 'timeoutMs', min: 1_000, max: 86_400_000 },
+);
+const hostsFlag = stringsFlag('host', 'HOST', "Select a host by name, or all hosts with '*'", {
   alias: 'node',
-  kind: 'strings',
-  value: 'HOST',
   param: 'hosts',
-  summary: "Select a host by name, or all hosts with '*'",
   complete: 'host',
   max: 64,
   countMax: 1_000,
   default: [],
-} as const;
-const overrideFlag = {
-  name: 'override',
-  kind: 'boolean',
-  summary: 'Run although the environment requires approval; this raises an alarm',
-} as const;
+});
+const overrideFlag = booleanFlag(
+  'override',
+  'Run although the environment requires approval; this raises an alarm',
+);
 
 const inspects = { ...reads, access: 'admin' } as const;
 const stops = { ...inspects, isMutation: true } as const;
@@ -80,14 +76,10 @@ export default section('hosts', {
     positionals: [cmdArg],
     flags: [
       hostsFlag,
-      {
-        name: 'role',
-        kind: 'string',
-        value: 'ROLE',
-        summary: 'Select the hosts with this role',
+      stringFlag('role', 'ROLE', 'Select the hosts with this role', {
         complete: 'role',
         isName: true,
-      },
+      }),
       {
         name: 'where',
         kind: 'pairs',
@@ -98,40 +90,23 @@ export default section('hosts', {
         ...localFileFlag('file', 'FILE', "Run a local script, or '-' for standard input"),
         short: 'f',
       },
-      {
-        name: 'script',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Run a script that was stored with `trellis file put`',
+      stringFlag('script', 'NAME', 'Run a script that was stored with `trellis file put`', {
         complete: 'config-file',
         max: 255,
-      },
-      {
-        name: 'again',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Repeat an earlier task on all or some of the hosts that ran it',
+      }),
+      stringFlag('again', 'ID', 'Repeat an earlier task on all or some of the hosts that ran it', {
         pattern,
-      },
-      {
-        name: 'wait',
-        kind: 'boolean',
-        summary: 'Show the output, and fail unless all hosts succeed',
-      },
-      {
-        name: 'serial',
-        kind: 'boolean',
-        summary: 'Run on one host at a time until one fails; implies --wait',
-      },
+      }),
+      booleanFlag('wait', 'Show the output, and fail unless all hosts succeed'),
+      booleanFlag('serial', 'Run on one host at a time until one fails; implies --wait'),
       timeoutFlag,
-      {
-        name: 'id',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Use this ID, so that hosts that have run the task do not run it again',
-        pattern,
-      },
-      { name: 'dry-run', kind: 'boolean', summary: 'Show what would run on which hosts' },
+      stringFlag(
+        'id',
+        'ID',
+        'Use this ID, so that hosts that have run the task do not run it again',
+        { pattern },
+      ),
+      booleanFlag('dry-run', 'Show what would run on which hosts'),
       overrideFlag,
       textParam,
       expectedPlanParam,

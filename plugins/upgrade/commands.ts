@@ -1,6 +1,14 @@
 /** Commands for upgrading Trellis itself. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import { confirmDryRun, mutation, reads } from '../../daemon/cli/flags.ts';
+import {
+  booleanFlag,
+  confirmDryRun,
+  durationFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
+} from '../../daemon/cli/flags.ts';
 import type { UpgradeAnswer, UpgradeStatus } from './answers.ts';
 import { answerView, statusView } from './cli/views.ts';
 import { observeMsDefault } from './limits.ts';
@@ -16,23 +24,15 @@ const hostsArg = {
   countMax: 1_000,
 } as const;
 
-const dryRunFlag = {
-  name: 'dry-run',
-  kind: 'boolean',
-  summary: 'Show what would happen without changing anything',
-} as const;
+const dryRunFlag = booleanFlag('dry-run', 'Show what would happen without changing anything');
 
 const followFlags = [
   dryRunFlag,
-  { name: 'detach', kind: 'boolean', summary: 'Return without waiting for the hosts', only: 'cli' },
-  {
-    name: 'timeout',
-    kind: 'duration',
-    value: 'TIME',
+  booleanFlag('detach', 'Return without waiting for the hosts', { only: 'cli' }),
+  durationFlag('timeout', 'TIME', 'Stop waiting after this long without progress (default: 10m)', {
     param: 'timeoutMs',
-    summary: 'Stop waiting after this long without progress (default: 10m)',
     only: 'cli',
-  },
+  }),
 ] as const;
 
 const edits = { ...mutation('admin'), view: answerView } as const;
@@ -52,39 +52,30 @@ export default section('cluster', {
     timeLimitMs: 600_000,
     positionals: [hostsArg],
     flags: [
-      { name: 'all', kind: 'boolean', summary: 'Upgrade all hosts of the environment' },
-      {
-        name: 'release',
-        kind: 'string',
-        value: 'VERSION',
-        summary: 'Download this published release, or `latest`, and verify its signature',
-        pattern: [
-          /^(latest|v?\d+\.\d+\.\d+[\w.-]{0,32})$/,
-          'must be `latest` or a version such as 0.3.0',
-        ],
-      },
-      {
-        name: 'to',
-        kind: 'strings',
-        value: 'BUNDLE',
-        summary: 'The bundle to install, a file on this host. It serves both CPU architectures',
-        complete: 'file',
-        min: 1,
-        max: 4_096,
-        countMax: 4,
-        default: [],
-      },
-      {
-        name: 'observe',
-        kind: 'duration',
-        value: 'TIME',
-        param: 'observeMs',
-        summary:
-          'How long the first host must stay healthy before the next one starts (default: 5m)',
-        min: 0,
-        max: 86_400_000,
-        default: observeMsDefault,
-      },
+      booleanFlag('all', 'Upgrade all hosts of the environment'),
+      stringFlag(
+        'release',
+        'VERSION',
+        'Download this published release, or `latest`, and verify its signature',
+        {
+          pattern: [
+            /^(latest|v?\d+\.\d+\.\d+[\w.-]{0,32})$/,
+            'must be `latest` or a version such as 0.3.0',
+          ],
+        },
+      ),
+      stringsFlag(
+        'to',
+        'BUNDLE',
+        'The bundle to install, a file on this host. It serves both CPU architectures',
+        { complete: 'file', min: 1, max: 4_096, countMax: 4, default: [] },
+      ),
+      durationFlag(
+        'observe',
+        'TIME',
+        'How long the first host must stay healthy before the next one starts (default: 5m)',
+        { param: 'observeMs', min: 0, max: 86_400_000, default: observeMsDefault },
+      ),
       ...followFlags,
     ],
     examples: [

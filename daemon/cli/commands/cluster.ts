@@ -1,6 +1,17 @@
 /** Commands for creating, joining and leaving a cluster, and for logging in. */
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, reads, mutation, localFileFlag, timeoutFlag } from '../flags.ts';
+import {
+  booleanFlag,
+  dryRunFlag,
+  durationFlag,
+  integerFlag,
+  localFileFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
+  timeoutFlag,
+} from '../flags.ts';
 import {
   currentLogin,
   inviteTable,
@@ -38,17 +49,13 @@ export const passphraseFile = localFileFlag(
   'Read the passphrase from the first line of FILE (mode 0600)',
 );
 
-const roleFlag = {
-  name: 'role',
-  kind: 'strings',
-  value: 'R',
+const roleFlag = stringsFlag('role', 'R', 'Role to assign to the host (repeatable)', {
   param: 'roles',
-  summary: 'Role to assign to the host (repeatable)',
   complete: 'role',
   isName: true,
   countMax: 64,
   default: [],
-} as const;
+});
 
 const metaFlag = {
   name: 'meta',
@@ -57,74 +64,43 @@ const metaFlag = {
   summary: 'Host metadata that `placement.where` can match (repeatable)',
 } as const;
 
-export const codeFlag = {
-  name: 'code',
-  kind: 'string',
-  value: 'CODE',
-  summary: 'Code from your authenticator app, or a recovery code (prompted for if needed)',
-  max: 100,
-} as const;
+export const codeFlag = stringFlag(
+  'code',
+  'CODE',
+  'Code from your authenticator app, or a recovery code (prompted for if needed)',
+  { max: 100 },
+);
 
 export const clusterCommands = section('cluster', {
   daemon: {
     summary: 'Run the daemon in the foreground',
     about: 'The daemon exits on SIGTERM. Containers keep running while it is stopped.',
     flags: [
-      {
-        name: 'state',
-        kind: 'string',
-        value: 'DIR',
-        summary: 'Directory in which the daemon stores its state',
+      stringFlag('state', 'DIR', 'Directory in which the daemon stores its state', {
         complete: 'file',
-      },
-      {
-        name: 'listen',
-        kind: 'strings',
-        value: '/ip4/…/tcp/P',
-        summary: 'Address to listen on for connections from other hosts',
-      },
-      {
-        name: 'advertise',
-        kind: 'string',
-        value: 'IP',
-        summary: 'IP address that other hosts use to reach this host',
-      },
-      {
-        name: 'api',
-        kind: 'string',
-        value: 'ADDR:PORT',
-        summary: 'Address to listen on for the HTTPS API',
-      },
-      {
-        name: 'lease-listen',
-        kind: 'string',
-        value: 'ADDR:PORT',
-        summary: 'Address to listen on for lease traffic between guard processes',
-      },
-      {
-        name: 'no-guard',
-        kind: 'boolean',
-        summary: 'Do not start the guard process, which manages leases',
-      },
-      { name: 'no-hosts-file', kind: 'boolean', summary: 'Do not modify /etc/hosts' },
-      { name: 'no-ui', kind: 'boolean', summary: 'Do not serve the web UI' },
-      {
-        name: 'no-api',
-        kind: 'boolean',
-        summary: 'Serve only other hosts over HTTPS: no API, web UI, metrics or image registry',
-      },
-      { name: 'no-tasks', kind: 'boolean', summary: 'Refuse tasks and the commands of checks' },
-      {
-        name: 'auto-init',
-        kind: 'boolean',
-        summary: 'Create a single-host cluster if this host is not in a cluster yet',
-      },
-      {
-        name: 'log-level',
-        kind: 'string',
-        value: 'LEVEL',
-        summary: 'Log level: debug, info, warn or error',
-      },
+      }),
+      stringsFlag(
+        'listen',
+        '/ip4/…/tcp/P',
+        'Address to listen on for connections from other hosts',
+      ),
+      stringFlag('advertise', 'IP', 'IP address that other hosts use to reach this host'),
+      stringFlag('api', 'ADDR:PORT', 'Address to listen on for the HTTPS API'),
+      stringFlag(
+        'lease-listen',
+        'ADDR:PORT',
+        'Address to listen on for lease traffic between guard processes',
+      ),
+      booleanFlag('no-guard', 'Do not start the guard process, which manages leases'),
+      booleanFlag('no-hosts-file', 'Do not modify /etc/hosts'),
+      booleanFlag('no-ui', 'Do not serve the web UI'),
+      booleanFlag(
+        'no-api',
+        'Serve only other hosts over HTTPS: no API, web UI, metrics or image registry',
+      ),
+      booleanFlag('no-tasks', 'Refuse tasks and the commands of checks'),
+      booleanFlag('auto-init', 'Create a single-host cluster if this host is not in a cluster yet'),
+      stringFlag('log-level', 'LEVEL', 'Log level: debug, info, warn or error'),
     ],
     examples: ['trellis daemon', 'trellis daemon --state /srv/t2 --listen /ip4/0.0.0.0/tcp/7450'],
     handler: () => import('../handlers/daemon.ts'),
@@ -139,45 +115,23 @@ export const clusterCommands = section('cluster', {
     isSocketOnly: true,
     timeLimitMs: restoreTimeLimitMs,
     flags: [
-      {
-        name: 'name',
-        kind: 'string',
-        value: 'N',
-        summary: 'Name of the cluster (required without --restore)',
-        isName: true,
-      },
-      {
-        name: 'operator',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Name of the first operator (default: admin)',
+      stringFlag('name', 'N', 'Name of the cluster (required without --restore)', { isName: true }),
+      stringFlag('operator', 'NAME', 'Name of the first operator (default: admin)', {
         isName: true,
         default: 'admin',
-      },
-      {
-        name: 'host-name',
-        kind: 'string',
-        value: 'H',
-        summary: 'Name of this host in the cluster (default: its hostname)',
+      }),
+      stringFlag('host-name', 'H', 'Name of this host in the cluster (default: its hostname)', {
         isName: true,
-      },
+      }),
       roleFlag,
       metaFlag,
       passphraseFile,
-      {
-        name: 'recovery-file',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'Write the recovery key to FILE instead of printing it',
+      stringFlag('recovery-file', 'FILE', 'Write the recovery key to FILE instead of printing it', {
         complete: 'file',
-      },
-      {
-        name: 'restore',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'Create the cluster from a file that `trellis backup` wrote',
+      }),
+      stringFlag('restore', 'FILE', 'Create the cluster from a file that `trellis backup` wrote', {
         complete: 'file',
-      },
+      }),
       localFileFlag(
         'key-file',
         'FILE',
@@ -200,67 +154,38 @@ export const clusterCommands = section('cluster', {
     ...mutation('operator'),
     flags: [
       roleFlag,
-      {
-        name: 'uses',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Number of hosts that can join with this invitation (default: 1)',
+      integerFlag('uses', 'N', 'Number of hosts that can join with this invitation (default: 1)', {
         min: 1,
         max: 10_000,
         default: 1,
-      },
-      {
-        name: 'ttl',
-        kind: 'duration',
-        value: 'TIME',
+      }),
+      durationFlag('ttl', 'TIME', 'Time until the invitation expires (default: 1h)', {
         param: 'ttlMs',
-        summary: 'Time until the invitation expires (default: 1h)',
-      },
-      {
-        name: 'host-name',
-        kind: 'string',
-        value: 'H',
-        summary: 'Name of the new host',
-        isName: true,
-      },
-      {
-        name: 'addr',
-        kind: 'strings',
-        value: 'IP',
+      }),
+      stringFlag('host-name', 'H', 'Name of the new host', { isName: true }),
+      stringsFlag('addr', 'IP', 'Address of an existing host for the new host to connect to', {
         param: 'addrs',
-        summary: 'Address of an existing host for the new host to connect to',
         pattern: [
           /^(\[[\da-f:]+\](:\d+)?|[\da-f:]+|[\w.-]+(:\d+)?)$/i,
           'must be ADDRESS or ADDRESS:PORT',
         ],
         countMax: 32,
         default: [],
-      },
-      {
-        name: 'form',
-        kind: 'string',
-        value: 'FORM',
-        summary:
-          'Output format: curl (default), openssl (for hosts without curl) or cloud-init (user data)',
-      },
+      }),
+      stringFlag(
+        'form',
+        'FORM',
+        'Output format: curl (default), openssl (for hosts without curl) or cloud-init (user data)',
+      ),
       metaFlag,
-      {
-        name: 'witness',
-        kind: 'boolean',
-        summary:
-          'Add a host that only votes: it gets no roles, data or secrets, and needs no Docker',
-      },
-      {
-        name: 'hold',
-        kind: 'boolean',
-        summary: 'Give the new host no roles, secrets or vote until `trellis host ack`',
-      },
-      {
-        name: 'wait',
-        kind: 'boolean',
-        summary: 'Wait until the new host is ready, and report any problems',
+      booleanFlag(
+        'witness',
+        'Add a host that only votes: it gets no roles, data or secrets, and needs no Docker',
+      ),
+      booleanFlag('hold', 'Give the new host no roles, secrets or vote until `trellis host ack`'),
+      booleanFlag('wait', 'Wait until the new host is ready, and report any problems', {
         only: 'cli',
-      },
+      }),
     ],
     examples: [
       'trellis invite --role web',
@@ -325,26 +250,18 @@ export const clusterCommands = section('cluster', {
         'F',
         'File that contains the invitation code or the output of `trellis invite`',
       ),
-      {
-        name: 'peer',
-        kind: 'strings',
-        value: 'ADDR:PORT',
+      stringsFlag('peer', 'ADDR:PORT', 'HTTPS API address of a host in the cluster (repeatable)', {
         param: 'peers',
-        summary: 'HTTPS API address of a host in the cluster (repeatable)',
-      },
+      }),
       localFileFlag(
         'ca-file',
         'F',
         "File that contains the cluster's CA certificate in PEM format",
       ),
-      {
-        name: 'name',
-        kind: 'string',
-        value: 'H',
+      stringFlag('name', 'H', 'Name of this host in the cluster', {
         param: 'hostName',
-        summary: 'Name of this host in the cluster',
         isName: true,
-      },
+      }),
       roleFlag,
       metaFlag,
     ],
@@ -364,12 +281,10 @@ export const clusterCommands = section('cluster', {
     ...mutation('local'),
     timeLimitMs: joinTimeLimitMs,
     flags: [
-      {
-        name: 'force',
-        kind: 'boolean',
-        summary:
-          'Leave even if no other host can be notified, or this host has the only copy of some data',
-      },
+      booleanFlag(
+        'force',
+        'Leave even if no other host can be notified, or this host has the only copy of some data',
+      ),
       dryRunFlag,
     ],
     examples: ['trellis leave', 'trellis leave --dry-run', 'trellis leave --yes'],
@@ -383,14 +298,10 @@ export const clusterCommands = section('cluster', {
     about: 'After logging in, run `trellis ui` to get a login link for the web UI.',
     ...mutation('public'),
     flags: [
-      {
-        name: 'operator',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Operator to log in as (optional if there is only one)',
+      stringFlag('operator', 'NAME', 'Operator to log in as (optional if there is only one)', {
         complete: 'operator',
         isName: true,
-      },
+      }),
       passphraseFile,
       codeFlag,
     ],
@@ -419,23 +330,17 @@ export const clusterCommands = section('cluster', {
     ...mutation('viewer'),
     endsLogin: true,
     flags: [
-      {
-        name: 'operator',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Operator to log out (default: all operators on this host)',
+      stringFlag('operator', 'NAME', 'Operator to log out (default: all operators on this host)', {
         complete: 'operator',
         isName: true,
-      },
-      { name: 'all', kind: 'boolean', summary: 'Revoke all of your logins on all hosts' },
-      {
-        name: 'login',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Revoke the login with this ID, as listed by `trellis operator logins`',
-        min: 4,
-        max: 32,
-      },
+      }),
+      booleanFlag('all', 'Revoke all of your logins on all hosts'),
+      stringFlag(
+        'login',
+        'ID',
+        'Revoke the login with this ID, as listed by `trellis operator logins`',
+        { min: 4, max: 32 },
+      ),
     ],
     examples: ['trellis logout', 'trellis logout --all'],
     call: 'operator/logout',

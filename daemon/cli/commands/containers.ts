@@ -20,13 +20,17 @@ import type {
 } from '../../operations/wire.ts';
 import { command, section, typed } from '../command.ts';
 import {
-  dryRunFlag,
-  editFlags,
-  reads,
-  mutation,
+  booleanFlag,
   confirmDryRun,
+  dryRunFlag,
+  durationFlag,
+  editFlags,
   followFlag,
+  integerFlag,
   labelFlags,
+  mutation,
+  reads,
+  stringFlag,
 } from '../flags.ts';
 import { imageLs, imagePush, volumeLs } from '../views/services.ts';
 import { anyServiceArg, onlyHostFlag, projectFlag } from './services.ts';
@@ -38,69 +42,39 @@ const transferTimeLimitMs = 3_600_000;
 const volumeHostFlag = { ...onlyHostFlag, max: 200 } as const;
 
 const instanceArg = { name: 'INSTANCE', param: 'instance', max: 200 } as const;
-const instanceFlag = {
-  name: 'instance',
-  kind: 'string',
-  value: 'I',
-  summary: 'Limit to this instance, such as site-0',
+const instanceFlag = stringFlag('instance', 'I', 'Limit to this instance, such as site-0', {
   complete: 'instance',
   max: 200,
-} as const;
+});
 
 const logFlags = [
   followFlag('Stream new output until interrupted'),
-  {
-    name: 'tail',
+  integerFlag('tail', 'N', 'Show only the last N lines of each instance', {
     short: 'n',
-    kind: 'integer',
-    value: 'N',
-    summary: 'Show only the last N lines of each instance',
     min: 0,
     max: 100_000,
-  },
-  {
-    name: 'since',
-    kind: 'duration',
-    value: 'TIME',
+  }),
+  durationFlag('since', 'TIME', 'Show only output newer than this duration', {
     param: 'sinceMs',
-    summary: 'Show only output newer than this duration',
     min: 0,
-  },
-  {
-    name: 'before',
-    kind: 'string',
-    value: 'TIME',
-    summary: 'Show only output before this time, such as 14:02:11 or 5m',
-  },
-  {
-    name: 'attempt',
-    kind: 'integer',
-    value: 'N',
-    summary: 'Show only one run of the container: 0 is the latest, 1 the one before it',
-    min: 0,
-    max: 1_000,
-  },
-  {
-    name: 'exits',
+  }),
+  stringFlag('before', 'TIME', 'Show only output before this time, such as 14:02:11 or 5m'),
+  integerFlag(
+    'attempt',
+    'N',
+    'Show only one run of the container: 0 is the latest, 1 the one before it',
+    { min: 0, max: 1_000 },
+  ),
+  booleanFlag('exits', 'Also show when and how each process exited', {
     alias: 'ends',
     param: 'ends',
-    kind: 'boolean',
-    summary: 'Also show when and how each process exited',
     isOptional: true,
-  },
-  {
-    name: 'timestamps',
-    short: 't',
-    kind: 'boolean',
-    summary: 'Prefix each line with a timestamp',
-  },
-  {
-    name: 'text',
-    kind: 'boolean',
-    summary: 'Send timestamped lines instead of raw bytes',
+  }),
+  booleanFlag('timestamps', 'Prefix each line with a timestamp', { short: 't' }),
+  booleanFlag('text', 'Send timestamped lines instead of raw bytes', {
     isOptional: true,
     only: 'api',
-  },
+  }),
   {
     name: 'after',
     kind: 'string',
@@ -130,35 +104,25 @@ const execContextFlags = [
       'Set an environment variable (same as `--env K=V`); K without a value passes your local value',
     default: {},
   },
-  {
-    name: 'user',
-    short: 'u',
-    kind: 'string',
-    value: 'USER',
-    summary: 'Run as this user in the container (name or UID, optionally USER:GROUP)',
-    min: 1,
-    max: 200,
-  },
-  {
-    name: 'workdir',
+  stringFlag(
+    'user',
+    'USER',
+    'Run as this user in the container (name or UID, optionally USER:GROUP)',
+    { short: 'u', min: 1, max: 200 },
+  ),
+  stringFlag('workdir', 'DIR', 'Working directory inside the container', {
     short: 'w',
-    kind: 'string',
-    value: 'DIR',
-    summary: 'Working directory inside the container',
     min: 1,
     max: 4_096,
-  },
-  {
-    name: 'override',
-    kind: 'boolean',
-    summary: 'Run although the environment requires approval; this raises an alarm',
+  }),
+  booleanFlag('override', 'Run although the environment requires approval; this raises an alarm', {
     isOptional: true,
-  },
+  }),
 ] as const;
 const terminalSize = { kind: 'integer', min: 1, max: 10_000, only: 'api' } as const;
 const execFlags = [
   ...execContextFlags,
-  { name: 'is-tty', kind: 'boolean', summary: 'Allocate a TTY', only: 'api' },
+  booleanFlag('is-tty', 'Allocate a TTY', { only: 'api' }),
   { ...terminalSize, name: 'columns', summary: 'Width of the TTY' },
   { ...terminalSize, name: 'rows', summary: 'Height of the TTY' },
 ] as const;
@@ -190,22 +154,13 @@ export const containerCommands = section('services', {
     flags: [
       onlyHostFlag,
       instanceFlag,
-      { name: 'tty', short: 't', kind: 'boolean', summary: 'Allocate a TTY', only: 'cli' },
-      {
-        name: 'interactive',
-        short: 'i',
-        kind: 'boolean',
-        summary:
-          'Forward standard input (always on; accepted for compatibility with `docker exec`)',
-        only: 'cli',
-      },
-      {
-        name: 'no-tty',
-        short: 'T',
-        kind: 'boolean',
-        summary: 'Do not allocate a TTY',
-        only: 'cli',
-      },
+      booleanFlag('tty', 'Allocate a TTY', { short: 't', only: 'cli' }),
+      booleanFlag(
+        'interactive',
+        'Forward standard input (always on; accepted for compatibility with `docker exec`)',
+        { short: 'i', only: 'cli' },
+      ),
+      booleanFlag('no-tty', 'Do not allocate a TTY', { short: 'T', only: 'cli' }),
       ...execFlags,
     ],
     examples: [
@@ -295,7 +250,7 @@ export const containerCommands = section('services', {
     positionals: [
       { ...imagesArg, isOptional: true, complete: 'image', countMax: 250, default: [] },
     ],
-    flags: [{ name: 'unused', kind: 'boolean', summary: 'Remove all unused images' }, ...editFlags],
+    flags: [booleanFlag('unused', 'Remove all unused images'), ...editFlags],
     examples: ['trellis image rm demo/site:7.0', 'trellis image rm --unused --dry-run'],
     answer: typed<ImagesRemovedAnswer>(),
     view: ({ removed }) =>
@@ -303,17 +258,15 @@ export const containerCommands = section('services', {
   }),
   'image find': command({
     summary: 'Check which images are available on this host, in the cluster or in a registry',
+    ...reads,
     access: 'operator',
-    privilege: 'none',
-    isMutation: false,
     positionals: [{ ...imagesArg, countMax: 1_000 }],
     answer: typed<ImagesFound>(),
   }),
   'image store': command({
     summary: 'Check for or store an image layer or file that a client or a linked cluster sends',
+    ...reads,
     access: 'operator',
-    privilege: 'none',
-    isMutation: false,
     timeLimitMs: transferTimeLimitMs,
     answer: typed<{ readonly isStored: boolean }>(),
     messages: typed<null>(),
@@ -321,9 +274,8 @@ export const containerCommands = section('services', {
   }),
   'image fetch': command({
     summary: 'Pull an image from its registry so that this host can provide it to the cluster',
+    ...reads,
     access: 'local',
-    privilege: 'none',
-    isMutation: false,
     timeLimitMs: transferTimeLimitMs,
     withoutEnv: true,
     positionals: [imageArg],
@@ -331,9 +283,8 @@ export const containerCommands = section('services', {
   }),
   'image keep': command({
     summary: 'Download service images and files to this host as an additional copy',
+    ...reads,
     access: 'local',
-    privilege: 'none',
-    isMutation: false,
     timeLimitMs: transferTimeLimitMs,
     withoutEnv: true,
     positionals: [

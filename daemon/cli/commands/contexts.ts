@@ -1,6 +1,7 @@
 /** The commands that connect the CLI to a cluster from another machine. */
 import { section } from '../command.ts';
 import type { Handler } from '../spec.ts';
+import { stringFlag } from '../flags.ts';
 
 const handler = (): Promise<Handler> => import('../handlers/context.ts');
 const name = { name: 'NAME', param: 'name', complete: 'context' } as const;
@@ -12,14 +13,12 @@ export const contextCommands = section('cluster', {
       'Commands use the first address that responds. The first context becomes the default. Repeat the command to change the addresses.',
     positionals: [name, { name: 'ADDRESS', param: 'addresses', isMany: true }],
     flags: [
-      {
-        name: 'ca',
-        kind: 'string',
-        value: 'FILE',
-        complete: 'file',
-        summary:
-          "The CA certificate for HTTPS, as PEM or as the output of `trellis info --json` ('-' for standard input)",
-      },
+      stringFlag(
+        'ca',
+        'FILE',
+        "The CA certificate for HTTPS, as PEM or as the output of `trellis info --json` ('-' for standard input)",
+        { complete: 'file' },
+      ),
     ],
     examples: [
       'trellis context add prod root@h1.example.com root@h2.example.com',

@@ -1,21 +1,24 @@
 /** Commands for managing the desired state and the plan. */
 import type { Flag } from '../spec.ts';
 import {
+  booleanFlag,
+  changes,
   dryRunFlag,
+  editFlags,
   expectedPlanFlag,
-  watchFlag,
-  reads,
   expectedPlanParam,
+  labelFlags,
+  maxFlag,
+  mutation,
+  nowFlag,
+  reads,
   serviceTimeoutFlag,
+  stringFlag,
+  stringsFlag,
+  verboseFlag,
   waitFlag,
   waitFlags,
-  editFlags,
-  mutation,
-  changes,
-  nowFlag,
-  maxFlag,
-  labelFlags,
-  verboseFlag,
+  watchFlag,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -42,128 +45,94 @@ import type {
 } from '../../operations/history/history-answers.ts';
 import type { ClientLine } from '../../operations/wire.ts';
 
-const fileFlag = {
-  name: 'file',
-  short: 'f',
-  kind: 'string',
-  value: 'FILE',
-  summary:
-    "Desired-state file, Compose file, or a directory that contains one ('-' for standard input); repeat to merge Compose files",
-  further: 'moreFiles',
-  complete: 'file',
-  only: 'cli',
-} as const satisfies Flag;
-const projectFlag = {
-  name: 'project',
-  kind: 'string',
-  value: 'NAME',
-  summary: 'Compose project name (default: the name that Docker Compose would use)',
-  complete: 'project',
-  only: 'cli',
-} as const satisfies Flag;
+const fileFlag = stringFlag(
+  'file',
+  'FILE',
+  "Desired-state file, Compose file, or a directory that contains one ('-' for standard input); repeat to merge Compose files",
+  { short: 'f', further: 'moreFiles', complete: 'file', only: 'cli' },
+);
+const projectFlag = stringFlag(
+  'project',
+  'NAME',
+  'Compose project name (default: the name that Docker Compose would use)',
+  { complete: 'project', only: 'cli' },
+);
 /** Flags that control how a Compose file is read. */
 const readingFlags = [
-  {
-    name: 'profile',
-    kind: 'strings',
-    value: 'NAME',
-    summary: "Enable this Compose profile and remember it for later runs ('' for none)",
-    only: 'cli',
-  },
-  {
-    name: 'env-file',
-    kind: 'strings',
-    value: 'FILE',
-    summary: 'Read Compose variables from FILE instead of .env',
+  stringsFlag(
+    'profile',
+    'NAME',
+    "Enable this Compose profile and remember it for later runs ('' for none)",
+    { only: 'cli' },
+  ),
+  stringsFlag('env-file', 'FILE', 'Read Compose variables from FILE instead of .env', {
     complete: 'file',
     only: 'cli',
-  },
+  }),
 ] as const;
 const projectFlags = [
   projectFlag,
   ...readingFlags,
-  {
-    name: 'strict',
-    kind: 'boolean',
-    summary: 'Fail instead of warning if part of the Compose file would be ignored',
+  booleanFlag('strict', 'Fail instead of warning if part of the Compose file would be ignored', {
     only: 'cli',
-  },
-  {
-    name: 'role',
-    kind: 'string',
-    value: 'ROLE',
-    summary: 'Run the Compose project on hosts with this role (optional if there is only one role)',
-    complete: 'role',
+  }),
+  stringFlag(
+    'role',
+    'ROLE',
+    'Run the Compose project on hosts with this role (optional if there is only one role)',
+    { complete: 'role', only: 'cli' },
+  ),
+  stringsFlag('secret', 'NAME', 'Store this Compose variable as a secret, now and in later runs', {
     only: 'cli',
-  },
-  {
-    name: 'secret',
-    kind: 'strings',
-    value: 'NAME',
-    summary: 'Store this Compose variable as a secret, now and in later runs',
-    only: 'cli',
-  },
-  {
-    name: 'plain',
-    kind: 'strings',
-    value: 'NAME',
-    summary: 'Keep this Compose variable readable although it looks secret, now and in later runs',
-    only: 'cli',
-  },
-  {
-    name: 'keep-secrets',
-    kind: 'boolean',
-    summary: "Keep the stored values of the Compose project's secrets that are missing here",
-    only: 'cli',
-  },
+  }),
+  stringsFlag(
+    'plain',
+    'NAME',
+    'Keep this Compose variable readable although it looks secret, now and in later runs',
+    { only: 'cli' },
+  ),
+  booleanFlag(
+    'keep-secrets',
+    "Keep the stored values of the Compose project's secrets that are missing here",
+    { only: 'cli' },
+  ),
 ] as const;
-const sourceFlag = {
-  name: 'source',
-  kind: 'string',
-  value: 'NAME',
-  summary:
-    "Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API)",
-  complete: 'project',
-  max: 200,
-} as const satisfies Flag;
+const sourceFlag = stringFlag(
+  'source',
+  'NAME',
+  "Name under which the file's objects are tracked (default: the file's path in the CLI, `file` in the API)",
+  { complete: 'project', max: 200 },
+);
 const fileSourceFlag = { ...sourceFlag, min: 1 } as const;
 /** The `--dry-run` flag for commands whose view also formats a dry run. */
 const { view: _, ...fileDryRunFlag } = dryRunFlag;
-const pruneFlag = {
-  name: 'prune',
-  kind: 'boolean',
-  summary: 'Delete objects that this file created earlier but no longer contains',
-} as const satisfies Flag;
-const overwriteFlag = {
-  name: 'overwrite',
-  kind: 'boolean',
-  summary: 'Overwrite fields that were changed outside this file since it was last applied',
-} as const satisfies Flag;
+const pruneFlag = booleanFlag(
+  'prune',
+  'Delete objects that this file created earlier but no longer contains',
+);
+const overwriteFlag = booleanFlag(
+  'overwrite',
+  'Overwrite fields that were changed outside this file since it was last applied',
+);
 const setFlag = {
   name: 'set',
   kind: 'pairs',
   value: 'NAME=VALUE',
   summary: 'Set a value declared under `config` for this environment',
 } as const satisfies Flag;
-const initOnFlag = {
-  name: 'init-on',
-  alias: 'begin-on',
-  param: 'beginOn',
-  kind: 'string',
-  value: 'HOST',
-  summary: 'Initialize new storage from the existing files on the given host',
-  complete: 'host',
-  isName: true,
-} as const satisfies Flag;
+const initOnFlag = stringFlag(
+  'init-on',
+  'HOST',
+  'Initialize new storage from the existing files on the given host',
+  { alias: 'begin-on', param: 'beginOn', complete: 'host', isName: true },
+);
 const fullReportFlag = verboseFlag(
   'For a Compose project, also list every service, secret, missing image and changed field',
 );
-const emptyFlag = {
-  name: 'empty',
-  kind: 'boolean',
-  summary:
-    'Start new storage empty, even if a host has a replica, quarantined data or Docker Compose volumes for it',
-} as const satisfies Flag;
+const emptyFlag = booleanFlag(
+  'empty',
+  'Start new storage empty, even if a host has a replica, quarantined data or Docker Compose volumes for it',
+);
 export const fileFlags = [
   fileDryRunFlag,
   pruneFlag,
@@ -173,12 +142,11 @@ export const fileFlags = [
   emptyFlag,
 ] as const;
 
-const buildFlag = {
-  name: 'build',
-  kind: 'boolean',
-  summary: 'Build all images that have a `build` section, even if they already exist',
-  only: 'cli',
-} as const;
+const buildFlag = booleanFlag(
+  'build',
+  'Build all images that have a `build` section, even if they already exist',
+  { only: 'cli' },
+);
 
 export const desiredCommands = section('desired state', {
   apply: command({
@@ -193,23 +161,16 @@ export const desiredCommands = section('desired state', {
       ...projectFlags,
       fullReportFlag,
       fileDryRunFlag,
-      {
-        name: 'no-plan',
-        kind: 'boolean',
-        summary: 'Save the change without deploying it; `trellis plan` then shows how to deploy it',
-      },
-      {
-        name: 'no-push',
-        kind: 'boolean',
-        summary: 'Fail instead of pushing local images to the cluster',
-      },
+      booleanFlag(
+        'no-plan',
+        'Save the change without deploying it; `trellis plan` then shows how to deploy it',
+      ),
+      booleanFlag('no-push', 'Fail instead of pushing local images to the cluster'),
       buildFlag,
-      {
-        name: 'pull',
-        kind: 'boolean',
-        summary:
-          'Resolve all image tags at their registries again, including for new CPU architectures',
-      },
+      booleanFlag(
+        'pull',
+        'Resolve all image tags at their registries again, including for new CPU architectures',
+      ),
       pruneFlag,
       overwriteFlag,
       nowFlag,
@@ -284,15 +245,12 @@ export const desiredCommands = section('desired state', {
     summary: 'Export the desired state as a file for `trellis apply`',
     ...reads,
     flags: [
-      {
-        name: 'format',
-        kind: 'string',
-        value: 'yaml|json|compose',
-        summary:
-          'Output format (default: yaml); compose exports the project given by --source as a Compose file',
-        choices: ['yaml', 'json', 'compose'],
-        default: 'yaml',
-      },
+      stringFlag(
+        'format',
+        'yaml|json|compose',
+        'Output format (default: yaml); compose exports the project given by --source as a Compose file',
+        { choices: ['yaml', 'json', 'compose'], default: 'yaml' },
+      ),
       sourceFlag,
     ],
     examples: [
@@ -322,15 +280,12 @@ export const desiredCommands = section('desired state', {
       emptyFlag,
       initOnFlag,
       { ...buildFlag, summary: 'Plan as if `apply --build` were run' },
-      {
-        name: 'without',
-        kind: 'string',
-        value: 'HOST',
-        summary:
-          'Plan as if the given host were removed, moving even the services that a drain would leave on it',
-        complete: 'host',
-        isName: true,
-      },
+      stringFlag(
+        'without',
+        'HOST',
+        'Plan as if the given host were removed, moving even the services that a drain would leave on it',
+        { complete: 'host', isName: true },
+      ),
     ],
     examples: [
       'trellis plan',
@@ -407,20 +362,13 @@ export const desiredCommands = section('desired state', {
       },
     ],
     flags: [
-      {
-        name: 'values',
-        kind: 'boolean',
-        summary: 'Also show each changed field with its old and new value',
-      },
-      {
-        name: 'before',
-        kind: 'string',
-        value: 'CHANGE|TIME',
-        summary: 'Show only changes before this change ID or time (such as 2026-12-20T14:00Z)',
-        complete: 'edit',
-        min: 4,
-        max: 64,
-      },
+      booleanFlag('values', 'Also show each changed field with its old and new value'),
+      stringFlag(
+        'before',
+        'CHANGE|TIME',
+        'Show only changes before this change ID or time (such as 2026-12-20T14:00Z)',
+        { complete: 'edit', min: 4, max: 64 },
+      ),
       maxFlag,
     ],
     examples: [

@@ -1,7 +1,7 @@
 /** The commands that create, order and remove environments. */
 import type { ChainAnswer, EnvCreated } from '../../operations/environments/env-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { dryRunFlag, mutation } from '../flags.ts';
+import { booleanFlag, dryRunFlag, mutation } from '../flags.ts';
 
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 const neighborFlag = { kind: 'string', value: 'E', complete: 'env', isName: true } as const;
@@ -26,7 +26,7 @@ export const environmentCommands = section('leases', {
         summary: "Put it before E in the chain, and start with E's definitions",
       },
       { ...neighborFlag, name: 'after', summary: 'Put it after E in the chain' },
-      { name: 'empty', kind: 'boolean', summary: 'Do not copy any definitions' },
+      booleanFlag('empty', 'Do not copy any definitions'),
       dryRunFlag,
     ],
     examples: ['trellis env create staging --before prod', 'trellis env create qa --after staging'],

@@ -1,19 +1,23 @@
 /** Commands for managing hosts and their roles. */
 import {
+  booleanFlag,
+  changes,
+  confirmDryRun,
   dryRunFlag,
   editFlags,
   expectedPlanParam,
+  historyFlag,
   hostArg,
+  integerFlag,
+  labelFlags,
+  mutation,
   reads,
   serviceTimeoutFlag,
+  stringFlag,
+  stringsFlag,
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
-  mutation,
-  changes,
-  confirmDryRun,
-  labelFlags,
-  historyFlag,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { edited } from '../views/edits.ts';
@@ -57,28 +61,27 @@ const rolesArg = {
 } as const;
 
 const roleChangeFlags = [
-  {
-    name: 'host',
-    kind: 'strings',
-    value: 'H',
+  stringsFlag('host', 'H', 'Host to change (repeatable; default: this host)', {
     param: 'hosts',
-    summary: 'Host to change (repeatable; default: this host)',
     complete: 'host',
     max: 64,
     countMax: 1_000,
-  },
-  {
-    name: 'all-but',
-    kind: 'strings',
-    value: 'R',
+  }),
+  stringsFlag('all-but', 'R', 'Select every role except R (repeatable)', {
     param: 'allBut',
-    summary: 'Select every role except R (repeatable)',
     complete: 'role',
     isName: true,
     countMax: 64,
-  },
+  }),
   ...editFlags,
 ] as const;
+
+const roleChange = {
+  ...changes,
+  positionals: [rolesArg],
+  flags: roleChangeFlags,
+  view: edited,
+} as const;
 
 export const hostCommands = section('hosts', {
   'host ls': command({
@@ -131,13 +134,9 @@ export const hostCommands = section('hosts', {
       },
     ],
     flags: [
-      {
-        name: 'frozen',
-        kind: 'string',
-        value: 'on|off',
-        summary: 'Prevent the host from acquiring leases automatically',
+      stringFlag('frozen', 'on|off', 'Prevent the host from acquiring leases automatically', {
         choices: ['on', 'off'],
-      },
+      }),
       ...editFlags,
     ],
     examples: [
@@ -175,9 +174,8 @@ export const hostCommands = section('hosts', {
   }),
   'host rescan': command({
     summary: "Detect a host's hardware and software again",
+    ...reads,
     access: 'local',
-    privilege: 'none',
-    isMutation: false,
     positionals: [optionalHostArg],
     examples: ['trellis host rescan', 'trellis host rescan h2'],
     answer: typed<RescanAnswer>(),
@@ -192,21 +190,9 @@ export const hostCommands = section('hosts', {
     ...changes,
     positionals: [hostArg],
     flags: [
-      {
-        name: 'until-boot',
-        kind: 'boolean',
-        summary: 'End the drain automatically after the host reboots',
-      },
-      {
-        name: 'now',
-        kind: 'boolean',
-        summary: 'Ignore the maintenance window and stop running jobs',
-      },
-      {
-        name: 'partly',
-        kind: 'boolean',
-        summary: 'Leave services on the host if their data exists only there',
-      },
+      booleanFlag('until-boot', 'End the drain automatically after the host reboots'),
+      booleanFlag('now', 'Ignore the maintenance window and stop running jobs'),
+      booleanFlag('partly', 'Leave services on the host if their data exists only there'),
       dryRunFlag,
       {
         ...waitFlag,
@@ -214,13 +200,11 @@ export const hostCommands = section('hosts', {
       },
       serviceTimeoutFlag,
       expectedPlanParam,
-      {
-        name: 'follow',
-        kind: 'boolean',
-        summary:
-          'Wait until no more instances are moving, or until the timeout, and list the rest in `left`',
-        only: 'api',
-      },
+      booleanFlag(
+        'follow',
+        'Wait until no more instances are moving, or until the timeout, and list the rest in `left`',
+        { only: 'api' },
+      ),
     ],
     examples: [
       'trellis host drain h2 --dry-run',
@@ -250,21 +234,18 @@ export const hostCommands = section('hosts', {
     ...changes,
     positionals: [hostArg],
     flags: [
-      {
-        name: 'drain',
-        kind: 'boolean',
-        summary: 'Move instances and images to other hosts first, and let the host clean up',
-      },
-      {
-        name: 'force',
-        kind: 'boolean',
-        summary: 'Remove the host even if it is online, or has the only copy of some data',
-      },
-      {
-        name: 'lose-majority',
-        kind: 'boolean',
-        summary: 'Remove the host even if too few voting hosts remain to grant leases',
-      },
+      booleanFlag(
+        'drain',
+        'Move instances and images to other hosts first, and let the host clean up',
+      ),
+      booleanFlag(
+        'force',
+        'Remove the host even if it is online, or has the only copy of some data',
+      ),
+      booleanFlag(
+        'lose-majority',
+        'Remove the host even if too few voting hosts remain to grant leases',
+      ),
       dryRunFlag,
       waitFlag,
       serviceTimeoutFlag,
@@ -281,7 +262,7 @@ export const hostCommands = section('hosts', {
       'Use this before you erase a machine. The command fails if the host has such data, unless it is the last host. ' +
       'Storage whose service runs on the host is listed too, because its last writes move only in a handover.',
     ...reads,
-    positionals: [{ ...hostArg, isOptional: true }],
+    positionals: [optionalHostArg],
     examples: ['trellis host sole-copies', 'trellis host sole-copies h3'],
     answer: typed<SoleCopiesAnswer>(),
     view: soleCopyList,
@@ -291,10 +272,7 @@ export const hostCommands = section('hosts', {
     summary: 'Make this host leave the cluster, unless it has the only copy of any data',
     ...changes,
     withoutEnv: true,
-    flags: [
-      { name: 'force', kind: 'boolean', summary: 'Leave even with the only copy of some data' },
-      dryRunFlag,
-    ],
+    flags: [booleanFlag('force', 'Leave even with the only copy of some data'), dryRunFlag],
     answer: typed<{ readonly blobs: readonly string[] }>(),
   }),
   'host wait': command({
@@ -303,20 +281,15 @@ export const hostCommands = section('hosts', {
     timeLimitMs: waitTimeLimitMs,
     positionals: [hostArg],
     flags: [
-      {
-        name: 'for',
-        kind: 'string',
-        value: 'STATE',
+      stringFlag('for', 'STATE', 'State to wait for (default: ready)', {
         param: 'state',
-        summary: 'State to wait for (default: ready)',
         choices: ['joining', 'starting', 'ready', 'suspect', 'dead', 'draining', 'drained', 'left'],
         default: 'ready',
-      },
-      {
-        name: 'healthy',
-        kind: 'boolean',
-        summary: "Also wait until the host's instances run and pass their health checks",
-      },
+      }),
+      booleanFlag(
+        'healthy',
+        "Also wait until the host's instances run and pass their health checks",
+      ),
       timeoutFlag,
     ],
     examples: ['trellis host wait h3 --for ready --timeout 60s'],
@@ -340,63 +313,43 @@ export const hostCommands = section('hosts', {
   }),
   'role add': command({
     summary: 'Assign roles to hosts',
-    ...changes,
-    positionals: [rolesArg],
-    flags: roleChangeFlags,
+    ...roleChange,
     examples: [
       'trellis role add web database --host h2',
       'trellis role add --all-but lb --host h2',
     ],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'role rm': command({
     summary: 'Remove roles from hosts',
-    ...changes,
-    positionals: [rolesArg],
-    flags: roleChangeFlags,
+    ...roleChange,
     examples: ['trellis role rm web --host h2'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'role stop': command({
     summary: 'Stop roles on hosts until they are started again',
     about:
       "The roles' services stop on these hosts, and move to other hosts with the role where possible. `trellis host ls` shows the stopped roles.",
-    ...changes,
-    positionals: [rolesArg],
-    flags: roleChangeFlags,
+    ...roleChange,
     examples: ['trellis role stop web --host h2'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'role start': command({
     summary: 'Start stopped roles on hosts',
-    ...changes,
-    positionals: [rolesArg],
-    flags: roleChangeFlags,
+    ...roleChange,
     examples: ['trellis role start web --host h2'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'role create': command({
     summary: 'Create a role',
     ...changes,
     positionals: [{ name: 'ROLE', param: 'role', isName: true }],
     flags: [
-      {
-        name: 'min-hosts',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Minimum number of hosts that the role needs (default: 0)',
-      },
-      {
-        name: 'dedicated',
-        kind: 'boolean',
+      integerFlag('min-hosts', 'N', 'Minimum number of hosts that the role needs (default: 0)'),
+      booleanFlag('dedicated', 'Do not allow hosts with this role to have any other role', {
         param: 'isDedicated',
-        summary: 'Do not allow hosts with this role to have any other role',
         isOptional: true,
-      },
+      }),
       ...editFlags,
       ...labelFlags,
     ],
@@ -416,9 +369,8 @@ export const hostCommands = section('hosts', {
   }),
   'host lacks': command({
     summary: 'List which of the given directories and devices are missing on this host',
+    ...reads,
     access: 'operator',
-    privilege: 'none',
-    isMutation: false,
     withoutEnv: true,
     answer: typed<LackingParts>(),
   }),

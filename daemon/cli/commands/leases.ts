@@ -17,13 +17,16 @@ import type {
 } from '../../operations/leases/lease-answers.ts';
 import { command, section, typed } from '../command.ts';
 import {
-  dryRunFlag,
-  editFlags,
-  hostFlag,
-  reads,
-  mutation,
+  booleanFlag,
   changes,
   confirmDryRun,
+  dryRunFlag,
+  durationFlag,
+  editFlags,
+  hostFlag,
+  mutation,
+  reads,
+  stringFlag,
 } from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
@@ -47,12 +50,9 @@ const leaseArg = { name: 'NAME', param: 'name', isMany: true, complete: 'lease' 
 const leaseNameHelp =
   'NAME can be `service db`, `storage dbdata`, just `db` if that is unambiguous, or the full name shown by `trellis lease ls --json`.';
 
-const hereParam = {
-  name: 'here',
-  kind: 'boolean',
-  summary: 'Handle the call on this host instead of forwarding it',
+const hereParam = booleanFlag('here', 'Handle the call on this host instead of forwarding it', {
   only: 'api',
-} as const;
+});
 
 const leaseHostFlag = (summary: string) => ({ ...hostFlag(summary), min: 1 }) as const;
 
@@ -63,14 +63,12 @@ const parkFlags = [
   hereParam,
 ] as const;
 
-const profileFlag = {
-  name: 'profile',
-  kind: 'string',
-  value: 'P',
-  summary: 'Lease timing profile: fast (default), wan or fenced',
-  choices: ['fast', 'wan', 'fenced'],
-  default: 'fast',
-} as const;
+const profileFlag = stringFlag(
+  'profile',
+  'P',
+  'Lease timing profile: fast (default), wan or fenced',
+  { choices: ['fast', 'wan', 'fenced'], default: 'fast' },
+);
 
 /** Each value is one host name, or several separated by commas. */
 const hostListFlag = {
@@ -84,7 +82,7 @@ const hostListFlag = {
 
 function confirmFlag(what: string, max: number) {
   const summary = `Confirm a second time by repeating ${what}`;
-  return { name: 'confirm', kind: 'string', value: 'NAME', summary, max } as const;
+  return stringFlag('confirm', 'NAME', summary, { max });
 }
 
 export const leaseCommands = section('leases', {
@@ -192,16 +190,8 @@ export const leaseCommands = section('leases', {
     ...mutation('local'),
     timeLimitMs: moveTimeLimitMs,
     flags: [
-      {
-        name: 'keep-parked',
-        kind: 'boolean',
-        summary: 'Keep the leases that `trellis lease park` pinned to this host',
-      },
-      {
-        name: 'undo',
-        kind: 'boolean',
-        summary: 'Let a host that has yielded take over services again',
-      },
+      booleanFlag('keep-parked', 'Keep the leases that `trellis lease park` pinned to this host'),
+      booleanFlag('undo', 'Let a host that has yielded take over services again'),
       leaseHostFlag('With --undo, the host that has yielded (default: this host)'),
     ],
     examples: ['trellis lease yield', 'trellis lease yield --undo --host h2'],
@@ -220,11 +210,7 @@ export const leaseCommands = section('leases', {
       leaseHostFlag(
         'Host that takes over (default: this host); required if another has a newer replica of the storage',
       ),
-      {
-        name: 'empty',
-        kind: 'boolean',
-        summary: 'Take over even if the new holder has none of the storage data',
-      },
+      booleanFlag('empty', 'Take over even if the new holder has none of the storage data'),
       dryRunFlag,
       confirmFlag('NAME', 200),
       hereParam,
@@ -253,13 +239,9 @@ export const leaseCommands = section('leases', {
       { name: 'CMD', param: 'cmd', isRest: true, complete: 'file' },
     ],
     flags: [
-      {
-        name: 'wait',
-        kind: 'duration',
-        value: 'TIME',
+      durationFlag('wait', 'TIME', 'Maximum time to wait for the lock (default: 30s)', {
         param: 'waitMs',
-        summary: 'Maximum time to wait for the lock (default: 30s)',
-      },
+      }),
       profileFlag,
     ],
     examples: [

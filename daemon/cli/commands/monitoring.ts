@@ -19,7 +19,18 @@ import type {
   StatusAnswer,
 } from '../../operations/overview/overview-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { hostFlag, reads, mutation, followFlag, maxFlag, verboseFlag } from '../flags.ts';
+import {
+  booleanFlag,
+  followFlag,
+  hostFlag,
+  integerFlag,
+  maxFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
+  verboseFlag,
+} from '../flags.ts';
 import {
   alertList,
   auditReport,
@@ -60,7 +71,7 @@ export const monitoringCommands = section('looking', {
     positionals: [
       { name: 'ID', param: 'id', isOptional: true, complete: 'alert', min: 1, max: 200 },
     ],
-    flags: [{ name: 'all', kind: 'boolean', summary: 'Acknowledge all open alerts and findings' }],
+    flags: [booleanFlag('all', 'Acknowledge all open alerts and findings')],
     examples: ['trellis alert ack daemon-down:h2', 'trellis alert ack --all'],
     answer: typed<AlertAckAnswer>(),
     view: (data, { style }) =>
@@ -74,19 +85,12 @@ export const monitoringCommands = section('looking', {
       'Exits with code 1 if anything is wrong: missing instances, dead hosts, conflicts, configuration problems, exclusive services without a lease holder, or unacknowledged alerts other than a plain reboot.',
     ...reads,
     flags: [
-      {
-        name: 'all',
-        short: 'a',
-        kind: 'boolean',
-        summary: 'Also list healthy items',
-        isOptional: true,
-      },
-      {
-        name: 'redundancy',
-        kind: 'boolean',
-        summary: 'Show how many more host failures each exclusive service tolerates',
-        isOptional: true,
-      },
+      booleanFlag('all', 'Also list healthy items', { short: 'a', isOptional: true }),
+      booleanFlag(
+        'redundancy',
+        'Show how many more host failures each exclusive service tolerates',
+        { isOptional: true },
+      ),
     ],
     examples: ['trellis status', 'trellis status --all', 'trellis status --redundancy'],
     answer: typed<StatusAnswer>(),
@@ -100,62 +104,38 @@ export const monitoringCommands = section('looking', {
       'counts. A PDF always shows everything.',
     ...reads,
     flags: [
-      {
-        name: 'output',
+      stringFlag('output', 'FILE', 'Write the diagram to FILE (.svg or .pdf)', {
         short: 'o',
-        kind: 'string',
-        value: 'FILE',
-        summary: 'Write the diagram to FILE (.svg or .pdf)',
         complete: 'file',
         only: 'cli',
-      },
-      {
-        name: 'by',
-        kind: 'string',
-        value: 'KEY',
-        summary:
-          'Group hosts by this metadata key or by network (default: dc, site, zone or rack, if most hosts have it)',
-        min: 1,
-        max: 256,
-      },
-      {
-        name: 'lane',
-        kind: 'string',
-        value: 'LANE',
-        summary: 'Expand this lane (a group of hosts or services) to show each item',
-        min: 1,
-        max: 600,
-      },
-      {
-        name: 'all',
-        short: 'a',
-        kind: 'boolean',
-        summary: 'Expand all groups to show every host and service',
-      },
-      {
-        name: 'select',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Highlight the connections of the given host, service or storage',
-        min: 1,
-        max: 200,
-      },
-      {
-        name: 'theme',
-        kind: 'string',
-        value: 'THEME',
-        summary: 'Color theme for SVG output: light (default) or dark',
+      }),
+      stringFlag(
+        'by',
+        'KEY',
+        'Group hosts by this metadata key or by network (default: dc, site, zone or rack, if most hosts have it)',
+        { min: 1, max: 256 },
+      ),
+      stringFlag(
+        'lane',
+        'LANE',
+        'Expand this lane (a group of hosts or services) to show each item',
+        { min: 1, max: 600 },
+      ),
+      booleanFlag('all', 'Expand all groups to show every host and service', { short: 'a' }),
+      stringFlag(
+        'select',
+        'NAME',
+        'Highlight the connections of the given host, service or storage',
+        { min: 1, max: 200 },
+      ),
+      stringFlag('theme', 'THEME', 'Color theme for SVG output: light (default) or dark', {
         choices: ['light', 'dark'],
         default: 'light',
-      },
-      {
-        name: 'paper',
-        kind: 'string',
-        value: 'SIZE',
-        summary: 'Paper size for PDF output: a4 (default) or a3',
+      }),
+      stringFlag('paper', 'SIZE', 'Paper size for PDF output: a4 (default) or a3', {
         choices: ['a4', 'a3'],
         default: 'a4',
-      },
+      }),
       {
         name: 'format',
         kind: 'string',
@@ -200,20 +180,16 @@ export const monitoringCommands = section('looking', {
     ...reads,
     flags: [
       onHost,
-      {
-        name: 'profile',
-        kind: 'string',
-        value: 'NAME',
-        choices: ['minimal', 'dev', 'production'],
-        summary: 'Fail unless the host is large enough: minimal, dev or production',
-      },
+      stringFlag(
+        'profile',
+        'NAME',
+        'Fail unless the host is large enough: minimal, dev or production',
+        { choices: ['minimal', 'dev', 'production'] },
+      ),
       verboseFlag('Also list the checks that passed'),
-      {
-        name: 'unattended',
-        kind: 'boolean',
-        summary: "Run only this host's checks whose failures no finding reports",
+      booleanFlag('unattended', "Run only this host's checks whose failures no finding reports", {
         only: 'api',
-      },
+      }),
     ],
     examples: ['trellis doctor', 'trellis doctor --host h2 --profile production'],
     handler: () => import('../handlers/doctor.ts'),
@@ -228,27 +204,15 @@ export const monitoringCommands = section('looking', {
     flags: [
       followFlag('Stream new events until interrupted'),
       { ...maxFlag, summary: 'Number of past events to show (default: 50)', min: 0 },
-      {
-        name: 'from',
-        kind: 'string',
-        value: 'TIME',
-        summary: 'Show only events at or after this time, such as 14:02 or 5m',
-      },
-      {
-        name: 'until',
-        kind: 'string',
-        value: 'TIME',
-        summary: 'Show only events before this time',
-      },
+      stringFlag('from', 'TIME', 'Show only events at or after this time, such as 14:02 or 5m'),
+      stringFlag('until', 'TIME', 'Show only events before this time'),
       verboseFlag('Show the events of leases as recorded, including routine ones'),
-      {
-        name: 'around',
-        kind: 'string',
-        value: 'TIME',
-        summary:
-          'Show everything within 30 seconds of this time, including configuration changes and process exits',
-        only: 'cli',
-      },
+      stringFlag(
+        'around',
+        'TIME',
+        'Show everything within 30 seconds of this time, including configuration changes and process exits',
+        { only: 'cli' },
+      ),
     ],
     examples: ['trellis events', 'trellis events -f --json', 'trellis events --around 14:02:11'],
     call: 'events/ls',
@@ -262,22 +226,14 @@ export const monitoringCommands = section('looking', {
       'With --json, the first line contains the full current state and each further line contains one change. The web UI uses the same stream.',
     ...reads,
     flags: [
-      {
-        name: 'topics',
-        kind: 'strings',
-        value: 'T',
-        summary: `Stream only these topics: ${liveTopics.join(', ')}`,
+      stringsFlag('topics', 'T', `Stream only these topics: ${liveTopics.join(', ')}`, {
         choices: liveTopics,
         countMax: liveTopics.length,
-      },
-      {
-        name: 'service',
-        kind: 'string',
-        value: 'S',
-        summary: 'Also stream the instances of this service',
+      }),
+      stringFlag('service', 'S', 'Also stream the instances of this service', {
         complete: 'service',
         max: 63,
-      },
+      }),
       hostFlag('Also stream status changes of the instances on the given host'),
       {
         name: 'after',
@@ -298,14 +254,11 @@ export const monitoringCommands = section('looking', {
     flags: [
       onHost,
       maxFlag,
-      {
-        name: 'unauthenticated',
-        alias: 'strangers',
-        param: 'strangers',
-        kind: 'boolean',
-        summary: 'Show rejected HTTPS login and join attempts, counted per minute',
-        isOptional: true,
-      },
+      booleanFlag(
+        'unauthenticated',
+        'Show rejected HTTPS login and join attempts, counted per minute',
+        { alias: 'strangers', param: 'strangers', isOptional: true },
+      ),
     ],
     examples: ['trellis audit', 'trellis audit --host h2', 'trellis audit --unauthenticated'],
     call: 'audit/ls',
@@ -336,15 +289,7 @@ export const toolCommands = section('tools', {
     summary: 'Start a local multi-host development cluster on this machine',
     about:
       'Each host gets its own network namespace and container engine. Requires root. If the cluster already exists, its stopped hosts are restarted.',
-    flags: [
-      {
-        name: 'nodes',
-        short: 'n',
-        kind: 'integer',
-        value: 'N',
-        summary: 'Number of hosts (default: 3)',
-      },
-    ],
+    flags: [integerFlag('nodes', 'N', 'Number of hosts (default: 3)', { short: 'n' })],
     examples: ['trellis dev up -n 3'],
     handler: () => import('../handlers/dev.ts'),
   },
@@ -392,13 +337,11 @@ export const toolCommands = section('tools', {
       { name: 'COMMAND', param: 'words', isMany: true, isOptional: true, complete: 'help' },
     ],
     flags: [
-      { name: 'all', kind: 'boolean', summary: 'List all commands' },
-      {
-        name: 'schema',
-        kind: 'boolean',
-        summary:
-          'With `file`, print the JSON Schema that editors use for completion and validation',
-      },
+      booleanFlag('all', 'List all commands'),
+      booleanFlag(
+        'schema',
+        'With `file`, print the JSON Schema that editors use for completion and validation',
+      ),
     ],
     examples: [
       'trellis help',

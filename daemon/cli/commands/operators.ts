@@ -1,14 +1,18 @@
 /** Commands for managing operators, their permissions and logins, and wall displays. */
 import { passphraseFile } from './cluster.ts';
 import {
-  waitFlags,
-  dryRunFlag,
-  reads,
-  mutation,
+  booleanFlag,
   changes,
   confirmDryRun,
-  localFileFlag,
+  dryRunFlag,
+  durationFlag,
   hostFlag,
+  localFileFlag,
+  mutation,
+  reads,
+  stringFlag,
+  stringsFlag,
+  waitFlags,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -36,16 +40,12 @@ import type { LoginsAnswer, OperatorRow } from '../../operations/operators/opera
 
 const name = { name: 'NAME', param: 'name', complete: 'operator', isName: true } as const;
 
-const permissionFlag = {
-  name: 'permission',
-  alias: 'right',
-  param: 'right',
-  kind: 'string',
-  value: 'PERMISSION',
-  summary:
-    'Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments',
-  complete: ['viewer', 'operator', 'admin'],
-} as const;
+const permissionFlag = stringFlag(
+  'permission',
+  'PERMISSION',
+  'Permission: viewer, operator (default) or admin; applies to --env if given, otherwise to all environments',
+  { alias: 'right', param: 'right', complete: ['viewer', 'operator', 'admin'] },
+);
 
 const display = { ...name, complete: 'display' } as const;
 
@@ -58,11 +58,7 @@ export const operatorCommands = section('cluster', {
     ...mutation('operator'),
     positionals: [{ ...display, complete: [] }],
     flags: [
-      {
-        name: 'metrics',
-        kind: 'boolean',
-        summary: 'Create a token for /metrics, and print the Prometheus configuration',
-      },
+      booleanFlag('metrics', 'Create a token for /metrics, and print the Prometheus configuration'),
     ],
     examples: ['trellis display add hall', 'trellis display add prometheus --metrics'],
     otherEnv: 'refuse',
@@ -101,13 +97,7 @@ export const operatorCommands = section('cluster', {
     positionals: [{ ...name, complete: [] }],
     flags: [
       permissionFlag,
-      {
-        name: 'ttl',
-        kind: 'duration',
-        value: 'TIME',
-        param: 'ttlMs',
-        summary: 'Time until the code expires (default: 1d)',
-      },
+      durationFlag('ttl', 'TIME', 'Time until the code expires (default: 1d)', { param: 'ttlMs' }),
     ],
     examples: [
       'trellis operator add ben',
@@ -164,14 +154,10 @@ export const operatorCommands = section('cluster', {
     ...changes,
     positionals: [name],
     flags: [
-      {
-        name: 'since',
-        kind: 'duration',
-        value: 'TIME',
+      durationFlag('since', 'TIME', 'Revert only changes made within this period (default: all)', {
         param: 'sinceMs',
-        summary: 'Revert only changes made within this period (default: all)',
         min: 0,
-      },
+      }),
       {
         ...hostFlag(
           'Revert only changes from logins used on the given host, even if it has been removed',
@@ -179,15 +165,11 @@ export const operatorCommands = section('cluster', {
         value: 'HOST',
         min: 1,
       },
-      {
-        name: 'login',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Revert only changes from this login, as listed by --dry-run',
+      stringFlag('login', 'ID', 'Revert only changes from this login, as listed by --dry-run', {
         min: 4,
         max: 32,
-      },
-      { name: 'dry-run', kind: 'boolean', summary: 'List the changes without reverting them' },
+      }),
+      booleanFlag('dry-run', 'List the changes without reverting them'),
       ...waitFlags,
     ],
     about:
@@ -212,7 +194,7 @@ export const operatorCommands = section('cluster', {
     ...mutation('viewer'),
     endsLogin: true,
     flags: [
-      { name: 'new-key', kind: 'boolean', summary: 'Also generate a new key (admins only)' },
+      booleanFlag('new-key', 'Also generate a new key (admins only)'),
       passphraseFile,
       localFileFlag(
         'new-passphrase-file',
@@ -232,28 +214,16 @@ export const operatorCommands = section('cluster', {
     ...mutation('public'),
     isSocketOnly: true,
     flags: [
-      {
-        name: 'name',
-        kind: 'string',
-        value: 'NAME',
-        summary: 'Name of the new admin (default: admin)',
+      stringFlag('name', 'NAME', 'Name of the new admin (default: admin)', {
         isName: true,
         default: 'admin',
-      },
-      {
-        name: 'without',
-        kind: 'strings',
-        value: 'NAME',
-        summary: 'Revoke this operator (repeatable)',
+      }),
+      stringsFlag('without', 'NAME', 'Revoke this operator (repeatable)', {
         isName: true,
         countMax: 64,
         default: [],
-      },
-      {
-        name: 'check',
-        kind: 'boolean',
-        summary: 'Verify the recovery key without changing anything',
-      },
+      }),
+      booleanFlag('check', 'Verify the recovery key without changing anything'),
       localFileFlag('key-file', 'FILE', 'File that contains the recovery key'),
       passphraseFile,
     ],

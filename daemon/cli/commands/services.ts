@@ -11,20 +11,22 @@ import type {
 } from '../../operations/services/service-answers.ts';
 import { command, section, typed } from '../command.ts';
 import {
+  booleanFlag,
+  changes,
+  confirmDryRun,
   dryRunFlag,
   editFlags,
   expectedPlanParam,
+  historyFlag,
   hostFlag,
+  labelFlags,
+  nowFlag,
   reads,
   serviceTimeoutFlag,
+  stringFlag,
+  verboseFlag,
   waitFlag,
   watchFlag,
-  changes,
-  confirmDryRun,
-  nowFlag,
-  labelFlags,
-  historyFlag,
-  verboseFlag,
 } from '../flags.ts';
 import { edited } from '../views/edits.ts';
 import {
@@ -56,15 +58,11 @@ const projectArg = {
 } as const;
 
 export const onlyHostFlag = hostFlag('Limit to the given host');
-export const projectFlag = {
-  name: 'project',
-  kind: 'string',
-  value: 'P',
-  summary: 'Limit to the services of this project',
+export const projectFlag = stringFlag('project', 'P', 'Limit to the services of this project', {
   complete: 'project',
   min: 1,
   max: 200,
-} as const;
+});
 
 const waitForServicesFlags = [
   { ...waitFlag, summary: 'Wait until the change is complete on all hosts' },
@@ -72,11 +70,7 @@ const waitForServicesFlags = [
   serviceTimeoutFlag,
   expectedPlanParam,
 ] as const;
-const noPlanFlag = {
-  name: 'no-plan',
-  kind: 'boolean',
-  summary: 'Save the change without deploying it',
-} as const;
+const noPlanFlag = booleanFlag('no-plan', 'Save the change without deploying it');
 const savedChangeFlags = [noPlanFlag, dryRunFlag, ...waitForServicesFlags] as const;
 const changeFlags = [{ ...noPlanFlag, only: 'api' }, dryRunFlag, ...waitForServicesFlags] as const;
 
@@ -93,12 +87,7 @@ export const serviceCommands = section('services', {
     flags: [
       onlyHostFlag,
       projectFlag,
-      {
-        name: 'all',
-        short: 'a',
-        kind: 'boolean',
-        summary: 'Include instances on dead hosts, with status unknown',
-      },
+      booleanFlag('all', 'Include instances on dead hosts, with status unknown', { short: 'a' }),
       verboseFlag('Show a row for each standby, and the epoch of each lease'),
     ],
     examples: ['trellis ps', 'trellis ps --project shop', 'trellis ps site --json'],
@@ -138,11 +127,7 @@ export const serviceCommands = section('services', {
     ...changes,
     positionals: [serviceArg, { name: 'COUNT', param: 'count' }],
     flags: [
-      {
-        name: 'per-host',
-        kind: 'boolean',
-        summary: 'Treat COUNT as the number of instances per host',
-      },
+      booleanFlag('per-host', 'Treat COUNT as the number of instances per host'),
       ...savedChangeFlags,
     ],
     examples: [
@@ -201,15 +186,12 @@ export const serviceCommands = section('services', {
     ...changes,
     positionals: [serviceArg],
     flags: [
-      {
-        name: 'image',
-        kind: 'string',
-        value: 'IMAGE',
-        summary: 'New image; pushed to the cluster if it exists only on this host',
-        complete: 'image',
-        min: 1,
-        max: 300,
-      },
+      stringFlag(
+        'image',
+        'IMAGE',
+        'New image; pushed to the cluster if it exists only on this host',
+        { complete: 'image', min: 1, max: 300 },
+      ),
       {
         name: 'set-env',
         short: 'e',

@@ -5,7 +5,7 @@ import type {
   TotpStatus,
 } from '../../operations/operators/operator-answers.ts';
 import { command, section, typed } from '../command.ts';
-import { mutation, reads } from '../flags.ts';
+import { mutation, reads, stringFlag } from '../flags.ts';
 import { totpStatus } from '../views/operators.ts';
 import { codeFlag, passphraseFile } from './cluster.ts';
 
@@ -30,13 +30,7 @@ export const totpCommands = section('cluster', {
     ...mutation('viewer'),
     flags: [
       passphraseFile,
-      {
-        name: 'setup',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Complete the setup that an earlier call has started',
-        max: 64,
-      },
+      stringFlag('setup', 'ID', 'Complete the setup that an earlier call has started', { max: 64 }),
       { ...codeFlag, summary: 'Code from your authenticator app, with --setup' },
     ],
     examples: ['trellis totp enable'],

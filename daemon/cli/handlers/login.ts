@@ -1,7 +1,7 @@
 /** Implements `trellis login` and `trellis totp disable`, which ask for the passphrase and, if needed, for a code. */
 import { knownPassphrase, passphraseFromFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { loggedIn } from '../views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 
@@ -36,5 +36,5 @@ async function assertOneOperator(run: Run): Promise<void> {
   const names = new Set(active.map(({ name }) => name));
   if (names.size < 2) return;
   const reason = `the cluster has several operators (${[...names].join(', ')}): select one with --operator`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(reason);
 }

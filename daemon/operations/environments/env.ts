@@ -200,8 +200,7 @@ function putOf(
 function oneOf(key: string, value: readonly string[], choices: readonly string[]): string {
   const [word, ...more] = value;
   if (word !== undefined && more.length === 0 && choices.includes(word)) return word;
-  const reason = `${key} must be ${choices.join(' or ')}, not ${JSON.stringify(value.join(' '))}`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(`${key} must be ${choices.join(' or ')}, not ${JSON.stringify(value.join(' '))}`);
 }
 
 /** Waits until the voters match the requested set. Voters are added or removed one at a time. */
@@ -394,11 +393,11 @@ function raisedLevel(
   const wanted = /^[1-9]\d{0,8}$/.test(value.join(' ')) ? Number(value[0]) : null;
   if (wanted === null || wanted > knownLevel) {
     const reason = `level must be a number up to ${knownLevel}, the highest that this release supports, not ${value.join(' ')}`;
-    throw new ClusterError('INVALID', { reason });
+    throw invalid(reason);
   }
   if (wanted < now) {
     const reason = `environment ${node.env} is at feature level ${now}, and the level cannot be lowered`;
-    throw new ClusterError('INVALID', { reason });
+    throw invalid(reason);
   }
   const behind = envMembers(node).filter(({ level }) => (level ?? firstLevel) < wanted);
   if (behind.length > 0) throw levelRefused(wanted, behind);

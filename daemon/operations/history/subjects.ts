@@ -6,7 +6,7 @@ import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { segmentsOf } from '../../../crdt/document/pointer.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import { envDoc } from '../member-access.ts';
@@ -123,7 +123,7 @@ export class Subjects {
     const [, kind = '', name = ''] = /^([a-z]+)[ /](.+)$/.exec(text.trim()) ?? [];
     if (!kinds.includes(kind)) {
       const reason = `${JSON.stringify(text)} is not a valid object: specify a kind and a name, such as 'service mail'; the kinds are ${kinds.join(', ')}`;
-      throw new ClusterError('INVALID', { reason });
+      throw invalid(reason);
     }
     const isHost = kind === 'host' && !hostIdPattern.test(name);
     const subject = `${kind} ${isHost ? this.#hostId(name) : name}`;

@@ -2,7 +2,7 @@
  * Matches images against the CPU architectures of the hosts that will run them. It detects when hosts need different
  * images, and reports images that no host can run before anything starts.
  */
-import { readInventoryFact } from '../../../crdt/facts/inventory-fact.ts';
+import { readInventoryFact, inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
@@ -14,7 +14,6 @@ import {
 import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { regularMembers } from '../../exclusive/members.ts';
-import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 
 /**
  * The feature level from which a service can be pinned to a multi-platform digest, so that each host pulls the image

@@ -7,7 +7,7 @@ import { tableOf } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
 import {
@@ -127,7 +127,7 @@ function specOf(node: NodeApi, given: AddParams): RepositorySpec {
     Object.entries(errors)
       .find(([, error]) => error !== null)
       ?.join(' ') ?? combinationError(spec);
-  if (reason !== null) throw new ClusterError('INVALID', { reason });
+  if (reason !== null) throw invalid(reason);
   return spec;
 }
 

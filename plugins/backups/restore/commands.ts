@@ -1,6 +1,6 @@
 /** `trellis backup restore`, and the operation that runs it on the storage's host. */
 import { command, section, typed } from '../../../daemon/sdk/commands.ts';
-import { dryRunFlag } from '../../../daemon/cli/flags.ts';
+import { dryRunFlag, mutation, stringFlag } from '../../../daemon/cli/flags.ts';
 import type { BackupRow } from '../answers.ts';
 
 export interface RestoreAnswer {
@@ -20,16 +20,14 @@ export interface RestoreAnswer {
 }
 
 const restoresData = {
-  access: 'operator',
-  privilege: 'none',
-  isMutation: true,
+  ...mutation('operator'),
   timeLimitMs: 7 * 24 * 3_600_000,
 } as const;
 
 const storageArg = { name: 'NAME', param: 'name', complete: 'storage', isName: true } as const;
 
 const nameFlag = <const Name extends string>(name: Name, value: string, summary: string) =>
-  ({ name, kind: 'string', value, summary, isName: true }) as const;
+  stringFlag(name, value, summary, { isName: true });
 
 function restoreSummary({ name, host, path, backup, isNew, undo, discard }: RestoreAnswer): string {
   const lines = [`restored backup ${backup.id} of ${backup.storage} to ${path} on ${host}`];
@@ -52,26 +50,23 @@ export const restoreCommands = section('leases', {
     ...restoresData,
     positionals: [storageArg],
     flags: [
-      {
-        name: 'from',
-        kind: 'string',
-        value: 'ID',
-        summary: 'Backup to restore, as shown by `trellis backup ls` (default: latest)',
-        pattern: [/^(latest|[0-9a-f]{8,64})$/, 'must be `latest` or the ID of a backup'],
-        default: 'latest',
-      },
+      stringFlag(
+        'from',
+        'ID',
+        'Backup to restore, as shown by `trellis backup ls` (default: latest)',
+        {
+          pattern: [/^(latest|[0-9a-f]{8,64})$/, 'must be `latest` or the ID of a backup'],
+          default: 'latest',
+        },
+      ),
       nameFlag('repository', 'NAME', 'Repository to restore from (default: search all)'),
       nameFlag('as', 'STORAGE', 'Restore to this storage instead, and create it if necessary'),
       nameFlag('role', 'ROLE', 'Role of a new storage (default: that of NAME, or the only role)'),
-      {
-        name: 'on',
-        kind: 'string',
-        value: 'HOST',
-        summary: 'Host that receives the data of a storage without a primary',
+      stringFlag('on', 'HOST', 'Host that receives the data of a storage without a primary', {
         complete: 'host',
         min: 1,
         max: 64,
-      },
+      }),
       dryRunFlag,
     ],
     examples: [

@@ -13,7 +13,7 @@ import {
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/errors.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
@@ -139,7 +139,7 @@ function setupOf(
   };
   const reason =
     subnetError(subnet) === null ? netbootError(spec) : `--subnet ${subnetError(subnet)}`;
-  if (reason !== null) throw new ClusterError('INVALID', { reason });
+  if (reason !== null) throw invalid(reason);
   const inside = node
     .hosts()
     .find(({ address }) => given.range && address && isInSpan(rangeSpan(given.range), address));

@@ -1,5 +1,5 @@
 /** Turns unpublished fields into a change, and records it in their environment. */
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
@@ -13,10 +13,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 
 export function refuseTakenName(node: NodeApi, name: string, todo = 'choose a new name'): void {
   if (namesIn(node).has(name))
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} is already published, and a published change cannot be modified`,
-      todo,
-    });
+    refuse(`${name} is already published, and a published change cannot be modified`, todo);
 }
 
 function namesIn(node: NodeApi): ReadonlySet<string> {

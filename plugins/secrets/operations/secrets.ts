@@ -6,7 +6,7 @@ import { secretsInTexts } from '../../../crdt/file/templates.ts';
 import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   authorsOf,
@@ -151,7 +151,7 @@ async function putValues(
     const known = node.envView().secrets.get(name);
     refuseUnsuitable(name, known, given.volatile);
     const reason = credentialError(node.envView(), () => node.planInputs(), { name, value });
-    if (reason !== null) throw new ClusterError('INVALID', { reason });
+    if (reason !== null) throw invalid(reason);
     if (!isText(value)) refuseBinary(node, name);
     if (known !== undefined) return { secret: known, value };
     const spec = { name, ...(given.volatile && { isVolatile: true as const }) };
@@ -187,7 +187,7 @@ function refuseBinary(node: NodeApi, name: string): void {
   );
   if (user === undefined) return;
   const reason = `the new value of secret ${name} is not text, but ${user.name} uses it in a variable or command`;
-  throw new ClusterError('INVALID', { reason });
+  throw invalid(reason);
 }
 
 /** Stores prepared values, records their versions, and rolls them out. */
@@ -202,7 +202,7 @@ async function change(
   const message = `${verb} secret ${firstOf(names)}`.slice(0, 400);
   const after = viewAfter(node, puts);
   const reason = newFileErrors(node, after);
-  if (reason !== '') throw new ClusterError('INVALID', { reason });
+  if (reason !== '') throw invalid(reason);
   // Check the feature level and the permissions before a value leaves this host.
   tryDocument(context, { message, puts });
   const stored = given.dryRun ? nothingStored : await write();

@@ -1,5 +1,5 @@
 /** Arguments that several `storage` commands share. */
-import { hostFlag } from '../../../daemon/cli/flags.ts';
+import { booleanFlag, hostFlag } from '../../../daemon/cli/flags.ts';
 
 /** The storage's name, or its path if the storage was removed. */
 export const storageArg = {
@@ -10,12 +10,11 @@ export const storageArg = {
   max: 512,
 } as const;
 
-export const hereParam = {
-  name: 'here',
-  kind: 'boolean',
-  summary: 'Handle the call on this host instead of forwarding it',
-  only: 'api',
-} as const;
+export const hereParam = booleanFlag(
+  'here',
+  'Handle the call on this host instead of forwarding it',
+  { only: 'api' },
+);
 
 export const storageHostFlag = (summary: string) =>
   ({ ...hostFlag(summary), value: 'HOST', min: 1 }) as const;

@@ -1,6 +1,13 @@
 /** Commands that inspect quarantined data without changing it. */
 import { command, section, typed } from '../../../daemon/sdk/commands.ts';
-import { confirmDryRun, dryRunFlag, reads } from '../../../daemon/cli/flags.ts';
+import {
+  booleanFlag,
+  confirmDryRun,
+  dryRunFlag,
+  mutation,
+  reads,
+  stringFlag,
+} from '../../../daemon/cli/flags.ts';
 import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
 import { cloneSummary, fileTable, quarantineTable } from '../cli/quarantine-views.ts';
 import type {
@@ -40,11 +47,10 @@ export const quarantineCommands = section('leases', {
     ...readsData,
     positionals: [...quarantineArgs, pathArg],
     flags: [
-      {
-        name: 'tar',
-        kind: 'boolean',
-        summary: 'Print a tar archive of the file or directory, with owners and permissions',
-      },
+      booleanFlag(
+        'tar',
+        'Print a tar archive of the file or directory, with owners and permissions',
+      ),
       quarantineHostFlag,
       hereParam,
     ],
@@ -76,20 +82,14 @@ export const quarantineCommands = section('leases', {
     about:
       "Copies the data to a new storage on its host, and starts copies of the storage's services on it. They have no published ports, " +
       'sites, jobs, backups or host mounts, and can reach only each other. Use them with `trellis exec`, and remove them with `trellis down`.',
-    access: 'operator',
-    privilege: 'none',
-    isMutation: true,
+    ...mutation('operator'),
     timeLimitMs: 24 * 3_600_000,
     positionals: quarantineArgs,
     flags: [
-      {
-        name: 'as',
-        kind: 'string',
-        value: 'PROJECT',
-        summary: 'Name of the scratch project (default: NAME-scratch)',
+      stringFlag('as', 'PROJECT', 'Name of the scratch project (default: NAME-scratch)', {
         isName: true,
         max: 40,
-      },
+      }),
       quarantineHostFlag,
       dryRunFlag,
       hereParam,
