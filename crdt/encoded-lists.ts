@@ -2,7 +2,7 @@
  * Encodes large objects whose lists rarely change, such as a plan's inputs. The encoding of each list item is cached
  * for as long as the item exists.
  */
-import { encode } from './codec.ts';
+import { concatBytes, encode } from './codec.ts';
 import { memoized } from './memoized.ts';
 
 const map = 0xa0;
@@ -22,7 +22,7 @@ export function encodeLists(value: object): Uint8Array {
     if (!hasObjects(part)) parts.push(encode(part));
     else parts.push(head(list, part.length), ...part.map(encodedOnce));
   }
-  return joined(parts);
+  return concatBytes(parts);
 }
 
 /**
@@ -33,16 +33,6 @@ function hasObjects(part: unknown): part is readonly object[] {
   const isObject = (item: unknown): boolean =>
     typeof item === 'object' && item !== null && !Array.isArray(item);
   return Array.isArray(part) && part.every(isObject);
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const bytes = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-  let end = 0;
-  for (const part of parts) {
-    bytes.set(part, end);
-    end += part.length;
-  }
-  return bytes;
 }
 
 /** Encodes a CBOR length header, which is an integer with a different major type. */

@@ -14,7 +14,9 @@ import type { PluginSettings } from './plugin-schema.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { approvalPointer } from './approval.ts';
 
-export interface Settings extends PluginSettings {
+type Policy = 'autoApply' | 'voters' | 'isFrozen' | 'needs' | 'window' | 'approval' | 'failover';
+
+export interface Settings extends PluginSettings, Pick<EnvView, Policy> {
   /** The settings of each host, sorted by host ID. */
   readonly hosts: ReadonlyMap<HostId, HostSettings>;
   /** The images stored in the cluster, sorted by reference. */
@@ -23,13 +25,6 @@ export interface Settings extends PluginSettings {
   readonly numbers: ReadonlyMap<string, number>;
   /** Each service's stored index into the list of service IP addresses, including services that were removed. */
   readonly addresses: ReadonlyMap<string, number>;
-  readonly autoApply: EnvView['autoApply'];
-  readonly voters: EnvView['voters'];
-  readonly isFrozen: boolean;
-  readonly needs?: number;
-  readonly window?: string;
-  readonly approval?: 'plans';
-  readonly failover?: 'manual';
 }
 
 const votersMax = 7;

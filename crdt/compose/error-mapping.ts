@@ -1,6 +1,6 @@
 /** Maps validation errors in a generated desired-state file back to the fields and lines of the original Compose file. */
 import type { FileError, FileNode, MapEntry } from '../file/file-tree.ts';
-import { entryOf, nodeAt, placeOf } from './nodes.ts';
+import { entriesOf, entryOf, nodeAt, placeOf } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { Project } from './reading.ts';
 
@@ -105,8 +105,7 @@ export function mapErrorsToCompose(
 ): readonly FileError[] {
   const sites = nodeAt(extension, 'sites');
   return errors.map((error) => {
-    const all = sites?.kind === 'map' ? sites.entries : [];
-    const site = all.find(({ key }) => `${error.path}.`.startsWith(`sites.${key}.`));
+    const site = entriesOf(sites).find(({ key }) => `${error.path}.`.startsWith(`sites.${key}.`));
     if (site !== undefined) return { ...error, ...site.at };
     const storage = `storage.${project.name}`;
     if (extension !== undefined && `${error.path}.`.startsWith(`${storage}.`)) {
@@ -118,7 +117,7 @@ export function mapErrorsToCompose(
       /^services\.([^.[]+)\.?(resources\.[a-z]+|[^.[]*)/.exec(error.path) ?? [];
     const entry = services.find(({ key }) => project.services.get(key) === name);
     if (entry === undefined) return { ...error, line: 0, column: 0 };
-    const fields = entry.value.kind === 'map' ? entry.value.entries : [];
+    const fields = entriesOf(entry.value);
     const possible = origins[field] ?? [field];
     const found = possible.flatMap((one) => fields.find(({ key }) => key === one) ?? [])[0];
     const nested = extensionEntry(entry.value, error.path);

@@ -3,7 +3,7 @@
  * such as `develop` or the `name` of a port, get no warning.
  */
 import { join, type FileNode, type MapEntry } from '../file/file-tree.ts';
-import { itemsOf } from './nodes.ts';
+import { entriesOf, itemsOf } from './nodes.ts';
 import { isEmptyValue } from './top.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 
@@ -44,7 +44,7 @@ export function entriesAt(
   path: string,
 ): MapEntry[] {
   return itemsOf(node)
-    .flatMap((item) => (item.kind === 'map' ? item.entries : []))
+    .flatMap((item) => entriesOf(item))
     .filter((entry) => key === '*' || entry.key === key)
     .flatMap((entry) =>
       rest.length === 0

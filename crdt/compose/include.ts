@@ -5,7 +5,7 @@
  */
 import type { FileNode, MapEntry, MapNode } from '../file/file-tree.ts';
 import { readVariables } from './env-text.ts';
-import { entryOf, itemsOf, textIn, withoutEntry, nodeAt, textsOf } from './nodes.ts';
+import { entriesOf, entryOf, itemsOf, nodeAt, textIn, textsOf, withoutEntry } from './nodes.ts';
 import type { ComposeText, Loading } from './parse-file.ts';
 import { directoryOf, joined, shownPath } from './paths.ts';
 import type { Variables } from './variables.ts';
@@ -84,8 +84,7 @@ function withAll(whole: MapNode, other: FileNode, loading: Loading): MapNode {
     const added = entryOf(other, section);
     if (added?.value.kind !== 'map') continue;
     const at = entries.findIndex(({ key }) => key === section);
-    const own = entries[at]?.value;
-    const known = own?.kind === 'map' ? own.entries : [];
+    const known = entriesOf(entries[at]?.value);
     const fresh = added.value.entries.filter((entry) => isFresh(section, entry, known, loading));
     const value = { ...added.value, entries: [...known, ...fresh] };
     if (at < 0) entries.push({ ...added, value });

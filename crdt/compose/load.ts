@@ -6,7 +6,7 @@ import { join, type FileNode, type FileErrors } from '../file/file-tree.ts';
 import { withExtends } from './extend.ts';
 import { withIncluded } from './include.ts';
 import { mergeFiles, withoutTags } from './merge.ts';
-import { nodeAt, mapEntries } from './nodes.ts';
+import { entriesOf, mapEntries, nodeAt } from './nodes.ts';
 import { treeOf, withVariables, type ComposeText, type Loading } from './parse-file.ts';
 import { rebased } from './rebase.ts';
 import { flagOf } from '../file/field-reader.ts';
@@ -14,10 +14,8 @@ import { flagOf } from '../file/field-reader.ts';
 /** Returns the merged tree, or null if a file cannot be parsed. All problems are added to the loading errors. */
 export function loadFiles(texts: readonly ComposeText[], loading: Loading): FileNode | null {
   const trees = texts.flatMap((one) => (isEmptyFile(one.text) ? [] : treeOf(one, loading.errors)));
-  const names = trees.flatMap((tree) => {
-    const services = nodeAt(tree ?? undefined, 'services');
-    return services?.kind === 'map' ? services.entries.map(({ key }) => key) : [];
-  });
+  const services = trees.flatMap((tree) => entriesOf(nodeAt(tree ?? undefined, 'services')));
+  const names = services.map(({ key }) => key);
   let whole: FileNode | null = null;
   for (const tree of trees) {
     if (tree === null) return null;

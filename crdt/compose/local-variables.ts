@@ -1,5 +1,6 @@
 /** Finds the variables of a project whose values come from outside its Compose file. Promotion leaves those alone. */
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
+import { entriesOf, nodeAt } from './nodes.ts';
 
 const secretReference = /\{\{secret\.[^}]+\}\}/g;
 
@@ -28,12 +29,9 @@ export function localVariablesOf(
 
 /** Counts the substitutions in each entry of `environment` that has a value. */
 function substitutionsIn(service: FileNode | undefined): ReadonlyMap<string, number> {
-  const node =
-    service?.kind === 'map'
-      ? service.entries.find(({ key }) => key === 'environment')?.value
-      : undefined;
+  const node = nodeAt(service, 'environment');
   const counts = new Map<string, number>();
-  for (const { key, value } of node?.kind === 'map' ? node.entries : [])
+  for (const { key, value } of entriesOf(node))
     if (value.kind === 'scalar' && value.value !== null) counts.set(key, value.substitutions ?? 0);
   for (const item of node?.kind === 'list' ? node.items : [])
     if (item.kind === 'scalar' && item.text.includes('='))

@@ -24,8 +24,14 @@ import { mapErrorsToCompose } from './error-mapping.ts';
 import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
 import { addSiteHints, type SiteHint } from './proxies/site-hints.ts';
-import { ServiceReading, type DesiredFields, type Named, type Project } from './reading.ts';
-import type { ComposeMount, ComposeService } from './reading.ts';
+import {
+  ServiceReading,
+  type ComposeMount,
+  type ComposeService,
+  type DesiredFields,
+  type Named,
+  type Project,
+} from './reading.ts';
 import type { PrivateFile, ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
 import { readReplication, replicationKeys } from './replication.ts';
@@ -42,7 +48,6 @@ import {
 import type { SecretOptions, SecretValues } from './secrets/project-secrets.ts';
 import { withReferences } from './secrets/references.ts';
 import { withExternalSecrets } from './secrets/uses.ts';
-import { withWrittenReferences } from './secrets/written-references.ts';
 import { localVariablesOf } from './local-variables.ts';
 
 export interface ComposeInput extends ComposeText {
@@ -431,4 +436,29 @@ function checkNameCollisions(
       owners.set(name, key);
     }
   }
+}
+
+/** A reference after `literal` has escaped it. */
+const escapedReference = /\{\{braces\}\}( {0,8}secret\.[\w.:-]{1,200} {0,8}\}\})/g;
+
+/** Keeps `{{secret.NAME}}` as a reference where the Compose file spells it out. All other templates stay literal text. */
+function withWrittenReferences(service: ServiceReading, fields: DesiredFields): DesiredFields {
+  const restored = ['env', 'command'].flatMap((field) => {
+    if (fields[field] === undefined) return [];
+    const origin = field === 'env' ? 'environment' : field;
+    const text = JSON.stringify(fields[field]).replaceAll(escapedReference, (whole, rest) => {
+      const reference = `{{${String(rest)}`;
+      // With spaces, it is more likely a template of the application. The value of a variable is never a template.
+      const isWritten =
+        !reference.includes(' ') &&
+        JSON.stringify(service.node(origin) ?? null).includes(reference) &&
+        !Object.values(service.variables).some((value) => value.includes(reference));
+      if (isWritten) return reference;
+      const words = `passes ${reference} on as text; to use the secret, write the reference without spaces in the Compose file itself`;
+      service.fieldWarning(origin, words);
+      return whole;
+    });
+    return [[field, JSON.parse(text) as unknown] as const];
+  });
+  return { ...fields, ...Object.fromEntries(restored) };
 }

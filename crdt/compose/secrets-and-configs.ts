@@ -3,7 +3,7 @@
  * given. Those that are not stored as secrets are uploaded like other local files.
  */
 import { join, type FileNode } from '../file/file-tree.ts';
-import { entryOf, itemsOf, scalarText, nodeAt, textIn } from './nodes.ts';
+import { entriesOf, entryOf, itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
 import type { PackError, FilePermissions } from './project-files.ts';
@@ -45,11 +45,8 @@ function exportedIn(
   service: ServiceReading,
   field: 'carries' | 'keeps',
 ): Readonly<Record<string, string>> {
-  const reported = nodeAt(service.node(extensionKey), field);
-  if (reported?.kind !== 'map') return {};
-  return Object.fromEntries(
-    reported.entries.map(({ key, value }) => [key, scalarText(value) ?? '']),
-  );
+  const reported = entriesOf(nodeAt(service.node(extensionKey), field));
+  return Object.fromEntries(reported.map(({ key, value }) => [key, scalarText(value) ?? '']));
 }
 
 /** Parses one entry of `secrets` or `configs`. Returns null after reporting an error. */

@@ -1,5 +1,6 @@
 /** Reassembles deployment plan data that is downloaded in sequential chunks. */
 import type { Hash } from '../../crdt/ids.ts';
+import { concatBytes } from '../../crdt/codec.ts';
 
 /** The chunk size for downloading a deployment plan from a peer. */
 export const planPartBytes = 256 << 10;
@@ -29,16 +30,6 @@ export class BlobParts {
       return null;
     }
     this.#parts.delete(hash);
-    return concat(parts, total);
+    return concatBytes(parts);
   }
-}
-
-function concat(parts: readonly Uint8Array[], total: number): Uint8Array {
-  const out = new Uint8Array(total);
-  let offset = 0;
-  for (const part of parts) {
-    out.set(part, offset);
-    offset += part.length;
-  }
-  return out;
 }

@@ -1,8 +1,8 @@
 /** Loads a project's files a second time, with markers in place of its secret variables. */
-import { FileErrors, join, type FileNode, type MapEntry } from '../../file/file-tree.ts';
+import { FileErrors, join, type FileNode } from '../../file/file-tree.ts';
 import { secretNameError } from '../../files/secrets.ts';
 import { loadFiles } from '../load.ts';
-import { nodeAt, scalarText } from '../nodes.ts';
+import { entriesOf, nodeAt, scalarText } from '../nodes.ts';
 import { extensionKey, treeOf, type ComposeText, type Loading } from '../parse-file.ts';
 import type { Project } from '../reading.ts';
 import { readDeclaredFiles } from '../top-files.ts';
@@ -64,10 +64,6 @@ export function loadMarked(
     'text' in from && (vault.markers.areIn(from.text) || hasToken(from.text)) ? name : [],
   );
   return { tree, loading, configs: new Set(configs) };
-}
-
-export function entriesOf(node: FileNode | undefined): readonly MapEntry[] {
-  return node?.kind === 'map' ? node.entries : [];
 }
 
 /** The fields in which a secret variable does not end up readable in the cluster. */

@@ -5,11 +5,11 @@ import { secretBytesMax } from '../../files/secrets.ts';
 import { commandsOf } from '../command.ts';
 import { environmentOf } from '../environment.ts';
 import { healthOf } from '../health.ts';
-import { nodeAt } from '../nodes.ts';
+import { entriesOf, nodeAt } from '../nodes.ts';
 import { ServiceReading, type DesiredFields, type Named, type Project } from '../reading.ts';
 import { warnAt } from '../warnings.ts';
 import { isDistinctive, isHarmlessValue, isSecretName, replacePasswords } from './guess.ts';
-import { entriesOf, type MarkedFiles } from './marked-files.ts';
+import { type MarkedFiles } from './marked-files.ts';
 import { isStorable, type ProjectSecrets } from './project-secrets.ts';
 import { secretsIn } from './uses.ts';
 
