@@ -38,6 +38,7 @@ import { LogStore } from './store/store.ts';
 import { forwardLog, positionsFile } from './syslog/upstream.ts';
 import { Trigger, Workers, type Worker } from './workers.ts';
 import { readState } from '../shared/state.ts';
+import type { StatePlace } from '../api.ts';
 
 export const pluginName = 'logs';
 const pollMs = 500;
@@ -52,6 +53,7 @@ export class LogAgent implements Logs {
   readonly scanner: Scanner;
   readonly workers: Workers;
   readonly #context: HostContext;
+  readonly #place: StatePlace;
   readonly #dirs: { readonly disk: string; readonly memory: string };
   readonly #store: LogStore;
   readonly #intake: Intake;
@@ -66,6 +68,7 @@ export class LogAgent implements Logs {
     const { member, store, runDir, clock, log } = context;
     const self = member.node.self.host;
     this.#context = context;
+    this.#place = context.statePlace(pluginName);
     this.workers = new Workers(context);
     this.#dirs = {
       disk: store.pluginDir(pluginName),
@@ -339,7 +342,11 @@ export class LogAgent implements Logs {
         subject: 'syslog.upstream',
         text: `cannot send the log of ${self.name} to ${server.host} port ${server.port}`,
         todo: 'check that the server accepts syslog over TCP; the lines are sent when it does',
-        run: (signal) => forwardLog({ ...parts, server, hostName: self.name, messageId }, signal),
+        run: (signal) =>
+          forwardLog(
+            { ...parts, place: this.#place, server, hostName: self.name, messageId },
+            signal,
+          ),
       });
     return workers;
   }

@@ -11,6 +11,7 @@ import type { KeyPair, Log } from '../../daemon/sdk/cluster.ts';
 import { writeFileDurablySync } from '../../daemon/sdk/store.ts';
 import { bytesSchema } from './protocol/proof.ts';
 import { claimSchema, type Claim } from './protocol/records.ts';
+import { transientCodes } from '../shared/state.ts';
 
 const counterSchema = claimSchema.omit({ key: true }).extend({ isStopped: z.boolean() });
 const keyFileSchema = z.object({ id: z.string(), seed: bytesSchema });
@@ -102,7 +103,8 @@ export class OwnBoot {
 function read<Value>(path: string, schema: z.ZodType<Value>): Value | undefined {
   try {
     return schema.safeParse(decode(readFileSync(path))).data;
-  } catch {
+  } catch (error) {
+    if (transientCodes.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
     // Without its counter or key, this boot looks older or duplicated, which the witnesses report.
     return undefined;
   }

@@ -59,12 +59,17 @@ export async function programOutput(
     if (sizeBytes > bytesMax) child.kill('SIGKILL');
     else chunks.push(chunk);
   });
-  // The children of a killed program may keep its pipes open.
+  // The program's own children may keep its pipes open.
+  const closePipes = (): void => {
+    for (const pipe of [child.stdout, child.stderr]) pipe?.destroy();
+  };
   child.on('exit', () => {
-    if (child.killed) for (const pipe of [child.stdout, child.stderr]) pipe?.destroy();
+    if (child.killed) closePipes();
   });
+  const timer = options.timeout ? setTimeout(closePipes, options.timeout) : undefined;
   child.stdin?.end(input);
   const result = { ...(await ended), stdout: Buffer.concat(chunks) };
+  clearTimeout(timer);
   if (sizeBytes <= bytesMax) return result;
   return { ...result, code: null, stderr: `the output exceeded ${bytesMax} bytes` };
 }

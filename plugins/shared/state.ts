@@ -33,7 +33,7 @@ export function defineState<Shape extends ZodType>(
 }
 
 /** These errors say nothing about the file. */
-const transientCodes = new Set(['EMFILE', 'ENFILE', 'ENOMEM']);
+export const transientCodes = new Set(['EMFILE', 'ENFILE', 'ENOMEM']);
 
 export function readState<State>(definition: StateDefinition<State>, place: StatePlace): State {
   const { name, shape, empty, ifDamaged } = definition;

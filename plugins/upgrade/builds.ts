@@ -88,7 +88,7 @@ export function isSwitching(step: Step | null | undefined): boolean {
 }
 
 export function versionOf(node: NodeApi, host: HostView): string {
-  return node.fact(hostTopic, host.node)?.value.version ?? 'unknown';
+  return node.fact(hostTopic, host.node)?.value.version || 'unknown';
 }
 
 /** Returns null if the host's release does not publish this status. */

@@ -12,8 +12,10 @@ import type { LogStore } from '../store/store.ts';
 import { formatSyslog } from './format.ts';
 import { defineState, readState } from '../../shared/state.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
+import type { StatePlace } from '../../api.ts';
 
-export interface UpstreamOptions extends Pick<HostContext, 'timers' | 'statePlace'> {
+export interface UpstreamOptions extends Pick<HostContext, 'timers'> {
+  readonly place: StatePlace;
   readonly server: SyslogServer;
   readonly store: LogStore;
   readonly intake: Intake;
@@ -33,9 +35,9 @@ const linesPerWrite = 500;
 
 /** Forwards new lines, and rejects when the connection fails or the signal aborts. */
 export async function forwardLog(options: UpstreamOptions, signal: AbortSignal): Promise<void> {
-  const { store, server, intake, timers, statePlace } = options;
+  const { store, server, intake, timers, place } = options;
   const path = (): string => join(store.dir, positionsFile);
-  const saved = readState(positionsState, { ...statePlace('logs'), stateDir: store.dir });
+  const saved = readState(positionsState, { ...place, stateDir: store.dir });
   const ends = allSeries.map((one) => [one, store.own[one].all().at(-1)] as const);
   const positions: Partial<Record<string, { id: string; bytes: number }>> =
     saved ?? Object.fromEntries(ends);

@@ -34,6 +34,8 @@ const recordShape = z.object({
   id: z.string(),
   /** The wall-clock time at which a leftover replica is cleaned up, or null while the path is in use. */
   dueMs: z.number().nullable(),
+  /** Only earlier releases use this, after a downgrade. */
+  isSpare: z.boolean().optional(),
   /** The disk that the path was on when it was first checked, or when an operator accepted it. */
   disk: z.object({ point: z.string(), id: z.string() }).optional(),
   /**

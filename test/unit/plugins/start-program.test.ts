@@ -21,3 +21,8 @@ test('ends a program with too much output, even if its child keeps the pipe open
   const result = await programOutput('sh', ['-c', 'yes; true'], { bytesMax: 100 });
   expect(result).toMatchObject({ code: null, stderr: 'the output exceeded 100 bytes' });
 });
+
+test('the timeout also ends the wait for a child that has inherited a pipe', async () => {
+  const result = await programOutput('sh', ['-c', 'yes >&2 & exit 0'], { timeout: 50 });
+  expect(result.isMissing).toBe(false);
+});

@@ -25,7 +25,7 @@ test.each(['stop', 'cancel'])(
     const { clock, timers, calls } = setUp();
     const cancel = timers.loop(10, async () => {
       calls.push(clock.nowMs);
-      await timers.sleep(50);
+      await timers.pause(50);
     });
     await clock.advance(80);
     if (how === 'stop') timers.stop();
@@ -47,11 +47,11 @@ test('timeouts still work during cleanup', async () => {
   expect(await late).toBe('late');
 });
 
-test('an abort ends a pause, rejects a sleep, and leaves no timer', async () => {
+test('an abort ends a pause, rejects a poll, and leaves no timer', async () => {
   const { clock, timers } = setUp();
   const waits = Promise.allSettled([
     timers.pause(10, timers.stopped),
-    timers.sleep(10, timers.stopped),
+    timers.poll({ everyMs: 10, signal: timers.stopped }, () => false),
   ]);
   timers.stop();
   expect((await waits).map(({ status }) => status)).toEqual(['fulfilled', 'rejected']);
