@@ -14,6 +14,7 @@ export const pluginContracts = [
   'operations/wire.ts',
   'plan/plan-hooks.ts',
   'plugin.ts',
+  'ui/parts/format.ts',
   'ui/plugin-page.ts',
 ];
 

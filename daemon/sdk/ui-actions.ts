@@ -16,7 +16,6 @@ export {
   OperatorButton,
 } from '../ui/parts/buttons.tsx';
 export { Dialog, type Closable } from '../ui/parts/dialog.tsx';
-export { capitalize, capitalizeMessage, duration, sentence, size } from '../ui/parts/format.ts';
 export {
   ActionForm,
   Check,

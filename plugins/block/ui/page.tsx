@@ -4,7 +4,6 @@ import {
   ActionButton,
   ActionForm,
   AdminButton,
-  capitalize,
   confirmAction,
   Field,
   notice,
@@ -17,6 +16,7 @@ import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { Badge, DataTable, Empty, PageHead, Reason, Row } from '../../../daemon/sdk/ui-parts.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const tones = {
   'in sync': 'ok',

@@ -3,7 +3,6 @@ import { useSignal } from '@preact/signals';
 import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import {
   ActionForm,
-  capitalize,
   Field,
   notice,
   OperatorButton,
@@ -20,6 +19,7 @@ import {
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const tones = {
   starting: 'warn',

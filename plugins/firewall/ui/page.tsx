@@ -13,13 +13,7 @@ import {
   formatPurpose,
   formatOutgoing,
 } from '../operations/format-firewall.ts';
-import {
-  ActionButton,
-  capitalize,
-  capitalizeMessage,
-  sentence,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
   DataTable,
@@ -34,6 +28,7 @@ import {
   type Tone,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { route, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/parts/format.ts';
 
 /** The polling interval. The live stream does not include the packet counters. */
 const pollIntervalMs = 10_000;

@@ -1,13 +1,7 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
 import { useSignal } from '@preact/signals';
 import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import {
-  AdminAction,
-  AdminButton,
-  capitalize,
-  ExpandButton,
-  notice,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { AdminAction, AdminButton, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
   Card,
@@ -21,6 +15,7 @@ import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const tones = {
   booting: 'warn',

@@ -1,7 +1,7 @@
 /** The versions of each system, their package differences, and the progress of an update. */
 import { useSignal } from '@preact/signals';
 import { useAnswer, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { AdminAction, capitalize, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
+import { AdminAction, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Age,
   Badge,
@@ -15,6 +15,7 @@ import {
 } from '../../../daemon/sdk/ui-parts.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { SystemList } from '../answers.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 export function Systems() {
   const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');

@@ -1,9 +1,10 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ImageRow } from '../../../daemon/sdk/answers.ts';
-import { ActionButton, notice, size, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import { usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { DataTable, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 
 export default function Images() {
   const images = usePolled('image/ls', {}, 5_000, notice.value?.hash ?? '');

@@ -2,14 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import {
-  Button,
-  capitalize,
-  capitalizeMessage,
-  confirmAction,
-  notice,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { Button, confirmAction, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   at,
   missingPermission,
@@ -35,6 +28,7 @@ import {
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
 import { PutDialog } from './put-dialog.tsx';
+import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.ts';
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;

@@ -3,7 +3,6 @@ import { useSignal } from '@preact/signals';
 import {
   ActionForm,
   AdminButton,
-  capitalize,
   confirmAction,
   Field,
   notice,
@@ -23,6 +22,7 @@ import {
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const pollIntervalMs = 3_000;
 

@@ -3,7 +3,7 @@ import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import { formatDnsStatus } from '../operations/format-dns.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { at, go, nowMs, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { ActionButton, capitalize, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
   Card,
@@ -16,6 +16,7 @@ import {
   statusLabel,
   type Tone,
 } from '../../../daemon/sdk/ui-parts.ts';
+import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 /** The polling interval. The live stream does not include sites. */
 export const pollIntervalMs = 3_000;

@@ -12,7 +12,6 @@ import {
   Menu,
   notice,
   OperatorButton,
-  size,
   type Action,
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
@@ -34,6 +33,7 @@ import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
 import { QuarantinedFiles } from './quarantined-files.tsx';
 import { Snapshots } from './snapshots.tsx';
 import { describeVerified } from '../verify-text.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 
 /** The polling interval. The live stream does not include the replication status. */
 const pollIntervalMs = 10_000;

@@ -1,9 +1,10 @@
 /** A dialog that browses quarantined data and downloads files from it. */
 import { useState } from 'preact/hooks';
 import { call, fromBase64, save, useAnswer, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { Button, Dialog, size } from '../../../daemon/sdk/ui-actions.ts';
+import { Button, Dialog } from '../../../daemon/sdk/ui-actions.ts';
 import { Clock, ListTable, Problem } from '../../../daemon/sdk/ui-parts.ts';
 import type { FileEntry } from '../operations/storage-answers.ts';
+import { size } from '../../../daemon/ui/parts/format.ts';
 
 const columns = ['Name', 'Size', 'Modified', 'Actions'];
 /** The browser keeps a download in memory until it is complete. */

@@ -15,9 +15,10 @@ function rig(storage: Partial<StorageControl>) {
   const gates = new Map<string, HeldGate>([[lease, { epoch: 3, mayStart: true }]]);
   const commands: unknown[] = [];
   let nowMs = 0;
-  const setTimer = (afterMs: number, fire: () => void): void => {
+  const setTimer = (afterMs: number, fire: () => void) => {
     nowMs += afterMs;
     queueMicrotask(fire);
+    return { cancel: () => {} };
   };
   const workload = new LeaseWorkload({
     self: 'h1',

@@ -2,7 +2,7 @@
 import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { parseAs } from '../../../crdt/shapes.ts';
 import { accountsState } from '../../../plugins/accounts/host/plugin.ts';
 import { resultsState } from '../../../plugins/checks/agent/agent.ts';
@@ -15,7 +15,8 @@ import { damages } from '../tasks/damages.ts';
 function newPlace() {
   const dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-state-'));
   onTestFinished(() => dir.remove());
-  return { stateDir: dir.path, reportDamage: vi.fn() };
+  const reported: string[] = [];
+  return { stateDir: dir.path, reported, reportDamage: (file: string) => void reported.push(file) };
 }
 
 test.each(damages)('state that is %s is reported', (_, damage) => {
@@ -23,7 +24,7 @@ test.each(damages)('state that is %s is reported', (_, damage) => {
     const place = newPlace();
     damage(join(place.stateDir, state.name));
     expect(readState<unknown>(state, place)).toEqual(state.empty);
-    expect(place.reportDamage).toHaveBeenCalledOnce();
+    expect(place.reported).toHaveLength(1);
   }
 });
 
@@ -32,7 +33,7 @@ test.each(damages)('a vault index that is %s is reported', (_, damage) => {
   writeFileSync(join(place.stateDir, 'a.age'), '');
   damage(join(place.stateDir, 'a.json'));
   expect(new VaultFiles(place, () => []).versions().size).toBe(0);
-  expect(place.reportDamage).toHaveBeenCalledOnce();
+  expect(place.reported).toHaveLength(1);
 });
 
 test.each(damages)('a system update whose state is %s does not start over', (_, damage) => {
