@@ -61,7 +61,7 @@ export function inventoryOf(index: number): object {
         addresses: [{ address: addressOf(index), prefixBits: 8, scope: 'loopback' }],
       },
     ],
-    kernel: { release: '6.12.0' },
+    kernel: { release: '6.12.0', cgroup: 'v2' },
     engine: { state: 'ok', version: '20.10.24', endpoint: 'simulated' },
   };
 }

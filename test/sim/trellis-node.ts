@@ -186,7 +186,6 @@ export class TrellisSimNode implements SimNode {
     this.node.publishFact(hostTopic, fact);
     this.node.publishFact<unknown>(inventoryTopic, {
       cpu: { count: 4 },
-      kernel: { cgroup: 'v2' },
       memory: { totalBytes: 2 ** 33 },
     });
     ports.log.debug('sim.started', { life });
