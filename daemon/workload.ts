@@ -85,6 +85,8 @@ export class Workload {
   #storageLocations: string | undefined = undefined;
   /** The serialized fields of this host's most recent desired state, used to detect changes. */
   #fields = new Map<string, string>();
+  /** The desired states that plugins have received during the current batch. A later change may have undone them. */
+  readonly #interimViews = new Set<DesiredView>();
   /**
    * The IDs that this host had in earlier cluster memberships, for which the leftover resources have already been
    * removed.
@@ -246,6 +248,7 @@ export class Workload {
   #view(): DesiredView | null {
     const { member } = this.#options;
     const wanted = member.node.desiredView(member.ownFact.advertise());
+    if (wanted !== null && this.#changeTimer !== null) this.#interimViews.add(wanted);
     const view = wanted === null ? null : applyStorageReadiness(wanted, this.#storage);
     return view === null || this.#initialSync.isOver() ? view : { ...view, isEarly: true };
   }
@@ -280,6 +283,11 @@ export class Workload {
     const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
       (field) => before.get(field) !== now.get(field),
     );
+    for (const interim of this.#interimViews)
+      if (interim !== view)
+        for (const field of Object.keys({ ...interim, ...view }) as (keyof DesiredView)[])
+          if (JSON.stringify(interim[field]) !== now.get(field)) changed.push(field);
+    this.#interimViews.clear();
     const affected = this.#parts
       .filter((part) => changed.some((field) => this.#reads(part, field as keyof DesiredView)))
       .map(({ plugin }) => plugin.name);

@@ -200,13 +200,17 @@ export class LeaseWorkload {
 
   onNotice(notice: GuardNotice): void {
     switch (notice.kind) {
+      case 'open':
+        this.#stopping.delete(notice.name);
+        this.gatesChanged();
+        this.#control?.startNow(notice.name);
+        this.#options.onGates();
+        return;
       case 'closed':
         this.#stopping.delete(notice.name);
         this.gatesChanged();
         this.#options.onGates();
         return;
-      // Even after a short freeze, a plugin may have seen the closed gate and stopped its work.
-      case 'open':
       case 'resume':
         this.#stopping.delete(notice.name);
         this.#resume(notice.name);
