@@ -3,6 +3,7 @@ import { lstat } from 'node:fs/promises';
 import { orNull } from '../files.ts';
 import { runTool } from '../../../shared/tools.ts';
 import type { Launch } from '../../../shared/launcher.ts';
+import { plainEnv } from '../programs.ts';
 
 /** The default command timeout. Commands that process all of a storage's data have none. */
 const commandTimeoutMs = 600_000;
@@ -38,7 +39,7 @@ export function runScript(script: string, args: readonly string[]): Promise<stri
 
 /** Flushes the file system that contains `path` to disk. */
 export async function syncFileSystem(path: string, timeoutMs = commandTimeoutMs): Promise<void> {
-  await run(['sync', '-f', path], { timeoutMs });
+  await run(['sync', '-f', path], { timeoutMs, env: plainEnv() });
 }
 
 /** Takes a btrfs snapshot, which is on disk when this resolves. */
