@@ -478,12 +478,10 @@ describe('undoing the removal of a storage', () => {
     await run('desired/apply', { ...empty, text });
     const id = idOf();
     if (epochs !== undefined)
-      world
-        .node(0)
-        .node.publishFact('storage-epochs' as Topic, {
-          v: 1,
-          epochs: Object.assign(epochs, { [id]: 1 }),
-        });
+      world.node(0).node.publishFact('storage-epochs' as Topic, {
+        v: 1,
+        epochs: Object.assign(epochs, { [id]: 1 }),
+      });
     world.run({ forMs: 1_000 });
     const { hash } = await run('desired/apply', {
       ...empty,
