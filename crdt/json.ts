@@ -6,3 +6,7 @@ export function jsonOrNull(text: string | null): unknown {
     return null;
   }
 }
+
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -36,3 +36,14 @@ export function octetsOf(text: string): readonly number[] | null {
   const isGood = parts.every((part) => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) <= 255);
   return parts.length === 4 && isGood ? parts.map(Number) : null;
 }
+
+export function formatIpv4(address: number): string {
+  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join('.');
+}
+
+export function ipv4Number(text: string): number | null {
+  const parts = text.split('.').map(Number);
+  if (parts.length !== 4 || parts.some((part) => !Number.isInteger(part) || part < 0 || part > 255))
+    return null;
+  return parts.reduce((sum, part) => sum * 256 + part, 0);
+}

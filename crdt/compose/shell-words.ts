@@ -25,8 +25,3 @@ export function splitWords(text: string): string[] | null {
   if (word !== null) words.push(word);
   return quote === '' ? words : null;
 }
-
-/** Quotes a string so that a shell treats it as one argument. */
-export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
-}

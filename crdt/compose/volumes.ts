@@ -21,8 +21,8 @@ import {
 import type { ProjectFiles } from './project-files.ts';
 import { modeText } from './file-modes.ts';
 import { parseDockerSize } from './docker-size.ts';
-import { shellWord } from './shell-words.ts';
 import { singleFiles } from './written-files.ts';
+import { shellQuote } from '../text.ts';
 
 interface Mount {
   readonly at: FileNode;
@@ -352,7 +352,7 @@ function tooLargeHint(
       .at(-1)
       ?.replaceAll(/^[^A-Za-z0-9]+|[^\w.-]/g, '') || 'data';
   const volume = project.volumes.has(name) ? `${name}-files` : name;
-  const fill = `tar -C ${shellWord(source)} -c . | trellis exec -T ${service} -- tar -C ${shellWord(target)} -x`;
+  const fill = `tar -C ${shellQuote(source)} -c . | trellis exec -T ${service} -- tar -C ${shellQuote(target)} -x`;
   return `; use a volume, \`${volume}:${target}\`, and copy the files in once the service is running, for example with \`${fill}\``;
 }
 

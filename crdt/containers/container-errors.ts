@@ -7,6 +7,7 @@ import { compareText } from '../codec.ts';
 import type { ContainerSettings } from './container-settings.ts';
 import type { Service } from '../objects.ts';
 import { joinedIn, joiningFields } from './shared-namespaces.ts';
+import { ipv4Number } from '../addresses/networks.ts';
 
 export interface ContainerError {
   /** The name of the service. */
@@ -157,13 +158,7 @@ function disagreements(services: readonly Service[]): ContainerError[] {
 /** Whether an IPv4 address is in a subnet. Always false for other addresses. */
 function isInside(address: string, range: string): boolean {
   const [base = '', bits = '32'] = range.split('/');
-  const [a, b] = [numberOf(address), numberOf(base)];
+  const [a, b] = [ipv4Number(address), ipv4Number(base)];
   const size = 2 ** (32 - Number(bits));
   return a !== null && b !== null && Math.floor(a / size) === Math.floor(b / size);
-}
-
-function numberOf(address: string): number | null {
-  const parts = address.split('.').map(Number);
-  const isGood = parts.length === 4 && parts.every((part) => part >= 0 && part <= 255);
-  return isGood ? parts.reduce((sum, part) => sum * 256 + part, 0) : null;
 }

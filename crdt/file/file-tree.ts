@@ -4,8 +4,17 @@
  * `errorsMax` and `nodesMax`, which applies after aliases are expanded.
  */
 import { firstOf } from '../listed.ts';
-import { isAlias, isMap, isScalar, isSeq, LineCounter, parseDocument } from 'yaml';
-import type { Document, Node, YAMLMap } from 'yaml';
+import {
+  isAlias,
+  isMap,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  type Document,
+  type Node,
+  type YAMLMap,
+} from 'yaml';
 import {
   missingSpaceError,
   bracesMessage,
@@ -14,6 +23,7 @@ import {
   specialSpaceError,
   otherKind,
 } from './syntax-errors.ts';
+import { editDistance } from '../text.ts';
 
 export const textBytesMax = 8 << 20;
 export const nodesMax = 1_000_000;
@@ -459,30 +469,4 @@ function complexityError(text: string): string | null {
     if (anchors > 5_000) return 'has more than 5000 anchors or tags';
   }
   return null;
-}
-
-/**
- * Computes the Damerau-Levenshtein distance (optimal string alignment), in which swapping adjacent characters is one
- * edit.
- */
-function editDistance(a: string, b: string): number {
-  let older: number[] = [];
-  let previous = Array.from({ length: b.length + 1 }, (_, i) => i);
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const cost = a[i - 1] === b[j - 1] ? 0 : 1;
-      let best = Math.min(
-        (previous[j] ?? 0) + 1,
-        (row[j - 1] ?? 0) + 1,
-        (previous[j - 1] ?? 0) + cost,
-      );
-      if (i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]) {
-        best = Math.min(best, (older[j - 2] ?? 0) + 1);
-      }
-      row.push(best);
-    }
-    [older, previous] = [previous, row];
-  }
-  return previous[b.length] ?? 0;
 }

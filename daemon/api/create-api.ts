@@ -12,7 +12,6 @@ import { fastify } from 'fastify';
 import { addressGroup } from '../address-group.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Certificate } from '../trust/certificates.ts';
-import { isCode } from '../trust/secret-file.ts';
 import type { ApiContext } from './context.ts';
 import { EventFollowers } from './events.ts';
 import { addRoutes, securityHeaders, type RouteOptions } from './routes.ts';
@@ -23,6 +22,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
 import { JoinRateLimits } from '../trust/limits.ts';
+import { isCode } from '../../plugins/shared/system-calls.ts';
 
 const uploadMsMax = 3_600_000;
 const defaultLimits = {

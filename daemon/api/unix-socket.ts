@@ -6,12 +6,12 @@
 import { once } from 'node:events';
 import { chmodSync, chownSync, lstatSync, mkdirSync, unlinkSync } from 'node:fs';
 import type { Server } from 'node:http';
-import { createConnection } from 'node:net';
 import { dirname } from 'node:path';
 import { rootSocket } from '../cli/socket.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
-import { isCode } from '../trust/secret-file.ts';
 import { readIfExists } from '../store/durable.ts';
+import { isCode } from '../../plugins/shared/system-calls.ts';
+import { tryConnect } from '../../plugins/shared/try-connect.ts';
 
 const probeTimeoutMs = 1_000;
 const group = 'trellis';
@@ -55,17 +55,8 @@ async function removeStale(path: string): Promise<void> {
  * Whether a daemon is listening on the socket. If connecting times out after a second, the daemon is assumed to be
  * stuck but still listening.
  */
-function isListening(path: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createConnection(path);
-    const done = (isAnswering: boolean): void => {
-      probe.destroy();
-      resolve(isAnswering);
-    };
-    probe.setTimeout(probeTimeoutMs, () => done(true));
-    probe.on('connect', () => done(true));
-    probe.on('error', (error) => done(!isCode(error, 'ECONNREFUSED') && !isCode(error, 'ENOENT')));
-  });
+async function isListening(path: string): Promise<boolean> {
+  return !isCode(await tryConnect({ path }, probeTimeoutMs), 'ECONNREFUSED', 'ENOENT');
 }
 
 function giveToGroup(path: string): void {

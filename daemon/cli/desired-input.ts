@@ -13,7 +13,7 @@ import { ClusterError } from '../errors.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
 import { readLimited } from './read-file.ts';
-import { shellQuote } from './views/parts.ts';
+import { shellQuote } from '../../crdt/text.ts';
 
 /** Maximum input file size. It allows for 8 MB of text even in UTF-16, which takes twice as much space. */
 const fileBytesMax = 17 << 20;

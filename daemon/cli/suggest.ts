@@ -1,4 +1,5 @@
 /** "Did you mean" suggestions based on edit distance (insertions, deletions, substitutions and transpositions). */
+import { editDistance } from '../../crdt/text.ts';
 
 /** Synonyms for subcommands, best match first. Command groups use different verbs for similar actions. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
@@ -39,25 +40,4 @@ export function suggest(word: string, choices: readonly string[]): string | null
     }
   }
   return best;
-}
-
-export function editDistance(a: string, b: string): number {
-  const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, i) => i)];
-  for (let i = 1; i <= a.length; i++) {
-    const row = [i];
-    for (let j = 1; j <= b.length; j++) {
-      const change = a[i - 1] === b[j - 1] ? 0 : 1;
-      let least = Math.min(
-        (rows[i - 1]?.[j] ?? 0) + 1,
-        (row[j - 1] ?? 0) + 1,
-        (rows[i - 1]?.[j - 1] ?? 0) + change,
-      );
-      if (i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]) {
-        least = Math.min(least, (rows[i - 2]?.[j - 2] ?? 0) + 1);
-      }
-      row.push(least);
-    }
-    rows.push(row);
-  }
-  return rows[a.length]?.[b.length] ?? 0;
 }

@@ -4,8 +4,8 @@ import type { Desired } from './file-input.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ComposeVolume, ComposeProject } from '../../crdt/compose/read.ts';
-import { shellWord } from '../../crdt/compose/shell-words.ts';
 import { gpuDevices, lacksGpu } from '../../crdt/containers/gpus.ts';
+import { shellQuote } from '../../crdt/text.ts';
 
 type ClusterInfo = Pick<ProjectGround, 'hosts'>;
 type Host = ProjectGround['hosts'][number];
@@ -173,7 +173,7 @@ function migrationHint(
     return `to keep them, the project must start on that host: run \`trellis role add ${role} --host ${self.name}\` and apply again`;
   const commands = left.map(({ directory, part }) => {
     const target = `${projectsDir}/${name}/${part}`;
-    return `mkdir -p ${target} && cp -a ${shellWord(directory)}/. ${target}`;
+    return `mkdir -p ${target} && cp -a ${shellQuote(directory)}/. ${target}`;
   });
   const there = host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
   return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;

@@ -8,9 +8,9 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as breathe } from 'node:timers/promises';
-import { isCode } from '../trust/secret-file.ts';
 import { containerCounters } from './io-counters.ts';
 import type { Usage } from './usage.ts';
+import { unlessGone } from '../../plugins/shared/system-calls.ts';
 
 export interface ContainerUsage {
   /** CPU time used since the container started. */
@@ -98,17 +98,6 @@ export class ContainerUsages {
 function directoriesIn(dir: string): readonly string[] {
   const entries = unlessGone(() => readdirSync(dir, { withFileTypes: true }), []);
   return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-}
-
-/** Runs `act`, and returns `gone` if the cgroup is removed while it is being read. */
-function unlessGone<T, U>(act: () => T, gone: U): T | U {
-  try {
-    return act();
-  } catch (error) {
-    const isGone = isCode(error, 'ENOENT') || isCode(error, 'ENODEV');
-    if (!isGone) throw error;
-    return gone;
-  }
 }
 
 function usageOf(cpuDir: string, memoryDir: string, isV2: boolean): ContainerUsage {

@@ -7,11 +7,11 @@ import type { Paths } from '../paths.ts';
 import type { Identity } from '../store/identity.ts';
 import { readText } from '../store/latest-file.ts';
 import { disarmGuard } from '../store/machine-file.ts';
-import { isCode } from '../trust/secret-file.ts';
+import { sendSignal } from '../../plugins/shared/system-calls.ts';
 
 /** Takes the key from the guard process, and ends a guard that may have loaded it. */
 export function silenceGuard(paths: Paths): void {
-  if (disarmGuard(join(paths.state, 'lease'))) endGuard(guardPid(paths));
+  if (disarmGuard(join(paths.state, 'lease'))) sendSignal(guardPid(paths), 'SIGTERM');
 }
 
 /** Removes the guard with its state, and the logins, logs and secrets that are in memory. */
@@ -21,7 +21,7 @@ export async function discardRuntime(paths: Paths, { hostId, nodeId }: Identity)
   const inState = ['lease', 'lease-founded'].map((name) => join(paths.state, name));
   const inRun = ['guard', 'logs', hostId.slice(0, 8)].map((name) => join(paths.run, name));
   for (const path of [...inState, ...inRun]) rmSync(path, { recursive: true, force: true });
-  endGuard(pid);
+  sendSignal(pid, 'SIGTERM');
   if (!existsSync(secrets)) return;
   for (const name of readdirSync(secrets)) rmSync(join(secrets, name), { recursive: true });
   await runTool('umount', ['-l', secrets]);
@@ -32,13 +32,4 @@ function guardPid({ run, state }: Paths): number | null {
   const pid = Number(readText(join(run, 'guard', guardRunFiles.pid)));
   const argv = readText(`/proc/${pid}/cmdline`)?.split('\0') ?? [];
   return argv.includes(join(state, 'lease')) ? pid : null;
-}
-
-function endGuard(pid: number | null): void {
-  try {
-    if (pid !== null) process.kill(pid, 'SIGTERM');
-  } catch (error) {
-    // The guard may have been exiting already.
-    if (!isCode(error, 'ESRCH')) throw error;
-  }
 }

@@ -1,6 +1,5 @@
 /** Implements `HostTools`, the host-level functions that operations need in addition to the node. */
 import { existsSync } from 'node:fs';
-import { connect } from 'node:net';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import { freeBytes } from '../load/free-bytes.ts';
@@ -13,6 +12,7 @@ import { isInContainer } from '../../plugins/shared/container.ts';
 import { keysFilesIn } from '../trust/recovery.ts';
 import type { MachineControl } from './machine-control.ts';
 import { signedAuthority } from '../trust/proof.ts';
+import { tryConnect } from '../../plugins/shared/try-connect.ts';
 
 export function createHostTools(options: {
   readonly stateDir: string;
@@ -48,7 +48,7 @@ export function createHostTools(options: {
     auditFault: (seen) => options.audit().fault(seen),
     auditHeadsOf: (node) => options.life()?.member.auditHeads.of(node) ?? [],
     unauthenticatedLines: (max) => options.audit().unauthenticated.newest(max),
-    probe: tryConnect,
+    probe: async (host, port, ms) => (await tryConnect({ host, port }, ms))?.message ?? null,
     tryProgram,
     installCommand,
     faults: () => options.life()?.workload.faults() ?? [],
@@ -65,17 +65,4 @@ export function createHostTools(options: {
     },
     guardSocket: () => join(options.runDir, 'guard', 'guard.sock'),
   };
-}
-
-function tryConnect(address: string, port: number, timeoutMs: number): Promise<string | null> {
-  return new Promise((resolve) => {
-    const socket = connect({ host: address, port });
-    const done = (reason: string | null): void => {
-      socket.destroy();
-      resolve(reason);
-    };
-    socket.setTimeout(timeoutMs, () => done(`no response within ${timeoutMs} ms`));
-    socket.on('connect', () => done(null));
-    socket.on('error', (error) => done(error.message));
-  });
 }

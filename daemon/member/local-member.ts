@@ -41,7 +41,6 @@ import { SessionWatch } from './session-watch.ts';
 import { TrellisNode } from '../node.ts';
 import { systemCrypto } from '../crypto.ts';
 import { LatestFile } from '../store/latest-file.ts';
-import { readFileSync } from 'node:fs';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
@@ -51,6 +50,7 @@ import { z } from 'zod';
 import { textAs } from '../../crdt/shapes.ts';
 import { defineState, readState } from '../../plugins/shared/state.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -487,11 +487,6 @@ export class LocalMember {
 
 /** Reads the kernel's boot ID, which changes on every boot. */
 function readBootId(): string {
-  try {
-    return readFileSync(bootIdPath(process.env), 'utf8').trim();
-  } catch {
-    // The boot ID is unavailable, for example outside Linux. Reboots then go undetected, and `trellis doctor` shows an
-    // empty boot ID.
-    return '';
-  }
+  // Without a boot ID, as outside Linux, reboots go undetected and `trellis doctor` shows an empty one.
+  return readTextOrEmpty(bootIdPath(process.env)).trim();
 }

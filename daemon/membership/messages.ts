@@ -6,6 +6,7 @@
  */
 import { hex, unhex, type NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
+import { isRecord } from '../../crdt/json.ts';
 
 /** A gossiped claim about one member's liveness. For 'suspect' and 'dead', `from` is the node that made the claim. */
 export interface Rumor {
@@ -114,8 +115,4 @@ function parseNode(value: unknown): NodeId | null {
 function parseCount(value: unknown): number | null {
   if (typeof value !== 'number' || !Number.isInteger(value)) return null;
   return value >= 0 && value <= incarnationMax ? value : null;
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

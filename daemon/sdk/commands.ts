@@ -6,4 +6,4 @@ export type { Run, ToConfirm } from '../cli/spec.ts';
 export type { ViewContext } from '../cli/view.ts';
 export { applyReport } from '../cli/views/desired.ts';
 export { edited } from '../cli/views/edits.ts';
-export { editedText, planLines, shellQuote } from '../cli/views/parts.ts';
+export { editedText, planLines } from '../cli/views/parts.ts';

@@ -2,9 +2,10 @@
  * Reads the identifiers of this machine from local files. None of them is reliable alone, so a host is only ever
  * compared with its own past.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 
 export interface Hardware {
   /** The ID of the cloud instance, as cloud-init found it during this boot. */
@@ -101,10 +102,6 @@ function readMacs(root: string): string[] {
 }
 
 function readValue(path: string): string {
-  try {
-    return readFileSync(path, 'utf8').trim().toLowerCase();
-  } catch {
-    // Many machines lack the file, and only root may read the UUID.
-    return '';
-  }
+  // Many machines lack the file, and only root may read the UUID.
+  return readTextOrEmpty(path).trim().toLowerCase();
 }

@@ -9,6 +9,7 @@ import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'nod
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import { privateFileMode } from './durable.ts';
+import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 
 export interface StateLock {
   release(): void;
@@ -18,7 +19,7 @@ export interface StateLock {
 export function lockStateDir(stateDir: string): StateLock {
   const fd = openSync(join(stateDir, 'lock'), 'a+', privateFileMode);
   try {
-    const owner = ownerOf(fd);
+    const owner = readTextOrEmpty(fd).trim();
     if (!tryLock(fd, owner)) {
       const pid = owner.split(' ')[0] ?? '';
       throw new ClusterError('STATE_LOCKED', { dir: stateDir, pid: pid === '' ? 'unknown' : pid });
@@ -30,14 +31,6 @@ export function lockStateDir(stateDir: string): StateLock {
     throw error;
   }
   return { release: () => closeSync(fd) };
-}
-
-function ownerOf(fd: number): string {
-  try {
-    return readFileSync(fd, 'utf8').trim();
-  } catch {
-    return ''; // The kernel holds the lock, and the file only names its owner.
-  }
 }
 
 function tryLock(fd: number, owner: string): boolean {

@@ -12,9 +12,10 @@ import { systemCrypto } from '../crypto.ts';
 import { reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
 import type { RosterAccess } from './roster-access.ts';
-import { isCode, writeSecretFile } from './secret-file.ts';
+import { writeSecretFile } from './secret-file.ts';
 import { readIfExists } from '../store/durable.ts';
 import { base64, fromBase64 } from './text-forms.ts';
+import { unlessGone } from '../../plugins/shared/system-calls.ts';
 
 /** The maximum number of login files read at startup. Any others are ignored. */
 const loginFilesMax = 100;
@@ -80,14 +81,7 @@ export function dropLogin(runDir: string, operator: string, loginKey: string): v
 
 /** Lists the operators that have a login file. */
 function loginFiles(runDir: string): readonly string[] {
-  let names: string[];
-  try {
-    names = readdirSync(runDir);
-  } catch (error) {
-    if (isCode(error, 'ENOENT')) return [];
-    throw error;
-  }
-  return names
+  return unlessGone(() => readdirSync(runDir), [])
     .map((name) => /^login-([a-z0-9-]{1,63})\.json$/.exec(name)?.[1])
     .filter((name) => name !== undefined)
     .toSorted()

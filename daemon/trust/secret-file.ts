@@ -15,7 +15,3 @@ export function writeSecretFile(path: string, content: string): void {
     throw diskError(path, error);
   }
 }
-
-export function isCode(error: unknown, code: string): boolean {
-  return error instanceof Error && 'code' in error && error.code === code;
-}

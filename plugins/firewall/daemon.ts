@@ -3,7 +3,6 @@ import { definePlugin } from '../../daemon/plugin.ts';
 import { dockerKey, type RunningDocker } from '../docker/plugin.ts';
 import { firewallName, firewallPlugin } from './host/plugin.ts';
 import { firewallOperations } from './operations/firewall.ts';
-import { connect } from 'node:net';
 import type { NodeId } from '../../crdt/ids.ts';
 import { instanceOf } from '../docker/network/address-keys.ts';
 import { type FirewallPorts, firewallTopic } from './host/ports.ts';
@@ -12,6 +11,7 @@ import { natAddresses, type LocalMember } from '../../daemon/sdk/member.ts';
 import { FirewallFirst } from './firewall-first.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { envMembers } from '../../daemon/sdk/cluster.ts';
+import { tryConnect } from '../shared/try-connect.ts';
 
 export default definePlugin({
   operations: firewallOperations,
@@ -62,7 +62,8 @@ function firewallPorts(
       const peer = others().find(({ id }) => id === host);
       const { advertise = '', peerPort = 0 } = (peer && factOf(peer.node)) ?? {};
       if (peer === undefined || advertise === '' || peerPort === 0) return false;
-      return await knock(natAddresses(node, peer).at(-1) ?? advertise, peerPort);
+      const target = { host: natAddresses(node, peer).at(-1) ?? advertise, port: peerPort };
+      return (await tryConnect(target, connectMsMax)) === null;
     },
     ownPorts: () => {
       // Include the ports of other members on the same machine, because their traffic passes through the same firewall
@@ -89,17 +90,4 @@ function firewallPorts(
         address,
       })),
   };
-}
-
-function knock(host: string, port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port }).unref();
-    const done = (isReached: boolean): void => {
-      socket.destroy();
-      resolve(isReached);
-    };
-    socket.setTimeout(connectMsMax, () => done(false));
-    socket.on('connect', () => done(true));
-    socket.on('error', () => done(false));
-  });
 }

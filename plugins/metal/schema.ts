@@ -3,9 +3,9 @@ import { defineSchema } from '../../crdt/plugin-schema.ts';
 import type { Kind, Named, ObjectSpec } from '../../crdt/kinds/field.ts';
 import { checkedText, mark, nameOf, time, isText } from '../../crdt/kinds/forms.ts';
 import { listForm } from '../../crdt/kinds/lists.ts';
-import { readNetwork } from '../../crdt/addresses/networks.ts';
+import { readNetwork, formatIpv4 } from '../../crdt/addresses/networks.ts';
 import { prefixLengthOf } from '../../crdt/addresses/tunnel-address.ts';
-import { addressNumber, addressText, isInSpan, rangeSpan, subnetSpan } from './schema/addresses.ts';
+import { addressNumber, isInSpan, rangeSpan, subnetSpan } from './schema/addresses.ts';
 import type { Rules } from '../../crdt/privileges/privilege.ts';
 
 declare module '../../crdt/plugin-schema.ts' {
@@ -92,7 +92,7 @@ export function netbootError({
   if (!(span[1] - span[0] >= 2))
     return 'range must have at least three addresses, as in 192.168.1.200-249';
   if (isInSpan(span, gateway ?? '')) return `range ${range} includes the gateway`;
-  return span.every((one) => isInSpan(subnetSpan(subnet), addressText(one)))
+  return span.every((one) => isInSpan(subnetSpan(subnet), formatIpv4(one)))
     ? null
     : `range ${range} is outside ${subnet}`;
 }

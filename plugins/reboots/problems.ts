@@ -7,8 +7,9 @@ import type { Check } from '../../daemon/operations/operation-hooks.ts';
 import type { Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
 import { bootStatuses, drainsDisabledHosts, type BootStatus } from './status.ts';
-import { formatTime, rebootText, withheldText } from './wording.ts';
+import { rebootText, withheldText } from './wording.ts';
 import type { HostView } from '../../crdt/model.ts';
+import { utcSecond } from '../../crdt/text.ts';
 
 /** How long the reboot of a host without volatile secrets is reported. */
 const reportedMs = 3_600_000;
@@ -70,7 +71,7 @@ function rebooted(node: NodeApi, nowMs: number): readonly Symptom[] {
     const unclean = group.flatMap(({ status, reboot }) => (reboot.isClean ? [] : status.host.name));
     const how = unclean.length === 0 ? 'all after' : `${listed(unclean)} without`;
     const together = {
-      text: `${listed(names)} rebooted between ${formatTime(first.reboot.atMs)} and ${formatTime(last.reboot.atMs)}, ${how} a clean shutdown`,
+      text: `${listed(names)} rebooted between ${utcSecond(first.reboot.atMs)} and ${utcSecond(last.reboot.atMs)}, ${how} a clean shutdown`,
       todo: `run \`trellis alert ack host-rebooted:${names[0]}\` if the cause is known`,
     };
     return {

@@ -1,15 +1,11 @@
 /** Describes reboots and refused boots to operators. */
 import { count } from '../../crdt/listed.ts';
-import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { Alarm, Reboot } from './protocol/records.ts';
 import type { ReleaseStatus } from './protocol/rules.ts';
-
-export function formatTime(wallMs: number): string {
-  return `${isoOf(wallMs).slice(0, 19).replace('T', ' ')} UTC`;
-}
+import { utcSecond } from '../../crdt/text.ts';
 
 export function rebootText({ atMs, isClean }: Reboot): string {
-  return `at ${formatTime(atMs)} ${isClean ? 'after' : 'without'} a clean shutdown`;
+  return `at ${utcSecond(atMs)} ${isClean ? 'after' : 'without'} a clean shutdown`;
 }
 
 export function problemText(name: string, reason: Alarm['reason']): string {
@@ -34,7 +30,7 @@ export function withheldText(
       'other-network': `you moved ${name}`,
     }[alarm.reason];
     return {
-      text: `${problemText(name, alarm.reason)} (${formatTime(alarm.atMs)}); nothing was released`,
+      text: `${problemText(name, alarm.reason)} (${utcSecond(alarm.atMs)}); nothing was released`,
       todo: `if ${cause}, ${ack}; otherwise run \`trellis host remove ${name} --force\` and reinstall it`,
     };
   }

@@ -3,15 +3,11 @@ import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { orNull } from './system-calls.ts';
 
 /** Reads a text file, or returns null if it does not exist. */
 export async function readText(path: string): Promise<string | null> {
-  try {
-    return await readFile(path, 'utf8');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
+  return await orNull(readFile(path, 'utf8'));
 }
 
 /** Writes a file atomically, through a temporary file, fsync and rename. Returns false if it already has this content. */

@@ -8,6 +8,7 @@ import { type ChildProcessByStdio, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import type { Readable, Writable } from 'node:stream';
 import { keepDomainLine } from './selinux.ts';
+import { sendSignal } from './system-calls.ts';
 
 export interface Launch {
   /** The command's standard input, as complete lines. */
@@ -103,12 +104,7 @@ class Shell {
     const { pid, exitCode, signalCode } = this.#child;
     if (signal === undefined || pid === undefined || exitCode !== null || signalCode !== null)
       return;
-    try {
-      process.kill(-pid, signal);
-    } catch (error) {
-      // The shell has just exited, and its exit event is still pending.
-      if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-    }
+    sendSignal(-pid, signal);
   }
 
   #gone(reason: string): void {

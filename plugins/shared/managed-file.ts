@@ -5,6 +5,7 @@ import { lstat, open, readFile, rename, rm, type FileHandle } from 'node:fs/prom
 import { dirname, join } from 'node:path';
 import { PluginError, type PluginContext } from '../api.ts';
 import type { DesiredFile } from '../files-api.ts';
+import { orNull } from './system-calls.ts';
 
 /** Everything needed to write a file. It is gathered first, so that a failure leaves the existing file untouched. */
 export interface Writable {
@@ -62,12 +63,7 @@ async function idOf(name: string, list: 'passwd' | 'group'): Promise<number | nu
 
 /** Returns a path's status without following links, or null if it does not exist. */
 export async function statOf(path: string): Promise<Stats | null> {
-  try {
-    return await lstat(path);
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR'].includes((error as NodeJS.ErrnoException).code ?? '')) return null;
-    throw error;
-  }
+  return await orNull(lstat(path), ['ENOENT', 'ENOTDIR']);
 }
 
 /** Writes a file atomically, so that readers see either the old or the new content. */

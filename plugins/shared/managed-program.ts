@@ -7,9 +7,10 @@ import { hostError } from './host-error.ts';
 import { Installation, type Installable } from './installation.ts';
 import { hasNetAdmin } from './network-rules.ts';
 import { keepDomainLine } from './selinux.ts';
-import { signal, Unit, type UnitDirs, type UnitSpec } from './unit.ts';
+import { Unit, type UnitDirs, type UnitSpec } from './unit.ts';
 import { mustRunTool } from './tools.ts';
 import { timeoutFactor } from './timeout-factor.ts';
+import { sendSignal } from './system-calls.ts';
 
 export interface ProgramSpec
   extends Installable, Pick<UnitSpec, 'name' | 'description' | 'unitLines'> {
@@ -82,7 +83,7 @@ ${spec.command}
     if ((await readText(loaded)) !== config) {
       if (canReload !== true) return await this.#restart(pid, nowMs);
       await writeIfChanged(loaded, config, 0o600);
-      signal(pid, 'SIGHUP');
+      sendSignal(pid, 'SIGHUP');
     }
     this.#startedMs = null;
     return 'running';
@@ -103,7 +104,7 @@ ${spec.command}
     await this.markLog();
     // All hosts of a role restart at once. The daemon's PID stands in meanwhile, so that they keep their floating address.
     await writeIfChanged(join(this.dirs.runDir, `${program}.pid`), `${process.pid}\n`, 0o600);
-    signal(pid, 'SIGTERM');
+    sendSignal(pid, 'SIGTERM');
     if (this.isSystemd)
       await mustRunTool('systemctl', ['restart', '--no-block', `trellis-${name}`]);
     this.#startedMs = nowMs;

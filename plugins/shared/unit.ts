@@ -9,6 +9,7 @@ import { writeIfChanged } from './atomic-file.ts';
 import { mustRunTool, runTool } from './tools.ts';
 import { startProgram } from './start-program.ts';
 import { once } from 'node:events';
+import { sendSignal } from './system-calls.ts';
 
 export interface UnitSpec {
   /** The unit is `trellis-NAME.service`, and its run directory is `/run/trellis/NAME`. */
@@ -154,8 +155,8 @@ WantedBy=multi-user.target
     const [supervisor, main] = [await this.#pidOf('keeper.pid'), await this.pid()];
     // Signal the supervisor's whole process group, because the PID file misses a program that is starting or
     // re-executing itself.
-    if (supervisor !== null) signal(-supervisor, this.#spec.stopSignal);
-    if (main !== null) signal(main, this.#spec.stopSignal);
+    if (supervisor !== null) sendSignal(-supervisor, this.#spec.stopSignal);
+    if (main !== null) sendSignal(main, this.#spec.stopSignal);
     await rm(script, { force: true });
     // The program may still create files, such as its PID file, before it handles the signal.
     await rm(this.dirs.runDir, { recursive: true, force: true, maxRetries: 5 });
@@ -189,14 +190,5 @@ WantedBy=multi-user.target
     if (!Number.isInteger(pid) || pid <= 1) return null;
     const words = await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(() => '');
     return words.includes(marker) ? pid : null;
-  }
-}
-
-export function signal(pid: number, name: NodeJS.Signals): void {
-  try {
-    process.kill(pid, name);
-  } catch (error) {
-    // ESRCH means that the process has already exited.
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
   }
 }

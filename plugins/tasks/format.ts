@@ -1,12 +1,9 @@
 /** Describes tasks for the CLI and the web UI. */
 import type { HostTask, TaskCommand } from './answers.ts';
-
-export function quote(word: string): string {
-  return /^[\w./:@%+,=-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
-}
+import { shellQuote } from '../../crdt/text.ts';
 
 export function formatCommand({ cmd, text }: TaskCommand, charsMax = 120): string {
-  const line = [...(text === undefined ? [] : ['(script)']), ...cmd.map(quote)]
+  const line = [...(text === undefined ? [] : ['(script)']), ...cmd.map(shellQuote)]
     .join(' ')
     .replaceAll('\n', '\\n');
   return line.length > charsMax ? `${line.slice(0, charsMax - 1)}…` : line;

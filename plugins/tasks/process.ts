@@ -9,9 +9,11 @@ import { ClusterError } from '../../daemon/errors.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
-import { formatCommand, quote } from './format.ts';
+import { formatCommand } from './format.ts';
 import { defineState, readState } from '../shared/state.ts';
 import { runTool } from '../shared/tools.ts';
+import { unlessGone } from '../shared/system-calls.ts';
+import { shellQuote } from '../../crdt/text.ts';
 
 const outputBytesMax = 1 << 20;
 const chunkBytes = 32 << 10;
@@ -162,12 +164,7 @@ export class TaskProcess {
 }
 
 function readIfPresent(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    if (['ENOENT', 'ESRCH'].includes((error as NodeJS.ErrnoException).code ?? '')) return '';
-    throw error;
-  }
+  return unlessGone(() => readFileSync(path, 'utf8'), '');
 }
 
 /** Reads the `#!` line as the kernel does, because the directory may be mounted with `noexec`. */
@@ -191,10 +188,10 @@ function supervisorScript(dir: string, task: SavedTask, words: readonly string[]
   const limit = ['timeout', '-k', '5', String(task.timeoutMs / 1_000)];
   const command = ['env', '-i', ...variables, ...limit, ...words];
   return `exec </dev/null >/dev/null 2>&1
-cd ${quote(dir)} && mkfifo pipe || exit
+cd ${shellQuote(dir)} && mkfifo pipe || exit
 { stdbuf -o0 head -c ${outputBytesMax + 1} >output; cat; } <pipe &
 reader=$!
-(cd / && umask 022 && exec ${command.map(quote).join(' ')}) >pipe 2>&1 &
+(cd / && umask 022 && exec ${command.map(shellQuote).join(' ')}) >pipe 2>&1 &
 task=$! stopped= tries=0
 trap 'stopped=stopped; kill $task' USR1
 echo $$ >pid

@@ -13,6 +13,7 @@ import { tasksKey, type Tasks } from './service.ts';
 import { defineState, readState } from '../shared/state.ts';
 import type { Timers } from '../timers.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
+import { sendSignal } from '../shared/system-calls.ts';
 
 export const runnerKey = tasksKey as PluginKey<TaskRunner>;
 /** The log source with a `HostTask` in JSON for each start and end. */
@@ -206,12 +207,7 @@ export class TaskRunner implements Tasks {
 }
 
 function signalStop(task: TaskProcess): void {
-  const pid = task.pid();
-  try {
-    if (pid !== null) process.kill(pid, 'SIGUSR1');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
+  sendSignal(task.pid(), 'SIGUSR1');
 }
 
 function remove(dir: string): void {

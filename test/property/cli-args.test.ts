@@ -3,9 +3,10 @@ import { expect, test } from 'vitest';
 import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
 import { globalFlags } from '../../daemon/cli/spec.ts';
-import { editDistance, suggest } from '../../daemon/cli/suggest.ts';
+import { suggest } from '../../daemon/cli/suggest.ts';
 import { commands } from '../../daemon/cli/table.ts';
 import { ClusterError } from '../../daemon/errors.ts';
+import { editDistance } from '../../crdt/text.ts';
 
 const known = [
   ...commands.flatMap((command) => command.words),

@@ -5,14 +5,13 @@ import {
   allocate,
   candidateSubnets,
   checkAllocation,
-  formatAddress,
   formatSubnet,
   overlaps,
-  parseAddress,
   parseRoutes,
   parseSubnet,
   reclaim,
 } from '../../plugins/docker/network/subnets.ts';
+import { formatIpv4, ipv4Number } from '../../crdt/addresses/networks.ts';
 
 const subnet = '10.213.68.0/22';
 const names = fc.uniqueArray(
@@ -74,7 +73,7 @@ test('recovers addresses from existing containers after the allocation file is l
 test('round-trips addresses, and reports two subnets as overlapping only if they share an address', () => {
   const arbSubnet = fc
     .tuple(fc.integer({ min: 0, max: 0xffff_ffff }), fc.integer({ min: 8, max: 32 }))
-    .map(([base, length]) => `${formatAddress(base)}/${length}`);
+    .map(([base, length]) => `${formatIpv4(base)}/${length}`);
   fc.assert(
     fc.property(arbSubnet, arbSubnet, (left, right) => {
       const a = parseSubnet(left);
@@ -87,14 +86,14 @@ test('round-trips addresses, and reports two subnets as overlapping only if they
   );
   for (const bad of ['', '1.2.3/8', '1.2.3.256/8', '1.2.3.4/33', '1.2.3.4'])
     expect(parseSubnet(bad)).toBeNull();
-  expect(parseAddress('1.2.3.4')).toBe(0x01020304);
+  expect(ipv4Number('1.2.3.4')).toBe(0x01020304);
 });
 
 test("offers distinct private subnets as candidates, and parses the kernel's route table", () => {
   const candidates = candidateSubnets('7f'.repeat(16));
   expect(new Set(candidates.map(formatSubnet)).size).toBe(candidates.length);
   for (const { base } of candidates)
-    expect(formatAddress(base)).toMatch(/^(10\.213|172\.16|192\.168)\./);
+    expect(formatIpv4(base)).toMatch(/^(10\.213|172\.16|192\.168)\./);
   const table =
     'Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask\tMTU\tWindow\tIRTT\neth0\t00000000\t0100000A\t0003\t0\t0\t0\t00000000\t0\t0\t0\neth0\t0044D50A\t00000000\t0001\t0\t0\t0\t00FCFFFF\t0\t0\t0\n';
   expect(parseRoutes(table).map(formatSubnet)).toEqual(['10.213.68.0/22']);

@@ -5,9 +5,9 @@
 import { readSiteName } from '../../addresses/site-name.ts';
 import type { DesiredFields, ServiceReading } from '../reading.ts';
 import { warnAt, type ComposeWarning } from '../warnings.ts';
-import { shellWord } from '../shell-words.ts';
 import { labelsIn } from '../jobs.ts';
 import { caddyRoutes, nginxProxyRoutes, traefikRoutes, type Route } from './routes.ts';
+import { shellQuote } from '../../text.ts';
 
 /**
  * A hint that suggests a `trellis site add` command in place of another reverse proxy's route. `path` is the domain
@@ -76,7 +76,7 @@ function commandFor(service: ServiceReading, fields: DesiredFields, route: Route
   const isDeclared =
     port === undefined || ports.some(({ container }) => String(container) === port);
   return [
-    `to serve ${site}, run \`trellis site add ${command.map(shellWord).join(' ')}\``,
+    `to serve ${site}, run \`trellis site add ${command.map(shellQuote).join(' ')}\``,
     ...(isDeclared ? [] : [`add \`expose: [${port}]\` first, unless the image exposes that port`]),
     ...(untranslated.length === 0 ? [] : [`the command does not cover ${untranslated.join(', ')}`]),
   ].join('; ');

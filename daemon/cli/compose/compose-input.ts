@@ -8,7 +8,6 @@ import type { Variables } from '../../../crdt/compose/variables.ts';
 import type { DesiredInput, ProjectImages, ProjectInput } from '../../compose/file-input.ts';
 import type { Run } from '../spec.ts';
 import { plainName } from '../../../crdt/compose/project-name.ts';
-import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import { projectDirectory } from './project-directory.ts';
 import { readProject } from '../../compose/read-project.ts';
@@ -17,6 +16,7 @@ import type { ComposeProject } from '../../../crdt/compose/read.ts';
 import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
 import type { ProjectGround } from '../../operations/projects/project-answers.ts';
 import { withoutUndefined } from '../../../crdt/compose/reading.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const isRemote = run.options.context !== undefined;
@@ -76,7 +76,7 @@ function makeDirectory(directory: string): void {
   try {
     mkdirSync(directory, { recursive: true });
   } catch (error) {
-    const reason = `cannot create ${directory}, which the file mounts: ${reasonOf(error)}; create it with \`sudo mkdir -p ${shellWord(directory)}\``;
+    const reason = `cannot create ${directory}, which the file mounts: ${reasonOf(error)}; create it with \`sudo mkdir -p ${shellQuote(directory)}\``;
     throw new ClusterError('INVALID', { reason }, error);
   }
 }

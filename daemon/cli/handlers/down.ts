@@ -12,9 +12,9 @@ import { applyFile, printNotes } from '../file-call.ts';
 import { plainText } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
-import { shellQuote } from '../views/parts.ts';
 import type { CallParams } from '../../operations/call.ts';
 import { notFound } from '../../operations/only-match.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 /**
  * An empty configuration file. Applying it with pruning removes every object that was applied from the same file or

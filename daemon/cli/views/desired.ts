@@ -9,14 +9,7 @@ import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../operations
 import { inFileSyntax, formatUndoChange } from '../../operations/history/format-change.ts';
 import { value, when, recordTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';
-import {
-  foreignLines,
-  noteLines,
-  planLines,
-  privilegeLines,
-  shellQuote,
-  summaryLines,
-} from './parts.ts';
+import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
 import {
   briefNotes,
@@ -28,6 +21,7 @@ import {
 } from '../../compose/project-report.ts';
 import { count, listed, firstOf } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 const valueCharsMax = 60;
 const briefChangesMax = 10;

@@ -5,12 +5,12 @@ import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-ans
 import { serviceTotals, hasWarning } from '../../health/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style } from '../terminal.ts';
-import { shellQuote } from './parts.ts';
 import type { ViewContext } from '../view.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = params['all'] === true ? data.services : [];

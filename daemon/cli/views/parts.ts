@@ -144,10 +144,6 @@ export function summaryLines(plan: PlanAnswer, style: Style): string[] {
   return [...others, style.bold(summary)];
 }
 
-export function shellQuote(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
-}
-
 /** Formats a table of instances. Unless `isVerbose` is set, standbys are listed in the row of the active instance. */
 export function instanceTable(
   rows: readonly InstanceRow[],

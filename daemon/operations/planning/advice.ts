@@ -22,13 +22,13 @@ import { adviceCommands } from '../../cli/commands/advice.ts';
 import type { AdviceAnswer, PlanAnswer } from '../edit-answers.ts';
 import type { Plan, PlanHost } from '../../../crdt/plan.ts';
 import { listed, firstOf } from '../../../crdt/listed.ts';
-import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { formatMoves, spreadOut } from '../../plan/placement/rebalancing.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { summaryOf } from '../../plan/explain/plan-summary.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { reportStep } from '../progress.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 /** The maximum number of hosts or constraints to evaluate for one kind of recommendation. */
 const triedMax = 4;
@@ -161,7 +161,7 @@ async function adviceToSetMeta(
   const pairs = Object.entries(where).map(([key, value]) => `${key}=${value}`);
   const text = `no host with the role ${role} has ${pairs.join(' and ')}, as required by ${listed(services)}`;
   const commandFor = (host: string): string =>
-    `trellis host set ${host} ${pairs.map(shellWord).join(' ')}`;
+    `trellis host set ${host} ${pairs.map(shellQuote).join(' ')}`;
   // Do not suggest overwriting a host's existing metadata, which is presumably true.
   const hosts = now.inputs.hosts.filter(
     ({ roles, meta, isAlive, isDrained }) =>

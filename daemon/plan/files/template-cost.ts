@@ -17,6 +17,7 @@ import {
   type Liquid,
   type Operators,
 } from 'liquidjs';
+import { isRecord } from '../../../crdt/json.ts';
 
 export const workMax = 16_000_000;
 /** The cost of one list item or one operand. */
@@ -75,10 +76,6 @@ export function sizeOf(value: unknown): number {
   else if (isRecord(value))
     for (const [key, item] of Object.entries(value)) size += entryCost + key.length + sizeOf(item);
   return size;
-}
-
-function isRecord(value: unknown): value is object {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 /** Estimates the cost of a substring search, which in the worst case compares the pattern at every position. */

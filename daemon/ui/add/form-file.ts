@@ -3,6 +3,7 @@ import { parseSize } from '../../../crdt/durations.ts';
 import { splitWords } from '../../../crdt/compose/shell-words.ts';
 import { yamlText, unlessEmpty, type Plain } from './yaml-text.ts';
 import { splitPair } from './shell-words.ts';
+import { contentLines } from '../../../crdt/text.ts';
 
 export const formFields = [
   'name',
@@ -40,12 +41,12 @@ export function validateForm(form: Form): FieldErrors {
   if (badPort !== undefined)
     faults.port = `${badPort} is not a valid port; use a form like 80 or 8080:80`;
   if (splitWords(form.command) === null) faults.command = 'The command has an unclosed quote';
-  const badLine = linesOf(form.env).find((line) => !/^[A-Za-z_][\w.-]*=/.test(line));
+  const badLine = contentLines(form.env).find((line) => !/^[A-Za-z_][\w.-]*=/.test(line));
   if (badLine !== undefined) faults.env = `${badLine.slice(0, 40)} is not in the form NAME=value`;
   if (!/^\d{0,5}$/.test(form.count.trim())) faults.count = 'Enter a whole number';
   if (form.memory.trim() !== '' && parseSize(form.memory.trim()) === null)
     faults.memory = 'Enter a size, such as 512m';
-  const badPath = linesOf(form.data).find((line) => !/^\/[^:\s]+$/.test(line));
+  const badPath = contentLines(form.data).find((line) => !/^\/[^:\s]+$/.test(line));
   if (badPath !== undefined)
     faults.data = `${badPath} is not an absolute container path, such as /var/lib/db`;
   if (form.health.trim() !== '' && words(form.port).length === 0)
@@ -57,7 +58,7 @@ export function formToYaml(form: Form, { mayMove }: FormOptions): string {
   const name = form.name.trim();
   const role = form.role.trim();
   const ports = words(form.port).flatMap((word) => portOf(word) ?? []);
-  const data = linesOf(form.data);
+  const data = contentLines(form.data);
   const health = form.health.trim();
   const memory = form.memory.trim();
   const count = Number(form.count.trim() || '1');
@@ -69,7 +70,7 @@ export function formToYaml(form: Form, { mayMove }: FormOptions): string {
     // A service with persistent data runs as a single instance on the host that has the data.
     ...(hasData ? { follows: name, ...mounts(data) } : { count: { perRole: count } }),
     ports: unlessEmpty(ports),
-    env: unlessEmpty(Object.fromEntries(linesOf(form.env).map(splitPair))),
+    env: unlessEmpty(Object.fromEntries(contentLines(form.env).map(splitPair))),
     resources: memory === '' ? undefined : { memory },
     health: health === '' ? undefined : { http: { port: ports[0]?.name ?? '', path: health } },
   };
@@ -124,14 +125,6 @@ function mounts(data: readonly string[]): Record<string, Plain> {
 /** Derives a volume name from a path, such as 'var-lib-db' for '/var/lib/db'. */
 function partOf(path: string): string {
   return path.replaceAll(/[^A-Za-z0-9._@+-]+/g, '-').replaceAll(/^[-.]+|-+$/g, '') || 'data';
-}
-
-/** Returns the trimmed lines of a text, without blank lines and comments. */
-export function linesOf(text: string): readonly string[] {
-  return text
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'));
 }
 
 function words(text: string): readonly string[] {

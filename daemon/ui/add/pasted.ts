@@ -2,11 +2,11 @@
  * Parses text that the user pastes into the new-service form: a `docker run` command, some of its flags, or the
  * `environment` section of a Compose file.
  */
-import { shellWord } from '../../../crdt/compose/shell-words.ts';
 import { isDockerRun, plainName, imageBaseName, readRuns, type Run } from './docker-run.ts';
-import { linesOf, type FormField } from './form-file.ts';
+import { type FormField } from './form-file.ts';
 import type { Plain } from './yaml-text.ts';
 import { splitPair } from './shell-words.ts';
+import { shellQuote, contentLines } from '../../../crdt/text.ts';
 
 export interface PastedForm {
   readonly fields: Partial<Record<FormField, string>>;
@@ -59,7 +59,7 @@ function formOf(run: Run): PastedForm {
     port: take(ports, portOf).join(' '),
     data: take(volumes, dataOf).join('\n'),
     env: take(environment, (item) => stringify(item).replaceAll('$$', '$')).join('\n'),
-    command: ((command ?? []) as readonly string[]).map(shellWord).join(' '),
+    command: ((command ?? []) as readonly string[]).map(shellQuote).join(' '),
     memory: memory === undefined ? '' : stringify(memory),
   };
   const given = Object.entries(found).filter(([, value]) => value !== '');
@@ -95,7 +95,7 @@ export interface PastedVariables {
 
 /** Parses pasted Compose environment variables. Returns null if the text is something else or needs no conversion. */
 export function pastedVariables(text: string): PastedVariables | null {
-  const given = linesOf(text);
+  const given = contentLines(text);
   const isHeaded = /^environment:$/.test(given[0] ?? '');
   const lines = given.slice(isHeaded ? 1 : 0).map(variableOf);
   if (lines.length === 0 || lines.includes(null)) return null;

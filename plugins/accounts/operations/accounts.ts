@@ -1,5 +1,5 @@
 /** `trellis account …` and the lookup for `trellis ssh`. */
-import { readdirSync, readFileSync } from 'node:fs';
+import { readdirSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
@@ -24,6 +24,7 @@ import { formatKey, keyLabel, parseKeys, storedKeys, type PublicKey } from '../s
 import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../schema/kind.ts';
 import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 const askMsMax = 5_000;
 
@@ -228,10 +229,5 @@ function sessionPids(name: string): readonly number[] {
 }
 
 function titleOf(pid: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/cmdline`, 'utf8');
-  } catch {
-    // The process has exited.
-    return '';
-  }
+  return readTextOrEmpty(`/proc/${pid}/cmdline`);
 }

@@ -30,6 +30,7 @@ import {
   unitPrograms,
   type Instance,
 } from './keepalived.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 const pollMs = 1_000;
 
@@ -211,11 +212,7 @@ export class RunningAddresses implements RunningPlugin {
 }
 
 function hasProcess(pidFile: string): boolean {
-  try {
-    return existsSync(`/proc/${Number(readFileSync(pidFile, 'utf8'))}`);
-  } catch {
-    return false; // The program has not been started.
-  }
+  return existsSync(`/proc/${Number(readTextOrEmpty(pidFile))}`);
 }
 
 async function assertUnused(address: string, own: readonly InterfaceAddress[]): Promise<void> {

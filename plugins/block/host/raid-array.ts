@@ -1,11 +1,12 @@
 /** Joins the copies of a volume into an md RAID 1, with open-iscsi and mdadm. */
-import { existsSync, readdirSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, readdirSync, realpathSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { runSlow } from '../../shared/run-slow.ts';
 import { iscsiPort } from '../schema.ts';
 import { headerBytes, scsiVendor } from './targets.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 export interface Portal {
   readonly address: string;
@@ -42,11 +43,7 @@ const udevRule = `SUBSYSTEM=="block", ATTRS{vendor}=="${scsiVendor}*", ENV{ID_FS
 
 /** Reads sysfs without yielding, so that a busy daemon still gets a current answer. Devices can disappear at any time. */
 function attribute(...path: string[]): string {
-  try {
-    return readFileSync(join(...path), 'utf8').trim();
-  } catch {
-    return '';
-  }
+  return readTextOrEmpty(join(...path)).trim();
 }
 
 function entries(...path: string[]): readonly string[] {

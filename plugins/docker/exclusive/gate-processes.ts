@@ -6,6 +6,7 @@ import { existsSync, readFileSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { cgroupParentOf } from '../containers/spec.ts';
 import type { Timers } from '../../timers.ts';
+import { sendSignal, unlessGone } from '../../shared/system-calls.ts';
 
 /** The freezer hierarchy's mount point for cgroup v1 and v2. */
 const freezerRoots = ['/sys/fs/cgroup/freezer', '/sys/fs/cgroup'];
@@ -54,22 +55,6 @@ function processesIn(dir: string): number[] {
 function isMainProcess(pid: number): boolean {
   const status = unlessGone(() => readFileSync(`/proc/${pid}/status`, 'latin1'), '');
   return /^NSpid:\t\d+\t1$/m.test(status);
-}
-
-/** Runs `act`, and returns `gone` if the process or cgroup has disappeared in the meantime. */
-function unlessGone<T>(act: () => T, gone: T): T {
-  try {
-    return act();
-  } catch (error) {
-    if (!goneCodes.has((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    return gone;
-  }
-}
-
-const goneCodes: ReadonlySet<string> = new Set(['ENOENT', 'ENODEV', 'ESRCH']);
-
-export function sendSignal(pid: number, name: NodeJS.Signals): void {
-  unlessGone(() => process.kill(pid, name), true);
 }
 
 /** How long to wait for killed processes. They exit within milliseconds unless they are blocked on disk I/O. */

@@ -5,8 +5,9 @@ import type { ContainerRuntime, ExecSession, LogOptions } from '../../container-
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, unlessMissing } from '../engine/errors.ts';
 import { type LogPiece, separateRuns } from './output-lines.ts';
-import { sendSignal, cgroupsOf } from '../exclusive/gate-processes.ts';
+import { cgroupsOf } from '../exclusive/gate-processes.ts';
 import type { Exec } from 'dockerode';
+import { sendSignal } from '../../shared/system-calls.ts';
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 

@@ -13,7 +13,6 @@ import {
   allocate,
   candidateSubnets,
   checkAllocation,
-  formatAddress,
   formatSubnet,
   parseSubnet,
   reclaim,
@@ -30,6 +29,7 @@ import {
 import { defineState, StateFile } from '../../shared/state.ts';
 import { parsedBy } from '../../../crdt/shapes.ts';
 import type { EngineParts } from '../engine/engine.ts';
+import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
 
 /** How often the network's existence is checked, instead of on every reconcile. */
 const trustMs = 30_000;
@@ -67,7 +67,7 @@ export class Network {
   /** This host's address on the bridge, or '' until the network is created. */
   get gateway(): string {
     const subnet = parseSubnet(this.#allocation?.subnet ?? '');
-    return subnet === null ? '' : formatAddress(subnet.base + 1);
+    return subnet === null ? '' : formatIpv4(subnet.base + 1);
   }
 
   /**
@@ -177,7 +177,7 @@ export class Network {
     const { self, log } = this.#parts.context;
     const config = {
       Subnet: formatSubnet(subnet),
-      Gateway: formatAddress(subnet.base + 1),
+      Gateway: formatIpv4(subnet.base + 1),
       IPRange: formatSubnet({ base: subnet.base + 768, length: 24 }),
     };
     const made = await createBridge(this.#parts.engine, self, this.advertise, {

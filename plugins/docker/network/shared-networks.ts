@@ -14,14 +14,7 @@ import { runTool } from '../../shared/tools.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, conflict } from '../engine/errors.ts';
 import { type SharedNetwork, endpointOf } from '../containers/namespaces.ts';
-import {
-  type Subnet,
-  formatSubnet,
-  overlaps,
-  parseAddress,
-  parseSubnet,
-  dynamicRange,
-} from './subnets.ts';
+import { type Subnet, formatSubnet, overlaps, parseSubnet, dynamicRange } from './subnets.ts';
 import type { Observed } from '../containers/diff.ts';
 import { servingNameOf } from './address-keys.ts';
 import { StaticAddresses } from './static-addresses.ts';
@@ -36,6 +29,7 @@ import {
   noFreeSubnet,
 } from './bridges.ts';
 import { KeyedQueue } from '../queues.ts';
+import { ipv4Number } from '../../../crdt/addresses/networks.ts';
 
 export class SharedNetworks {
   readonly #engine: Engine;
@@ -280,7 +274,7 @@ export class SharedNetworks {
 
   /** Creates a network. Returns null on success, or the reason why the engine rejected this subnet. */
   async #create(name: string, subnet: Subnet): Promise<string | null> {
-    const fixed = this.#fixed.map(parseAddress).filter((address) => address !== null);
+    const fixed = this.#fixed.map(ipv4Number).filter((address) => address !== null);
     const config = { Subnet: formatSubnet(subnet), ...dynamicRange(subnet, fixed) };
     const network = { Name: name, Internal: true, IPAM: { Config: [config] } };
     const made = await createBridge(this.#engine, this.#context.self, this.#advertise, network);

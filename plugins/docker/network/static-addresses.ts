@@ -4,8 +4,9 @@
  * next. The engine stores the addresses with the containers, so no file is needed.
  */
 import type { Observed } from '../containers/diff.ts';
-import { formatAddress, overlaps, parseAddress, type Subnet } from './subnets.ts';
+import { overlaps, type Subnet } from './subnets.ts';
 import { nameOf } from '../engine/calls.ts';
+import { formatIpv4, ipv4Number } from '../../../crdt/addresses/networks.ts';
 
 export class StaticAddresses {
   /** For each network, the name of the container that has or last had each address. */
@@ -33,11 +34,11 @@ export class StaticAddresses {
     const owners = this.#owners.get(name) ?? new Map<string, string>();
     const isUsable = (address: string): boolean =>
       !reserved.includes(address) &&
-      overlaps({ base: parseAddress(address) ?? 0, length: 32 }, subnet);
+      overlaps({ base: ipv4Number(address) ?? 0, length: 32 }, subnet);
     for (const [address, owner] of owners)
       if (owner === container && isUsable(address)) return address;
     for (let offset = 2 ** (32 - subnet.length) - 2; offset > 1; offset--) {
-      const address = formatAddress(subnet.base + offset);
+      const address = formatIpv4(subnet.base + offset);
       if (owners.has(address) || !isUsable(address)) continue;
       this.#assign(name, address, container);
       return address;

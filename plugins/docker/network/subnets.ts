@@ -1,6 +1,7 @@
 /** IPv4 subnet arithmetic: choosing a subnet without overlaps, and allocating fixed addresses in it. No side effects. */
 import { z } from 'zod';
 import { parseAs } from '../../../crdt/shapes.ts';
+import { formatIpv4, ipv4Number } from '../../../crdt/addresses/networks.ts';
 
 export interface Subnet {
   /** The subnet's first address as an unsigned integer. */
@@ -22,25 +23,14 @@ export const addressesMax = lastOffset - firstOffset + 1;
 /** Parses 'a.b.c.d/n' and clears the host bits. Returns null for any other format. */
 export function parseSubnet(text: string): Subnet | null {
   const match = /^(\d+\.\d+\.\d+\.\d+)\/(\d+)$/.exec(text);
-  const address = match === null ? null : parseAddress(match[1] ?? '');
+  const address = match === null ? null : ipv4Number(match[1] ?? '');
   const length = Number(match?.[2]);
   if (address === null || length > 32) return null;
   return { base: (address & mask(length)) >>> 0, length };
 }
 
 export function formatSubnet({ base, length }: Subnet): string {
-  return `${formatAddress(base)}/${length}`;
-}
-
-export function parseAddress(text: string): number | null {
-  const parts = text.split('.').map(Number);
-  if (parts.length !== 4 || parts.some((part) => !Number.isInteger(part) || part < 0 || part > 255))
-    return null;
-  return parts.reduce((sum, part) => sum * 256 + part, 0);
-}
-
-export function formatAddress(address: number): string {
-  return [24, 16, 8, 0].map((shift) => (address >>> shift) & 255).join('.');
+  return `${formatIpv4(base)}/${length}`;
 }
 
 export function overlaps(a: Subnet, b: Subnet): boolean {
@@ -63,7 +53,7 @@ export function dynamicRange(
   if (inside.length === 0) return {};
   let gateway = subnet.base + 1;
   while (inside.includes(gateway)) gateway++;
-  const Gateway = formatAddress(gateway);
+  const Gateway = formatIpv4(gateway);
   for (let length = subnet.length + 1; length <= subnet.length + halvingsMax; length++) {
     if (length > 30) break;
     for (let base = subnet.base; base < subnet.base + 2 ** (32 - subnet.length);) {
@@ -127,8 +117,8 @@ export function allocate(allocation: Allocation, wanted: readonly string[]): All
   const taken = new Set(Object.values(addresses));
   let offset = firstOffset;
   for (const instance of missing) {
-    while (taken.has(formatAddress(subnet.base + offset))) offset++;
-    const address = formatAddress(subnet.base + offset);
+    while (taken.has(formatIpv4(subnet.base + offset))) offset++;
+    const address = formatIpv4(subnet.base + offset);
     taken.add(address);
     addresses[instance] = address;
   }
@@ -165,7 +155,7 @@ export function checkAllocation(raw: unknown): Allocation | null {
   const subnet = parseSubnet(allocation?.subnet ?? '');
   if (allocation === null || subnet === null) return null;
   const offsets = Object.values(allocation.addresses).map(
-    (one) => (parseAddress(one) ?? 0) - subnet.base,
+    (one) => (ipv4Number(one) ?? 0) - subnet.base,
   );
   const isInRange = offsets.every((offset) => offset >= firstOffset && offset <= lastOffset);
   return isInRange && new Set(offsets).size === offsets.length ? allocation : null;

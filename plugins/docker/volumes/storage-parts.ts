@@ -25,8 +25,8 @@ import type { MountSource } from './mount-source.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { findUnsafeLink } from '../containers/host-resources.ts';
 import { mustRunTool } from '../../shared/tools.ts';
-import { unlessAbsent } from '../state-files.ts';
 import type { EngineParts } from '../engine/engine.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 /** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
@@ -241,5 +241,5 @@ async function isEmpty(directory: string): Promise<boolean> {
 }
 
 async function exists(path: string): Promise<boolean> {
-  return (await unlessAbsent(stat(path))) !== null;
+  return (await orNull(stat(path))) !== null;
 }

@@ -8,7 +8,7 @@ import { basename, dirname, join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { type Writable, writeByRename } from '../../shared/managed-file.ts';
-import { unlessAbsent } from '../state-files.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 type Permissions = Pick<Writable, 'uid' | 'gid' | 'mode'>;
 
@@ -58,7 +58,7 @@ function siblingPath(path: string, purpose: string): string {
 
 /** Returns a file's owner, mode and size, or null if it does not exist. */
 async function statFile(path: string): Promise<(Permissions & { size: number }) | null> {
-  const found = await unlessAbsent(lstat(path));
+  const found = await orNull(lstat(path));
   if (found === null) return null;
   if (!found.isFile()) throw new Error(`${path} exists but is not a regular file`);
   const { uid, gid, mode, size } = found;

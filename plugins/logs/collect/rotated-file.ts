@@ -5,6 +5,7 @@
  */
 import { closeSync, fstatSync, openSync, read, statSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { unlessGone } from '../../shared/system-calls.ts';
 
 /** Larger than any entry of the engine: 16 KiB, with each byte escaped. */
 const chunkBytes = 128 << 10;
@@ -156,10 +157,5 @@ export class RotatedFile {
 }
 
 function openIfPresent(path: string): number | null {
-  try {
-    return openSync(path, 'r');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-    throw error;
-  }
+  return unlessGone(() => openSync(path, 'r'), null);
 }

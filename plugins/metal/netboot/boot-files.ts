@@ -3,14 +3,15 @@ import { isIPv4 } from 'node:net';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { serverAddresses } from '../../servers/service.ts';
 import type { ProvisionerPlace, Admission } from './machines.ts';
-import { addressText, rangeSpan } from '../schema/addresses.ts';
+import { rangeSpan } from '../schema/addresses.ts';
 import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
 import { bootPort, kernelOptions, liveDir } from '../constants.ts';
 import type { SystemVersion } from '../records.ts';
 import type { LiveConfig } from '../live/provisioners.ts';
+import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
 
 const netmaskOf = (network: string): string =>
-  addressText(2 ** 32 - 2 ** (32 - prefixLengthOf(network)));
+  formatIpv4(2 ** 32 - 2 ** (32 - prefixLengthOf(network)));
 
 /** The segment's router, and the provisioner's own name servers. */
 export interface HostNetwork {
@@ -71,7 +72,7 @@ export function netbootConfig(
           ]),
         ]
       : [
-          `dhcp-range=${addressText(third(index))},${addressText(third(index + 1) - 1)},${netmask},10m`,
+          `dhcp-range=${formatIpv4(third(index))},${formatIpv4(third(index + 1) - 1)},${netmask},10m`,
           'dhcp-ignore-clid',
           'dhcp-boot=tag:ipxe,boot.ipxe',
           'dhcp-boot=tag:!ipxe,tag:bios,undionly.kpxe',

@@ -8,7 +8,6 @@ import { metalRecords, type MetalFact, type SystemVersion } from '../records.ts'
 import type { HostContext } from '../../../daemon/plugin.ts';
 import type { PluginContext } from '../../api.ts';
 import { ManagedProgram } from '../../shared/managed-program.ts';
-import { signal } from '../../shared/unit.ts';
 import { writeIfChanged, writeFileAtomic, readText } from '../../shared/atomic-file.ts';
 import { listenerOn } from '../../shared/port-owner.ts';
 import { reasonOf } from '../../shared/reason.ts';
@@ -28,6 +27,7 @@ import { listenHttp } from '../file-server.ts';
 import { bootPort } from '../constants.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import { listed } from '../../../crdt/listed.ts';
+import { sendSignal } from '../../shared/system-calls.ts';
 
 const probeEveryMs = 300_000;
 
@@ -177,7 +177,7 @@ export class Provisioner {
     );
     const pid = await this.#dnsmasq.pid();
     if (state !== 'running' || pid === null) return false;
-    if (this.#loaded.hosts !== hosts) signal(pid, 'SIGHUP');
+    if (this.#loaded.hosts !== hosts) sendSignal(pid, 'SIGHUP');
     this.#loaded.hosts = hosts;
     return isComplete;
   }

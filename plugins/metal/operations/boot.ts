@@ -14,7 +14,7 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { invalid, refuse } from '../../../daemon/errors.ts';
-import { readNetwork } from '../../../crdt/addresses/networks.ts';
+import { readNetwork, formatIpv4 } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { reasonOf } from '../../shared/reason.ts';
@@ -41,7 +41,7 @@ import {
 } from '../netboot/machines.ts';
 import { metalFactOf, metalRecords, recordPut } from '../records.ts';
 import { netbootError, subnetError, provisionerRole } from '../schema.ts';
-import { addressText, rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
+import { rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
 import type { MetalAnswer } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 
@@ -276,7 +276,7 @@ async function checkSegment(
   ];
   return refuse(
     `no DHCP server answers in ${subnet}`,
-    `let Trellis lease unused addresses, as in \`trellis hw open --range ${free.map(addressText).join('-')}\``,
+    `let Trellis lease unused addresses, as in \`trellis hw open --range ${free.map(formatIpv4).join('-')}\``,
   );
 }
 

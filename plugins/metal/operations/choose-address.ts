@@ -5,9 +5,10 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { type KnownMachine, type ProvisionerPlace, provisionersOf } from '../netboot/machines.ts';
 import type { MachineApproval } from '../records.ts';
-import { addressText, isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
+import { isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';
 import { probeFrom } from './common.ts';
 import { refuse } from '../../../daemon/errors.ts';
+import { formatIpv4 } from '../../../crdt/addresses/networks.ts';
 
 export function provisionerOf(node: NodeApi, { sighting }: KnownMachine): ProvisionerPlace {
   return (
@@ -41,7 +42,7 @@ export async function networkFor(
   const all = wanted
     ? [wanted.replace(suffix, '')]
     : Array.from({ length: Math.min(4_096, span[1] - span[0]) }, (_, index) =>
-        addressText(span[0] + 1 + index),
+        formatIpv4(span[0] + 1 + index),
       );
   const free = all.filter(
     (one) => isInSpan(span, one) && !isInSpan(rangeSpan(range ?? ''), one) && !taken.has(one),

@@ -10,10 +10,6 @@ export function addressNumber(address: string): number {
   return octetsOf(address)?.reduce((sum, octet) => sum * 256 + octet) ?? Number.NaN;
 }
 
-export function addressText(number: number): string {
-  return [24, 16, 8, 0].map((shift) => (number >>> shift) & 255).join('.');
-}
-
 /** Returns the addresses that hosts in a subnet can have. */
 export function subnetSpan(subnet: string): AddressSpan {
   const network = addressNumber(subnet.split('/')[0]!);

@@ -4,21 +4,14 @@ import { chown, open, readFile, realpath, stat } from 'node:fs/promises';
 import { selinuxDir } from '../../shared/selinux.ts';
 import { runTool } from '../../shared/tools.ts';
 import { writeDurably } from '../../shared/atomic-file.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 /** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
 const sharedEncoding = 'latin1';
 
 /** Reads a shared file in the encoding that `replaceShared` writes, or returns null if it does not exist. */
 export function readShared(path: string): Promise<string | null> {
-  return readFile(path, sharedEncoding).catch(ifMissing(null));
-}
-
-/** Returns an error handler that resolves to a fallback if a file does not exist. */
-export function ifMissing<T>(otherwise: T): (error: NodeJS.ErrnoException) => T {
-  return (error) => {
-    if (error.code === 'ENOENT') return otherwise;
-    throw error;
-  };
+  return orNull(readFile(path, sharedEncoding));
 }
 
 /**
@@ -27,7 +20,7 @@ export function ifMissing<T>(otherwise: T): (error: NodeJS.ErrnoException) => T 
  */
 export async function replaceShared(path: string, text: string): Promise<void> {
   // Replace the target of a symbolic link, not the link itself.
-  const real = await realpath(path).catch(ifMissing(path));
+  const real = (await orNull(realpath(path))) ?? path;
   const old = await stat(real).catch(() => null);
   const mode = (old?.mode ?? 0o644) & 0o7777;
   const bytes = Buffer.from(text, sharedEncoding);

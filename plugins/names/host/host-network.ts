@@ -2,9 +2,9 @@
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { isIpv4, isLinkLocal } from './usable-routes.ts';
-import { ifMissing } from './files.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 export interface Interface {
   readonly name: string;
@@ -98,11 +98,11 @@ export async function setHairpin(
   for (const { name: bridge } of bridges) {
     const dir = `/sys/class/net/${bridge}/brif`;
     // Containers and bridges may disappear during the scan.
-    const ports = await readdir(dir).catch(ifMissing<string[]>([]));
+    const ports = (await orNull(readdir(dir))) ?? [];
     for (const port of ports) {
       const file = `${dir}/${port}/hairpin_mode`;
-      const mode = await readFile(file, 'utf8').catch(ifMissing(''));
-      if (mode.trim() !== '0') continue;
+      const mode = await orNull(readFile(file, 'utf8'));
+      if (mode?.trim() !== '0') continue;
       const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
       // The command fails if the container has stopped in the meantime and its port is gone.
       const byCommand = async () =>

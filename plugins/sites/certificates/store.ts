@@ -3,16 +3,21 @@
  * configuration, the shared file store or logs.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { heldMax, orderAttempts } from '../schema/certificates-fact.ts';
-import type { Claim, OrderAttempt } from '../schema/certificates-fact.ts';
+import {
+  heldMax,
+  orderAttempts,
+  type Claim,
+  type OrderAttempt,
+} from '../schema/certificates-fact.ts';
 import { certificateName, isCertificateId, isOrdered } from '../schema/certificate-id.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import { writeSecretFile } from '../../../daemon/sdk/store.ts';
 import { parseAccount, type Account } from './account.ts';
 import { covers, readCertificate, type SiteCertificate } from './pem.ts';
 import { defineState, readState } from '../../shared/state.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 export interface HeldCertificate extends SiteCertificate, Pick<Claim, 'id' | 'origin'> {}
 
@@ -168,14 +173,5 @@ export class CertificateStore {
 
   #accountPath(): string {
     return join(this.#dir, 'account.pem');
-  }
-}
-
-/** Reads a file, or returns '' if it is missing or unreadable. */
-function readTextOrEmpty(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
   }
 }

@@ -14,8 +14,9 @@ import type {
 } from '../operations/site-answers.ts';
 import { pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
-import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 export function sitePlanLines({
   headline,

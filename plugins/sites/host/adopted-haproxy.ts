@@ -9,7 +9,8 @@ import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { namedFilesStamp } from './adopted-files.ts';
-import { hasSystemd, signal } from '../../shared/unit.ts';
+import { hasSystemd } from '../../shared/unit.ts';
+import { sendSignal } from '../../shared/system-calls.ts';
 
 const fileBytesMax = 4 << 20;
 const unit = 'haproxy.service';
@@ -54,7 +55,7 @@ export class AdoptedHaproxy {
     if (await isRunByUnit(path, pids)) {
       await writeFile(this.#switchedOff, '', { flush: true });
       await mustRunTool('systemctl', ['disable', '--quiet', '--now', unit]);
-    } else for (const pid of pids) signal(pid, 'SIGUSR1');
+    } else for (const pid of pids) sendSignal(pid, 'SIGUSR1');
     return pids.length > 0;
   }
 

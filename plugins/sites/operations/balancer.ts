@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
 import { siteKind } from '../schema/kind.ts';
-import { includeError, includedLines } from '../schema/include-lines.ts';
+import { includeError } from '../schema/include-lines.ts';
 import { balancerRoles, listenPorts, resolveSites } from '../schema/resolve.ts';
 import { isSiteName } from '../../../crdt/addresses/site-name.ts';
 import { adoptedPointer, programPathPattern } from '../schema/site-settings.ts';
@@ -34,6 +34,7 @@ import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.t
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
+import { contentLines } from '../../../crdt/text.ts';
 
 const path = z
   .string()
@@ -232,7 +233,7 @@ function validateLocally(
     given.sites?.map(({ name, include }) => ({
       ...plain,
       name,
-      include: includedLines(include),
+      include: contentLines(include),
     })) ??
     sitesOn(node, node.self.host).map((one) => ({ ...desiredSite(one, new Set()), include: [] }));
   const { trust = [], adopted: paths = {} } = node.envView().siteSettings ?? {};

@@ -9,7 +9,6 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { includedLines } from '../schema/include-lines.ts';
 import {
   balancerRoles,
   resolveSites,
@@ -28,6 +27,7 @@ import { unverifiedRepositoryHosts } from '../../backups/service.ts';
 import { apiPool } from './api-pool.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import type { RoutePort, SiteRequest, SiteName } from '../../routes-api.ts';
+import { contentLines } from '../../../crdt/text.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -85,7 +85,7 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
     ...(protocol === undefined ? {} : { protocol }),
     ...(basicAuth === undefined ? {} : { basicAuth }),
     ...(isPrefixStripped === undefined ? {} : { isPrefixStripped }),
-    include: includedLines(site.include ?? ''),
+    include: contentLines(site.include ?? ''),
   };
 }
 

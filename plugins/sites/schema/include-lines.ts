@@ -1,3 +1,5 @@
+import { contentLines } from '../../../crdt/text.ts';
+
 /**
  * The directives allowed in a site's custom haproxy backend lines. Any other directive could start a new section and
  * affect other sites. Only haproxy can validate the rest of a line.
@@ -34,20 +36,12 @@ const allowedDirectives: ReadonlySet<string> = new Set([
 const linesMax = 100;
 const lineCharsMax = 1_000;
 
-/** Splits custom configuration into lines, dropping blank lines and comments. */
-export function includedLines(text: string): readonly string[] {
-  return text
-    .split('\n')
-    .map((line) => line.trim())
-    .filter((line) => line !== '' && !line.startsWith('#'));
-}
-
 /**
  * Validates a site's custom haproxy lines. Returns an error such as 'has more than 100 lines', or null if they can be
  * passed to haproxy.
  */
 export function includeError(text: string): string | null {
-  const lines = includedLines(text);
+  const lines = contentLines(text);
   if (lines.length > linesMax) return `has more than ${linesMax} lines`;
   for (const line of lines) {
     const shown = JSON.stringify(line.slice(0, 60));

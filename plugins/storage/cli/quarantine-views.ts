@@ -1,9 +1,10 @@
 /** Formats the output of the commands that inspect quarantined data. */
 import { ago, table, when } from '../../../daemon/cli/layout.ts';
-import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { CloneAnswer, FilesAnswer, QuarantinedRow } from '../operations/storage-answers.ts';
 import { inspectAdvice } from '../quarantine/text.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 export function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext): string {
   const [first] = rows;

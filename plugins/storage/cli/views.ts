@@ -13,7 +13,8 @@ import type {
 import { describeVerified } from '../verify-text.ts';
 import { state, table, when } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
-import { shellQuote, type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { type ViewContext } from '../../../daemon/sdk/commands.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 export function storageTable(rows: readonly StorageRow[], { style, params }: ViewContext): string {
   const lines = rows.flatMap((row) =>

@@ -3,21 +3,12 @@ import { chown, mkdir, opendir, readFile, rename, rmdir, stat } from 'node:fs/pr
 import { basename, dirname, join } from 'node:path';
 import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import type { PathContents } from '../../storage-api.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 /** The maximum number of directory entries to examine individually. */
 const entriesMax = 1_000;
 
 export const diskFullCodes = ['ENOSPC', 'EDQUOT'];
-
-/** Resolves to null if a file operation fails with one of these codes, by default because the file does not exist. */
-export async function orNull<T>(work: Promise<T>, codes = ['ENOENT']): Promise<T | null> {
-  try {
-    return await work;
-  } catch (error) {
-    if (codes.includes((error as NodeJS.ErrnoException).code ?? '')) return null;
-    throw error;
-  }
-}
 
 /** Returns the kernel's boot ID. A changed ID means that data not yet flushed to disk may have been lost. */
 export async function bootId(): Promise<string> {

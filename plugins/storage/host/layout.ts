@@ -19,7 +19,7 @@ import type { InheritedVersion, StorageVersion } from '../../../crdt/facts/stora
 import { missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import { Quarantine, previousReplicaName, isQuarantineName } from './quarantine.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { bootId, hasEntries, exists, makeMovable, orNull, workDirectory } from './files.ts';
+import { bootId, hasEntries, exists, makeMovable, workDirectory } from './files.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
@@ -37,6 +37,7 @@ import {
 import { existsSync } from 'node:fs';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import { reasonOf } from '../../shared/reason.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 /**
  * The information needed to decide whether it is an error that a primary's directory is missing, and to word that

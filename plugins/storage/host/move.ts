@@ -14,10 +14,11 @@ import { Subvolumes } from './btrfs/subvolumes.ts';
 import { assertUnused } from './conversion.ts';
 import { assertFreeSpace } from './disk-space.ts';
 import { Disks, type Disk } from './disks.ts';
-import { orNull, removeIfEmpty, workDirectory } from './files.ts';
+import { removeIfEmpty, workDirectory } from './files.ts';
 import { Layout } from './layout.ts';
 import type { MovedFiles, MoveOptions } from './running-storage.ts';
 import type { PathRegistry } from './path-registry.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 export interface Move {
   readonly id: string;

@@ -8,8 +8,9 @@ import { basename, dirname, join } from 'node:path';
 import type { InheritedVersion, StorageVersion } from '../../../crdt/facts/storage-fact.ts';
 import { deleteSubvolumes } from './btrfs/commands.ts';
 import { Pool } from './btrfs/pool.ts';
-import { hasEntries, exists, removeIfEmpty, orNull } from './files.ts';
+import { hasEntries, exists, removeIfEmpty } from './files.ts';
 import { isIn } from './state.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 const prefix = 'aside-';
 

@@ -6,7 +6,8 @@
 import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { writeDurably } from '../../shared/atomic-file.ts';
-import { diskFullCodes, exists, orNull } from './files.ts';
+import { diskFullCodes, exists } from './files.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 export async function writeStateFile(path: string, text: string): Promise<void> {
   const spare = spareOf(path);

@@ -15,6 +15,7 @@ import {
 import { inspectAdvice } from '../quarantine/text.ts';
 import type { LostWrites } from './storage-answers.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
+import { utcSecond } from '../../../crdt/text.ts';
 
 /** How long the data that was abandoned with a host is reported. The audit log keeps it permanently. */
 const abandonedShownMs = 7 * 86_400_000;
@@ -31,7 +32,7 @@ function abandonedData(node: NodeApi, nowMs: number): readonly Symptom[] {
     return [
       {
         subject: `host ${name} (${id.slice(0, 8)})`,
-        text: `${name} was forced out of the cluster at ${timeOf(lost.atMs)} with the only copy of ${copies}`,
+        text: `${name} was forced out of the cluster at ${utcSecond(lost.atMs)} with the only copy of ${copies}`,
         todo: 'if you need this data, copy it from the disk of that machine or restore a backup; see `trellis backup ls`',
         sinceWallMs: lost.atMs,
         statusField: 'replication',
@@ -85,7 +86,7 @@ export function lostWrites(node: NodeApi, storage: Storage): LostWrites | null {
   if (previous === undefined) return null;
   const [host, quarantine] = [previous.host.name, quarantinedOn(previous)];
   const { atMs, dataAtMs, missingMs } = failover;
-  const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${timeOf(dataAtMs)}`;
+  const data = dataAtMs === null ? 'a replica of unknown age' : `data from ${utcSecond(dataAtMs)}`;
   const writes = amountOf(missingMs);
   const which = `${storage.name} ${quarantine} --host ${host}`;
   return {
@@ -111,8 +112,4 @@ function isUnreconciledPrimary({ host, row }: HostReport, failover: Failover): b
 
 function amountOf(missingMs: number | null): string {
   return missingMs === null ? 'the last writes' : `about ${formatSpan(missingMs)} of writes`;
-}
-
-function timeOf(wallMs: number): string {
-  return `${isoOf(wallMs).slice(0, 19).replace('T', ' ')} UTC`;
 }

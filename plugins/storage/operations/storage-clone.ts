@@ -24,13 +24,13 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { bytesIn } from '../../shared/disk-usage.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { noTimeoutMs, run } from '../host/btrfs/commands.ts';
-import { orNull } from '../host/files.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { quarantineCommands as commands } from '../quarantine/commands.ts';
 import { assertMayInitialize, awaitingStorage, creationPuts } from '../service.ts';
 import { findReadable } from './find-quarantined.ts';
 import { omittedMounts, scratchNames, scratchServices } from './scratch-services.ts';
 import type { CloneAnswer } from './storage-answers.ts';
+import { orNull } from '../../shared/system-calls.ts';
 
 type Given = ParamsOf<(typeof commands)['storage clone']>;
 

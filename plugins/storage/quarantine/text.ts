@@ -1,5 +1,5 @@
 /** Describes quarantined data for findings and listings. */
-import { shellQuote } from '../../../daemon/sdk/commands.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 /** The reasons for quarantining data, by the name that the data gets. The first match applies. */
 const reasons: readonly (readonly [RegExp, string])[] = [

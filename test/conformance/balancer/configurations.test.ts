@@ -8,13 +8,12 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, expect, test } from 'vitest';
 import { parseDesiredFile } from '../../../crdt/file/desired-file.ts';
-import { includedLines } from '../../../plugins/sites/schema/include-lines.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { DesiredSite } from '../../../plugins/sites/schema/desired.ts';
 import { validateFiles } from '../../../plugins/sites/host/generations.ts';
 import { testSize } from '../../run/test-size.ts';
-import { candidate, filesOf, site, startHaproxy, thumbprint } from './haproxy.ts';
-import type { Routes } from './haproxy.ts';
+import { candidate, filesOf, site, startHaproxy, thumbprint, type Routes } from './haproxy.ts';
+import { contentLines } from '../../../crdt/text.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'trellis-lb-'));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));
@@ -125,7 +124,7 @@ function accepted(entries: readonly (readonly [string, object])[]): readonly Des
         timeoutMs: timeoutMs ?? 60_000,
         include: isTcp
           ? []
-          : includedLines(
+          : contentLines(
               `http-request return status 200 content-type text/plain string site-${at}`,
             ),
       });

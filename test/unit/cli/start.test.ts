@@ -27,5 +27,6 @@ test('the CLI starts without loading the Compose reader, schemas or networking c
     'crdt/older-reasons.ts',
     'crdt/placement-reasons.ts',
     'crdt/reason.ts',
+    'crdt/text.ts',
   ]);
 });

@@ -14,11 +14,8 @@ import {
   parseMissingResource,
 } from '../../../plugins/docker/containers/host-resources.ts';
 import { createOptions } from '../../../plugins/docker/containers/spec.ts';
-import {
-  parseAddress,
-  parseSubnet,
-  dynamicRange,
-} from '../../../plugins/docker/network/subnets.ts';
+import { parseSubnet, dynamicRange } from '../../../plugins/docker/network/subnets.ts';
+import { ipv4Number } from '../../../crdt/addresses/networks.ts';
 
 const plain = {
   service: 'app',
@@ -188,7 +185,7 @@ describe('container networking', () => {
     const beside = (...chosen: string[]) =>
       dynamicRange(
         subnet,
-        chosen.map((one) => parseAddress(one)!),
+        chosen.map((one) => ipv4Number(one)!),
       );
     expect(beside('10.0.0.1')).toEqual({});
     expect(beside('172.30.9.53')).toEqual({

@@ -1,7 +1,7 @@
 /** Implements replication with btrfs snapshots: promotion and demotion, and the operator's snapshot commands. */
 import { lstat, realpath } from 'node:fs/promises';
 import type { DirectoryIdentity } from '../directory-identity.ts';
-import { diskFullCodes, hasEntries, orNull } from '../files.ts';
+import { diskFullCodes, hasEntries } from '../files.ts';
 import type {
   PullKind,
   IncomingRequest,
@@ -19,6 +19,7 @@ import { permanentSnapshotsMax, snapshotId, type KeepReason, type Snapshot } fro
 import { SnapshotStandby } from './standby.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { copyVerified, prepareImport } from './import.ts';
+import { orNull } from '../../../shared/system-calls.ts';
 
 export interface ListedSnapshot extends Snapshot {
   readonly reason: KeepReason;

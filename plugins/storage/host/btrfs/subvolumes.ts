@@ -19,13 +19,14 @@ import { basename, join } from 'node:path';
 import { runTool } from '../../../shared/tools.ts';
 import { Quarantine } from '../quarantine.ts';
 import { mountAt } from '../disks.ts';
-import { hasEntries, exists, removeIfEmpty, workDirectory, orNull } from '../files.ts';
+import { hasEntries, exists, removeIfEmpty, workDirectory } from '../files.ts';
 import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
 import { Pool } from './pool.ts';
 import { isPermanent, parseSnapshot, type Snapshot } from './snapshots.ts';
 import { locate } from './support.ts';
+import { orNull } from '../../../shared/system-calls.ts';
 
 /** Marks an incomplete snapshot. Labels cannot contain this suffix. */
 const partialSuffix = '+partial';

@@ -8,8 +8,8 @@
 import { createHash } from 'node:crypto';
 import type { BigIntStats } from 'node:fs';
 import { lstat, readdir, utimes } from 'node:fs/promises';
-import { orNull } from '../files.ts';
 import type { Timers } from '../../../timers.ts';
+import { orNull } from '../../../shared/system-calls.ts';
 
 /** The maximum number of entries per storage. With more, scanning once a second would be too expensive. */
 const entriesMax = 200_000;
