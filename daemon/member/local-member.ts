@@ -51,6 +51,7 @@ import { z } from 'zod';
 import { textAs } from '../../crdt/shapes.ts';
 import { defineState, readState } from '../../plugins/shared/state.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { damagedMachineFile } from '../store/machine-file.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -160,6 +161,9 @@ export class LocalMember {
         setAside: null,
         detail: 'it was restored from its backup copy',
       });
+    const risk =
+      'this host may be a clone; make sure that no other machine runs a copy of its disk';
+    this.damaged.report(join(store.stateDir, damagedMachineFile), risk);
     this.certificate = this.#createCertificate(authority.name, issuing);
     this.#joinProgress = new JoinProgress({
       clock,

@@ -25,7 +25,7 @@ export class PastCalls {
   /** The monotonic expiry time of each nonce, in order of arrival. */
   readonly #until = new Map<string, number>();
   #lines = 0;
-  /** If the file could not be read, any call that was signed before this time may have run already. */
+  /** If the file is damaged, any call that was signed before this time may have run already. */
   readonly unknownBeforeWallMs: number = -Infinity;
 
   constructor(options: PastCallsOptions) {
@@ -69,14 +69,17 @@ export class PastCalls {
   #read(file: string): void {
     const { clock, keepMs } = this.#options;
     const nowMs = clock.monotonicMs();
-    for (const line of (readIfExists(file)?.toString() ?? '').split('\n')) {
-      const [, nonce, untilWallMs] = /^([0-9a-f]+) (\d+)$/.exec(line) ?? [];
-      if (nonce === undefined) continue;
+    let hasGap = false;
+    for (const line of readIfExists(file)?.toString().replace(/^\n/, '').split('\n') ?? []) {
+      const [, nonce = '', untilWallMs = 0] = /^([0-9a-f]+) (\d+)$/.exec(line) ?? [];
       this.#lines++;
       // Cap the remaining time at `keepMs`, in case the wall clock was set back.
       const leftMs = Math.min(keepMs, Number(untilWallMs) - clock.wallMs());
       if (leftMs > 0) this.#until.set(nonce, nowMs + leftMs);
+      // A truncated time is at most a tenth of the real one. Once an intact line expires, so has any gap before it.
+      else hasGap = Number(untilWallMs) < clock.wallMs() / 2;
     }
+    if (hasGap) throw new Error(`${file} is truncated or corrupt`);
   }
 
   #rewrite(file: string): void {

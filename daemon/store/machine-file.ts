@@ -2,7 +2,7 @@
  * Records in `machine.json` which machine the state directory belongs to. The daemon and the guard both check it before
  * they use their keys, because a copy of a voter's disk would otherwise vote a second time.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { reasonOf } from '../errors.ts';
@@ -26,6 +26,7 @@ export interface MachineRecord {
 }
 
 const fileName = 'machine.json';
+export const damagedMachineFile = `${fileName}.damaged`;
 
 /** Returns null if the file is missing or corrupt. The hardware is then recorded again. */
 export function readMachine(stateDir: string): MachineRecord | null {
@@ -66,11 +67,12 @@ export function needsQuarantine(record: MachineRecord | null): boolean {
 export function recordMachine(stateDir: string, log: Log): void {
   const before = readMachine(stateDir);
   const now = currentMachine();
-  if (before === null && existsSync(join(stateDir, fileName)))
-    log.warn('machine.record-damaged', { file: fileName });
-  const isKnown = before !== null && !isOtherMachine(before);
   try {
-    if (!isKnown) updateMachine(stateDir, now);
+    if (before === null && existsSync(join(stateDir, fileName))) {
+      log.warn('machine.record-damaged', { file: fileName });
+      renameSync(join(stateDir, fileName), join(stateDir, damagedMachineFile));
+    }
+    if (before === null || isOtherMachine(before)) updateMachine(stateDir, now);
     else if (before.isImage !== true)
       updateMachine(stateDir, { ...now, hardware: mergeHardware(before.hardware, now.hardware) });
   } catch (error) {

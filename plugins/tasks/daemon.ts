@@ -21,7 +21,7 @@ export default definePlugin({
   operations: taskOperations,
   host: (context) => {
     const runner = new TaskRunner({
-      stateDir: context.store.pluginDir(name),
+      ...context.statePlace(name),
       runDir: join(context.runDir, name),
       log: context.log,
       timers: context.timers,

@@ -5,7 +5,7 @@ import { existsSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import type { Log } from '../../daemon/sdk/cluster.ts';
-import type { PluginKey } from '../api.ts';
+import type { PluginKey, StatePlace } from '../api.ts';
 import type { Logs } from '../logs/service.ts';
 import type { HostTask, TaskChunk, TaskCommand } from './answers.ts';
 import { TaskProcess, type SavedTask } from './process.ts';
@@ -29,8 +29,7 @@ const loggedState = defineState({
   ifDamaged: 'recompute',
 });
 
-export interface RunnerOptions {
-  readonly stateDir: string;
+export interface RunnerOptions extends StatePlace {
   readonly runDir: string;
   readonly log: Log;
   readonly timers: Timers;
@@ -62,6 +61,8 @@ export class TaskRunner implements Tasks {
           this.#open(id, join(root, id));
         } catch (error) {
           this.#damaged.set(id, join(root, id));
+          const loss = 'the task is no longer listed, and may still be running';
+          this.#options.reportDamage?.(join(root, id), loss);
           this.#options.log.warn('task.not-loaded', { id, reason: reasonOf(error) });
         }
       }

@@ -58,8 +58,9 @@ export function decrypt(file: Uint8Array, seed: Uint8Array): Promise<Uint8Array>
 
 /** Returns the part of a file that lists its recipients. It is useless without the rest of the file. */
 export function headerOf(file: Uint8Array): Uint8Array {
-  const bytes = Buffer.from(file);
-  return bytes.subarray(0, bytes.indexOf('\n', bytes.indexOf('\n--- ') + 1) + 1);
+  const end = /\n--- .*\n/.exec(Buffer.from(file).toString('latin1'));
+  if (end === null) throw new Error('the file has no complete header');
+  return file.subarray(0, end.index + end[0].length);
 }
 
 /** Returns the key that decrypts one file. Rejects if the file was not encrypted for this seed. */

@@ -12,7 +12,7 @@ import { writeFileAtomic } from '../../shared/atomic-file.ts';
 import { entrySchema, inBatches, type Entry } from './entry.ts';
 import { filesIn } from './memory.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
-import { defineState, readState } from '../../shared/state.ts';
+import { defineState, readState, transientCodes } from '../../shared/state.ts';
 import type { StatePlace } from '../../api.ts';
 
 const fileBytesMax = 2 << 20;
@@ -43,15 +43,15 @@ export interface Amount {
 }
 
 export class VaultFiles {
-  readonly #dir: string;
+  readonly #place: StatePlace;
   readonly #recipients: () => readonly Uint8Array[];
   readonly #files = new Map<string, Index>();
 
   /** `recipients` returns the public keys of everyone who may currently open the vault. */
   constructor(place: StatePlace, recipients: () => readonly Uint8Array[]) {
-    this.#dir = place.stateDir;
+    this.#place = place;
     this.#recipients = recipients;
-    for (const file of filesIn(this.#dir).filter((one) => one.endsWith('.age'))) {
+    for (const file of filesIn(place.stateDir).filter((one) => one.endsWith('.age'))) {
       const name = basename(file, '.age');
       this.#files.set(name, readState({ ...indexState, name: `${name}.json` }, place));
     }
@@ -95,10 +95,14 @@ export class VaultFiles {
     );
     if (locked.length === 0) return [];
     const { headerOf } = await import('./age.ts');
-    return locked.map(([name]) => ({
-      name,
-      header: headerOf(readFileSync(this.#path(name, 'age'))),
-    }));
+    return locked.flatMap(([name]) => {
+      try {
+        return { name, header: headerOf(readFileSync(this.#path(name, 'age'))) };
+      } catch (error) {
+        if (!transientCodes.has((error as NodeJS.ErrnoException).code ?? '')) this.#abandon(name);
+        return [];
+      }
+    });
   }
 
   /** Decrypts a file with the key that a login derived from its header. Rejects if the key is wrong or the file is damaged. */
@@ -106,7 +110,11 @@ export class VaultFiles {
     const index = this.#files.get(name);
     if (index === undefined) return [];
     const { decryptWithFileKey } = await import('./age.ts');
-    const data = await decryptWithFileKey(readFileSync(this.#path(name, 'age')), fileKey);
+    const file = readFileSync(this.#path(name, 'age'));
+    const data = await decryptWithFileKey(file, fileKey).catch((error: unknown) => {
+      if (file.length < index.bytes) this.#abandon(name);
+      throw error;
+    });
     const entries = entrySchema.array().parse(decode(data));
     if (index.versions.length === 0)
       await this.#index(name, { ...index, versions: entries.map(({ id }) => id) });
@@ -157,6 +165,13 @@ export class VaultFiles {
     this.#files.set(name, index);
   }
 
+  /** A damaged file stays on the disk, but no longer counts as a copy, so its values are stored again. */
+  #abandon(name: string): void {
+    const loss = 'secrets that no other host has may be lost; check `trellis secret vault`';
+    this.#place.reportDamage?.(this.#path(name, 'age'), loss);
+    this.#files.delete(name);
+  }
+
   #delete(name: string): void {
     rmSync(this.#path(name, 'age'), { force: true });
     rmSync(this.#path(name, 'json'), { force: true });
@@ -168,6 +183,6 @@ export class VaultFiles {
   }
 
   #path(name: string, extension: 'age' | 'json'): string {
-    return join(this.#dir, `${name}.${extension}`);
+    return join(this.#place.stateDir, `${name}.${extension}`);
   }
 }

@@ -155,6 +155,7 @@ describe('a state directory', () => {
     const warnings: string[] = [];
     recordMachine(dir, { ...log, warn: (event) => void warnings.push(event) });
     expect(warnings).toEqual(['machine.record-damaged']);
+    expect(readFileSync(join(dir, 'machine.json.damaged'), 'utf8')).toBe('{"hardware":');
     expect(readMachine(dir)?.hardware).toEqual({ ...server, instanceId: null });
   });
 

@@ -62,3 +62,17 @@ test('does not take an unreadable file for an empty one', () => {
   mkdirSync(file);
   expect(callsAt(1_000_000).calls.unknownBeforeWallMs).toBe(1_000_000);
 });
+
+test('notices a truncated line until the calls that it may hide have expired', () => {
+  const nowMs = 1_800_000_000_000;
+  callsAt(nowMs).calls.add('aa');
+  expect(callsAt(nowMs).calls.unknownBeforeWallMs).toBe(-Infinity);
+  const intact = readFileSync(file);
+  for (let length = 0; length < intact.length; length++) {
+    writeFileSync(file, intact.subarray(0, length));
+    expect(callsAt(nowMs).calls.unknownBeforeWallMs).toBe(nowMs);
+  }
+  callsAt(nowMs).calls.add('bb');
+  expect(callsAt(nowMs).calls.unknownBeforeWallMs).toBe(nowMs);
+  expect(callsAt(nowMs + keepMs).calls.unknownBeforeWallMs).toBe(-Infinity);
+});

@@ -1,4 +1,4 @@
-import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
@@ -49,4 +49,22 @@ test('a file without a readable copy is reported as absent or damaged', () => {
   expect(read().found).toEqual({ kind: 'absent' });
   writeMirrored(path, Buffer.from('bad'));
   expect(read()).toEqual({ found: { kind: 'damaged' }, repaired: [] });
+});
+
+test.each([
+  ['file', 'file.copy', ['file']],
+  ['file.copy', 'file', []],
+])('an unreadable %s is an error only without a good %s', (unreadable, other, repaired) => {
+  mkdirSync(join(dir, unreadable));
+  expect(read).toThrow(path);
+  writeFileSync(join(dir, other), 'good one');
+  expect(read()).toEqual({ found: { kind: 'found', value: 'good one' }, repaired });
+});
+
+test('an interrupted write leaves no older copy to fall back on', () => {
+  writeMirrored(path, Buffer.from('good but older'));
+  mkdirSync(`${copyPathOf(path)}.tmp`);
+  expect(() => writeMirrored(path, Buffer.from('good one'))).toThrow(dir);
+  writeFileSync(path, 'bad');
+  expect(read().found).toEqual({ kind: 'damaged' });
 });

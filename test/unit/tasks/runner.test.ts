@@ -13,6 +13,7 @@ import { systemClock } from '../../../daemon/clock.ts';
 
 const dir = mkdtempSync(join(tmpdir(), "trellis task's-"));
 const runners: TaskRunner[] = [];
+const reported: string[] = [];
 const running = new Timers(systemClock);
 const forever = { cmd: ['tail', '-f', '/dev/null'], timeoutMs: 60_000 };
 
@@ -21,6 +22,7 @@ function makeRunner(name: string, timers = running): TaskRunner {
   const runner = new TaskRunner({
     stateDir,
     runDir,
+    reportDamage: (path) => void reported.push(path),
     log: silentLog,
     timers,
     hostName: () => 'h1',
@@ -82,6 +84,7 @@ test('a carriage return ends a line only in a script without line feeds', async 
 test.each(damages)('a task whose record is %s does not run again', async (name, damage) => {
   damage(join(dir, name, 'state/00000002/task.json'));
   const runner = makeRunner(name);
+  expect(reported).toContain(join(dir, name, 'state/00000002'));
   await expect(run({ cmd: ['true'] }, runner, '00000002')).rejects.toMatchObject({
     code: 'STATE_DAMAGED',
   });

@@ -1,5 +1,12 @@
 /** Tests what the plugins that maintain a host do with their state files. */
-import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempDisposableSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -8,9 +15,12 @@ import { accountsState } from '../../../plugins/accounts/host/plugin.ts';
 import { resultsState } from '../../../plugins/checks/agent/agent.ts';
 import { updateState } from '../../../plugins/metal/systems/updater.ts';
 import { VaultFiles } from '../../../plugins/secrets/vault/vault-files.ts';
-import { readState } from '../../../plugins/shared/state.ts';
 import { stepState } from '../../../plugins/upgrade/agent/agent.ts';
 import { damages } from '../tasks/damages.ts';
+import { systemCrypto } from '../../../daemon/crypto.ts';
+import { fileKeyOf } from '../../../plugins/secrets/vault/age.ts';
+import { ImageRecord } from '../../../plugins/storage/host/btrfs/images.ts';
+import { workDirectory } from '../../../plugins/storage/host/files.ts';
 
 function newPlace() {
   const dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-state-'));
@@ -18,15 +28,6 @@ function newPlace() {
   const reported: string[] = [];
   return { stateDir: dir.path, reported, reportDamage: (file: string) => void reported.push(file) };
 }
-
-test.each(damages)('state that is %s is reported', (_, damage) => {
-  for (const state of [accountsState, resultsState, stepState]) {
-    const place = newPlace();
-    damage(join(place.stateDir, state.name));
-    expect(readState<unknown>(state, place)).toEqual(state.empty);
-    expect(place.reported).toHaveLength(1);
-  }
-});
 
 test.each(damages)('a vault index that is %s is reported', (_, damage) => {
   const place = newPlace();
@@ -36,12 +37,36 @@ test.each(damages)('a vault index that is %s is reported', (_, damage) => {
   expect(place.reported).toHaveLength(1);
 });
 
-test.each(damages)('a system update whose state is %s does not start over', (_, damage) => {
-  const place = newPlace();
-  damage(join(place.stateDir, updateState.name));
-  expect(() => readState(updateState, place)).toThrow(
-    expect.objectContaining({ code: 'STATE_DAMAGED' }),
-  );
+test.each<(typeof damages)[number]>([
+  ['cut in its header', (path) => truncateSync(path, 40)],
+  ['cut in its content', (path) => truncateSync(path, statSync(path).size - 1)],
+  [
+    'unreadable',
+    (path) => {
+      rmSync(path);
+      mkdirSync(path);
+    },
+  ],
+])('a vault file that is %s is reported, and the others open', async (_, damage) => {
+  const [place, seed] = [newPlace(), new Uint8Array(32)];
+  const files = new VaultFiles(place, () => [systemCrypto.keyPair(seed).publicKey]);
+  const [lost, kept] = ['a', 'b'].map((one) => ({
+    id: one.repeat(32),
+    name: one,
+    salt: seed,
+    value: seed,
+  }));
+  await files.add([lost!]);
+  const path = join(place.stateDir, `${(await files.headers(() => true))[0]!.name}.age`);
+  await files.add([kept!]);
+  damage(path);
+  const opened: string[] = [];
+  for (const { name, header } of await files.headers(() => true)) {
+    // A wrong key must not make an intact file count as damaged.
+    await expect(files.open(name, new Uint8Array(16))).rejects.toBeInstanceOf(Error);
+    opened.push(...(await files.open(name, await fileKeyOf(header, seed))).map(({ id }) => id));
+  }
+  expect([opened, [...files.versions()], place.reported]).toEqual([[kept!.id], [kept!.id], [path]]);
 });
 
 test('the files of earlier releases are not taken for damaged', () => {
@@ -56,4 +81,14 @@ test('the files of earlier releases are not taken for damaged', () => {
     [accountsState, { isUsed: true, loaded: [], enabled: ['a'], ownFiles: [['a', '/keys']] }],
   ] as const)
     expect(parseAs(shape, stored)).toMatchObject(stored);
+});
+
+test.each(['', 'plan:d', '\0\0\0'])('the image record %j does not hide an update', async (text) => {
+  const path = join(newPlace().stateDir, 'data');
+  const update = (image: string) =>
+    new ImageRecord(path).update(path, [], { label: '', images: new Map([['db', image]]) });
+  mkdirSync(workDirectory(path), { recursive: true });
+  expect(await update('db:1')).toBe(false);
+  writeFileSync(join(workDirectory(path), 'images'), text);
+  expect(await update('db:2')).toBe(true);
 });

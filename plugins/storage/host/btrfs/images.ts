@@ -24,7 +24,7 @@ export class ImageRecord {
 
   /**
    * Records the planned images, and those of the instances that mount part of `path`. Returns true if one differs from
-   * the previous record.
+   * the previous record, or if that is damaged.
    */
   async update(
     path: string,
@@ -38,11 +38,12 @@ export class ImageRecord {
       ...mounted,
       ...[...planned.images].map(([name, image]) => `plan:${name} ${image}`),
     ];
-    const before = (this.#known ??= ((await readText(this.#file)) ?? '').split('\n'));
+    const before = (this.#known ??= (await readText(this.#file))?.split('\n') ?? []);
     const added = lines.filter((line) => !before.includes(line));
     if (added.length === 0) return false;
     this.#known = lines;
     await writeIfChanged(this.#file, lines.join('\n'), 0o600);
+    if (before.some((line) => !line.includes(' '))) return true;
     const services = new Set(before.map((line) => line.split(' ')[0]));
     return added.some((line) => services.has(line.split(' ')[0]));
   }

@@ -46,7 +46,7 @@ const verifyState = defineState({
   name: 'verify.json',
   shape: z.object({ id: z.string(), record: recordShape }).nullable(),
   empty: null,
-  ifDamaged: 'recompute',
+  ifDamaged: { report: 'a replica may have differed; run `trellis storage verify`' },
 });
 
 export interface VerifyOptions {
@@ -76,7 +76,8 @@ export class Verifier {
   constructor(parts: StorageParts, replicator: () => Replicator) {
     this.#parts = parts;
     this.#replicator = replicator;
-    const stored = readState(verifyState, { stateDir: workDirectory(parts.layout.path) });
+    const stateDir = workDirectory(parts.layout.path);
+    const stored = readState(verifyState, { ...parts.context, stateDir });
     this.#record = stored?.id === parts.status.desired.id ? stored.record : null;
   }
 
