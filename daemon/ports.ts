@@ -67,8 +67,6 @@ export interface Storage {
   /** Returns all intact records, oldest first, and describes any damage that was truncated or quarantined. */
   readLog(log: string): { records: Uint8Array[]; damage: Damage | null };
   append(log: string, record: Uint8Array, synced: (error?: Error) => void): void;
-  /** Atomically replaces the whole log with `records`, after a rebuild or compaction. */
-  rewriteLog(log: string, records: readonly Uint8Array[], synced: (error?: Error) => void): void;
   /**
    * Reads a file. `bytes` is null if it does not exist. If its checksum is wrong, the file is quarantined and `damage`
    * is set.

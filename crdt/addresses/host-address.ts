@@ -55,8 +55,5 @@ export function parseIpv6Groups(text: string): readonly number[] | null {
 /** Formats an IPv6 address according to RFC 5952, which omits the first of the longest runs of zeros. */
 export function formatIpv6(groups: readonly number[]): HostAddress {
   const text = groups.map((group) => group.toString(16)).join(':');
-  const runs = text.match(/\b0(:0)+\b/g) ?? [];
-  const longest = runs.reduce((best, run) => (run.length > best.length ? run : best), '');
-  if (longest === '') return text as HostAddress;
-  return text.replace(new RegExp(`(^|:)${longest}($|:)`), '::') as HostAddress;
+  return new URL(`http://[${text}]`).hostname.slice(1, -1) as HostAddress;
 }

@@ -95,10 +95,6 @@ export class Documents {
     return this.#state(doc).document;
   }
 
-  entry(doc: DocName, change: Hash): Entry | null {
-    return this.#docs.get(doc)?.byChange.get(change) ?? null;
-  }
-
   /** Looks up an edit by the hash that was returned when it was made. */
   entryByHash(hash: Hash): Entry | null {
     for (const state of this.#docs.values()) {

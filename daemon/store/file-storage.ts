@@ -56,10 +56,6 @@ export class FileStorage implements Storage {
     this.#logFile(log).append(record, this.#withIndexing(`log ${log}`, synced));
   }
 
-  rewriteLog(log: string, records: readonly Uint8Array[], synced: Synced): void {
-    this.#logFile(log).rewrite(records, this.#withIndexing(`log ${log}`, synced));
-  }
-
   readFile(name: string): { bytes: Uint8Array | null; damage: Damage | null } {
     const path = fileNameOf(this.#filesDir, name);
     const stored = readIfExists(path);

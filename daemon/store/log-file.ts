@@ -3,7 +3,7 @@
  *
  * If a write fails, for example on a full disk, the file is truncated to its last durable byte and every record in the
  * batch gets the error. The same happens after a failed fdatasync, because the kernel may have dropped the pages. If
- * truncating also fails, the log rejects all appends until it is rewritten.
+ * truncating also fails, the log rejects all appends until the daemon restarts.
  */
 import { existsSync } from 'node:fs';
 import { open, unlink, type FileHandle } from 'node:fs/promises';
@@ -15,14 +15,19 @@ import {
   privateFileMode,
   quarantineFile,
   syncDirectory,
-  writeFileDurably,
   writeFileDurablySync,
   writeAll,
   truncateDurablySync,
   readBytes,
 } from './durable.ts';
-import { encodeFrame, encodeHeader, headerBytes, logVersion, scanLog } from './framing.ts';
-import type { Scan } from './framing.ts';
+import {
+  encodeFrame,
+  encodeHeader,
+  headerBytes,
+  logVersion,
+  scanLog,
+  type Scan,
+} from './framing.ts';
 
 /** The maximum number of queued bytes that are not durable yet. Further appends are rejected. */
 const queuedBytesMax = 256 << 20;
@@ -32,7 +37,6 @@ const batchBytesMax = 8 << 20;
 export type Synced = (error?: Error) => void;
 type Operation =
   | { readonly kind: 'append'; readonly frame: Uint8Array; readonly synced: Synced }
-  | { readonly kind: 'rewrite'; readonly frames: readonly Uint8Array[]; readonly synced: Synced }
   | { readonly kind: 'refuse'; readonly error: Error; readonly synced: Synced };
 
 export class LogFile {
@@ -78,10 +82,6 @@ export class LogFile {
     this.#enqueue({ kind: 'append', frame, synced });
   }
 
-  rewrite(records: readonly Uint8Array[], synced: Synced): void {
-    this.#enqueue({ kind: 'rewrite', frames: records.map(encodeFrame), synced });
-  }
-
   /** Waits for all queued operations and then closes the file. */
   async close(): Promise<void> {
     while (this.#draining !== null) await this.#draining;
@@ -115,10 +115,7 @@ export class LogFile {
     }
   }
 
-  /**
-   * Takes the next batch from the queue: as many consecutive appends as fit in one write, or a single operation of
-   * another kind.
-   */
+  /** Takes the next batch from the queue: as many consecutive appends as fit in one write, or a single refusal. */
   #takeBatch(): Operation[] {
     const batch: Operation[] = [];
     let bytes = 0;
@@ -137,7 +134,6 @@ export class LogFile {
   async #perform(batch: readonly Operation[]): Promise<void> {
     const [first] = batch;
     if (first?.kind === 'refuse') throw first.error;
-    if (first?.kind === 'rewrite') return this.#replace(first.frames);
     const frames = batch.flatMap((operation) =>
       operation.kind === 'append' ? [operation.frame] : [],
     );
@@ -165,15 +161,6 @@ export class LogFile {
     } catch (error) {
       this.#fatalError = diskError(this.#path, error);
     }
-  }
-
-  async #replace(frames: readonly Uint8Array[]): Promise<void> {
-    const chunks = [encodeHeader(), ...frames];
-    await writeFileDurably(this.#path, chunks);
-    await this.#file?.close();
-    this.#file = null;
-    this.#fatalError = null;
-    this.#durableBytes = chunks.reduce((sum, chunk) => sum + chunk.length, 0);
   }
 
   async #openForAppend(): Promise<FileHandle> {

@@ -69,7 +69,6 @@ function replicaOf(host: KitHost, index: number): Replica {
       storage: {
         readLog: () => ({ records: [], damage: null }),
         append: (_, __, synced) => synced(),
-        rewriteLog: (_, __, synced) => synced(),
         readFile: () => ({ bytes: null, damage: null }),
         writeFile: (_, __, synced) => synced(),
       },

@@ -101,20 +101,6 @@ export function describeStorage(name: string, makeHarness: () => Promise<Storage
     );
 
     test(
-      'replaces earlier records with rewriteLog and keeps later appends',
-      withHarness(async (harness) => {
-        const storage = await harness.open();
-        const reported: string[] = [];
-        storage.append('l', record('old'), () => reported.push('append'));
-        storage.rewriteLog('l', [record('x'), record('y')], () => reported.push('rewrite'));
-        storage.append('l', record('z'), () => reported.push('append after'));
-        await harness.settle();
-        expect(reported).toEqual(['append', 'rewrite', 'append after']);
-        expect(texts((await harness.open()).readLog('l').records)).toEqual(['x', 'y', 'z']);
-      }),
-    );
-
-    test(
       'keeps the content of the last writeFile call and runs every callback',
       withHarness(async (harness) => {
         const storage = await harness.open();

@@ -187,14 +187,6 @@ export class SimStorage implements Storage {
     this.#write(`log/${log}`, { kind: 'append', record: record.slice() }, synced);
   }
 
-  rewriteLog(log: string, records: readonly Uint8Array[], synced: (error?: Error) => void): void {
-    this.#write(
-      `log/${log}`,
-      { kind: 'replace', records: records.map((record) => record.slice()) },
-      synced,
-    );
-  }
-
   readFile(name: string): { bytes: Uint8Array | null; damage: Damage | null } {
     const { records, damage } = this.#disk.read(`file/${name}`);
     return { bytes: records[0] ?? null, damage };

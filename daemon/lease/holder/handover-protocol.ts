@@ -46,7 +46,6 @@ export interface HandoverHost {
   readonly hasGate: boolean;
   readonly isDaemonHere: boolean;
   readonly isGateEmpty: boolean;
-  readonly isGateFailed: boolean;
   readonly copies: Pick<CurrentCopies, 'confirm' | 'isStored' | 'written'>;
   /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];

@@ -205,10 +205,6 @@ export class Lease
     return this.contents.isGone;
   }
 
-  get isGateFailed(): boolean {
-    return this.gate.state === 'failed';
-  }
-
   /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.contents.isOusted;

@@ -250,10 +250,6 @@ function memoryStorage(): Storage {
       logs.set(log, [...(logs.get(log) ?? []), record]);
       synced();
     },
-    rewriteLog: (log, records, synced) => {
-      logs.set(log, [...records]);
-      synced();
-    },
     readFile: (name) => ({ bytes: files.get(name) ?? null, damage: null }),
     writeFile: (name, bytes, synced) => {
       files.set(name, bytes);

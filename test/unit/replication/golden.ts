@@ -237,7 +237,6 @@ export function goldenFiles(): Map<string, Uint8Array> {
     readLog: () => ({ records: [], damage: null }),
     readFile: () => ({ bytes: null, damage: null }),
     append: (log, record, synced) => note(`log ${log}`, record, synced),
-    rewriteLog: () => {},
     writeFile: (name, bytes, synced) => note(`file ${name}`, bytes, synced),
   };
   const journal = new Journal(storage);

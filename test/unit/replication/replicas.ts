@@ -4,15 +4,13 @@ import type { Edit } from '../../../crdt/document/leaves.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
-import { makeConfig } from '../../../daemon/config.ts';
-import type { Config } from '../../../daemon/config.ts';
+import { makeConfig, type Config } from '../../../daemon/config.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { EditReceipt } from '../../../daemon/node-api.ts';
 import type { Storage } from '../../../daemon/ports.ts';
 import { Replica } from '../../../daemon/replication/replica.ts';
 import { decodeMessage } from '../../../daemon/replication/wire.ts';
-import { ClusterKit } from '../../cluster-kit.ts';
-import type { KitHost, KitSession } from '../../cluster-kit.ts';
+import { ClusterKit, type KitHost, type KitSession } from '../../cluster-kit.ts';
 import { SimCrypto } from '../../sim/sim-crypto.ts';
 
 export const crypto = new SimCrypto();
@@ -45,13 +43,6 @@ export class Disk implements Storage {
     this.#answer(() => {
       if (!isFull) this.logs.set(log, [...(this.logs.get(log) ?? []), record]);
       synced(isFull ? new Error('no space left') : undefined);
-    });
-  }
-
-  rewriteLog(log: string, records: readonly Uint8Array[], synced: (error?: Error) => void): void {
-    this.#answer(() => {
-      this.logs.set(log, [...records]);
-      synced();
     });
   }
 
