@@ -1,5 +1,12 @@
 /** Commands for managing accounts and logging in to hosts. */
-import { command, section, typed } from '../../daemon/sdk/commands.ts';
+import {
+  command,
+  section,
+  typed,
+  editedText,
+  planLines,
+  type ViewContext,
+} from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   changes,
@@ -11,8 +18,9 @@ import {
   stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { accountChanged, accountTable } from './cli/views.ts';
 import type { AccountRow, OpenSessions, SshTarget } from './operations/answers.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { recordTable } from '../../daemon/cli/layout.ts';
 
 const nameArg = { name: 'NAME', param: 'name', complete: 'account', min: 1, max: 200 } as const;
 
@@ -126,3 +134,40 @@ export default section('hosts', {
     handler: () => import('./cli/ssh.ts'),
   }),
 });
+
+/** Formats the output of the `account` commands. */
+function accountTable(rows: readonly AccountRow[], { style }: ViewContext): string {
+  if (rows.length === 0) return 'no accounts; create one with `trellis account add NAME FILE`';
+  const accounts = rows.map(({ name, role, hasSudo, hosts }) => ({
+    NAME: name,
+    ROLE: role ?? '(all hosts)',
+    SUDO: hasSudo ? 'yes' : 'no',
+    HOSTS: [...Map.groupBy(hosts, ({ state }) => state)]
+      .map(([state, own]) => {
+        const text = `${state} on ${firstOf(own.map((host) => host.name))}`;
+        return state === 'ready' ? text : style.warn(text);
+      })
+      .join('; '),
+  }));
+  const keys = rows.flatMap(({ name, keys: own }) =>
+    own.map(({ fingerprint, comment, options }) => ({
+      ACCOUNT: name,
+      KEY: fingerprint,
+      COMMENT: comment,
+      '': options,
+    })),
+  );
+  const faults = rows
+    .flatMap(({ hosts }) => hosts.filter(({ state }) => state === 'failed'))
+    .map(({ name, reason, todo }) => style.bad(`${name}: ${reason}; ${todo}`));
+  return [recordTable(accounts, style), recordTable(keys, style), [...new Set(faults)].join('\n')]
+    .map((part) => part.trimEnd())
+    .filter((part) => part !== '')
+    .join('\n\n');
+}
+
+function accountChanged(data: EditAnswer, { style }: ViewContext): string {
+  const { planned, hash } = data;
+  if (planned === undefined || planned === null || hash === null) return editedText(data, style);
+  return [...planLines(planned, style), editedText(data, style, planned.warnings)].join('\n');
+}

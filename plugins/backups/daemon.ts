@@ -1,14 +1,24 @@
 /** Backs storage up to restic repositories. */
 import { definePlugin } from '../../daemon/plugin.ts';
-import { agentKey, BackupAgent } from './tasks/agent.ts';
+import { agentKey, BackupAgent, loadActions } from './tasks/agent.ts';
 import { backupOperations } from './operations/backups.ts';
-import { passwordOperations } from './operations/passwords.ts';
 import { repositoryOperations } from './operations/repositories.ts';
 import { backupsKey } from './service.ts';
 import { backupsTopic } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
+import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import { secretSource } from '../api.ts';
+import type { PasswordTest } from './answers.ts';
+import commands from './commands.ts';
+import { parsePassword } from './credentials.ts';
+import { failure } from './restic/errors.ts';
+import { optionsOf } from './operations/forward.ts';
+
+/** restic retries an unreachable server for many minutes. */
+const testMsMax = 45_000;
 
 export default definePlugin({
   operations: (tools) => [
@@ -32,3 +42,38 @@ export default definePlugin({
     };
   },
 });
+
+/** Tests and adds passwords of a repository on this host, before the secrets plugin changes the password's secret. */
+function passwordOperations(tools: HostTools): readonly Operation[] {
+  return [
+    handle(commands['repository test-password'], (context, given) => test(context, tools, given)),
+    handle(commands['repository add-key'], async (context, { name, secretValue }) => {
+      const parsed = parsePassword(secretValue);
+      if ('fault' in parsed)
+        throw new ClusterError('INVALID', { reason: `invalid password: ${parsed.fault}` });
+      const restic = await tools.plugin(agentKey).open(name);
+      await (await loadActions()).addKey(restic, secretValue, optionsOf(context));
+      return null;
+    }),
+  ];
+}
+
+async function test(
+  context: OperationContext,
+  tools: HostTools,
+  { name, secretValue, version = '' }: ParamsOf<(typeof commands)['repository test-password']>,
+): Promise<PasswordTest> {
+  const restic = await tools.plugin(agentKey).open(name);
+  const stored = { name: restic.repository.passwordSecret, version };
+  if (secretValue === undefined && tools.plugin(secretSource).missing([stored]).length > 0)
+    throw failure('secret', 'no online host has that password', 'run `trellis secret vault`');
+  const password = secretValue ?? tools.plugin(secretSource).textOf(stored);
+  const timeout = context.timers.timeout(testMsMax);
+  const options = { ...optionsOf(context), signal: AbortSignal.any([context.signal, timeout]) };
+  try {
+    return await (await loadActions()).testPassword(restic.withPassword(password), options);
+  } catch (error) {
+    if (!timeout.aborted) throw error;
+    throw failure('unreachable', `repository ${name} does not respond`, 'check its server');
+  }
+}

@@ -1,5 +1,5 @@
 /** Commands for managing the firewall. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   editFlags,
   hostFlag,
@@ -9,9 +9,19 @@ import {
   stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { firewallReport } from './cli/views.ts';
 import type { FirewallAnswer, FirewallKeptAnswer } from './operations/firewall-answers.ts';
-import { formatKeepOutcome } from './operations/format-firewall.ts';
+import {
+  formatKeepOutcome,
+  formatCounters,
+  formatSources,
+  formatOtherFirewall,
+  formatBlocked,
+  formatFirewallState,
+  formatPurpose,
+  formatOutgoing,
+} from './operations/format-firewall.ts';
+import { table } from '../../daemon/cli/layout.ts';
+import type { Style } from '../../daemon/sdk/cli.ts';
 
 const portArg = { name: 'PORT', param: 'port', max: 20 } as const;
 
@@ -92,3 +102,32 @@ export default section('sites', {
     view: edited,
   }),
 });
+
+/** Formats the output of the `firewall` commands. */
+export function firewallReport(data: FirewallAnswer, { style }: ViewContext): string {
+  const rows = data.rows.map((row) => [
+    `${row.port}${row.at === undefined ? '' : ` at ${row.at}`}`,
+    formatSources(row),
+    formatPurpose(row),
+    formatCounters(row),
+  ]);
+  return [
+    headLine(data, style),
+    table(['PORT', 'OPEN TO', 'REQUIRED BY', 'CONNECTION ATTEMPTS'], rows, style).trimEnd(),
+    data.portRange === undefined
+      ? ''
+      : `public ports are allocated from ${data.portRange}; open that range in any firewall in front of the hosts`,
+    formatOutgoing(data),
+    ...data.refused.map((row) => style.warn(formatBlocked(row))),
+    ...data.others.map(formatOtherFirewall),
+  ]
+    .filter((text) => text !== '')
+    .join('\n');
+}
+
+function headLine(data: FirewallAnswer, style: Style): string {
+  const policy = `${data.policy}${data.hosts === 'actual' ? ' actual' : ''}`;
+  const line = `${data.host}: firewall ${policy}, ${formatFirewallState(data)}${data.reason === undefined ? '' : `: ${data.reason}`}`;
+  if (data.state === 'failed' || data.state === 'taken-back') return style.bad(line);
+  return data.state === 'trial' ? style.warn(line) : line;
+}

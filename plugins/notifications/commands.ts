@@ -1,5 +1,5 @@
 /** Commands for notification channels. None of them shows a URL. */
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   dryRunFlag,
@@ -13,8 +13,9 @@ import {
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { ChannelAdded, ChannelRow, ChannelTest } from './answers.ts';
-import { addedText, channelTable, testText } from './cli/views.ts';
 import { channelTypes } from './schema/channel-types.ts';
+import { formatDuration } from '../../crdt/durations.ts';
+import { recordTable } from '../../daemon/cli/layout.ts';
 
 const name = { name: 'NAME', param: 'name', complete: 'channel', isName: true } as const;
 const duration = { kind: 'duration', value: 'TIME', max: 7 * 86_400_000 } as const;
@@ -102,3 +103,40 @@ export default section('desired state', {
     view: edited,
   }),
 });
+
+/** Formats the output of the `channel` commands. */
+function channelTable(rows: readonly ChannelRow[], { style }: ViewContext): string {
+  if (rows.length === 0) return 'no channels; add one with `trellis channel add`';
+  const records = rows.map((row) => ({
+    NAME: row.name,
+    TYPE: row.type,
+    SEVERITY: row.type === 'heartbeat' ? '-' : row.severity,
+    AFTER: row.type === 'heartbeat' ? '-' : formatDuration(row.afterMs),
+    SENDERS: row.senders.join(', ') || '-',
+    STATUS: row.state === 'failing' ? style.bad(row.state) : row.state,
+    'LAST DELIVERY': row.deliveredAt?.replace(/T(.{8}).*/, ' $1 UTC') ?? '-',
+  }));
+  const errors = rows.flatMap(({ name, error }) =>
+    error === null ? [] : style.bad(`${name}: ${error}`),
+  );
+  return [recordTable(records, style), ...errors].join('\n');
+}
+
+function testText({ deliveredBy, errors }: ChannelTest, { style, params }: ViewContext): string {
+  const name = String(params['name']);
+  const result =
+    deliveredBy === null
+      ? style.bad(
+          `the test message was not delivered; fix the receiver or the URL (\`trellis secret put\`), and run \`trellis channel test ${name}\``,
+        )
+      : `${deliveredBy} delivered a test message to ${name}`;
+  return [...errors.map((one) => style.warn(one)), result].join('\n');
+}
+
+export function addedText(data: ChannelAdded, context: ViewContext): string {
+  const test = data.test === undefined ? [] : [testText(data.test, context)];
+  const stored =
+    data.storedIn === undefined ? [] : [`stored the URL in the secret ${data.storedIn}`];
+  const isOnlyUrl = stored.length > 0 && data.hash === null && !data.warnings?.length;
+  return [...stored, ...(isOnlyUrl ? [] : [edited(data, context).trimEnd()]), ...test].join('\n');
+}

@@ -1,17 +1,22 @@
 /** Stores secrets during `apply`, and reports hosts that cannot get theirs. */
-import { firstOf } from '../../crdt/listed.ts';
-import { startGuardAdvice } from '../../daemon/sdk/health.ts';
+import { firstOf, listed } from '../../crdt/listed.ts';
+import { startGuardAdvice, resultOf, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
 import { defineHooks, type ApplyValues } from '../../daemon/operations/operation-hooks.ts';
 import { guardPasswords } from './operations/repository-passwords.ts';
-import { hostStatuses, vaultState, reasonCodeOf } from './vault/status.ts';
-import { hasVolatileSecrets, volatileMemoryCheck } from './doctor.ts';
+import {
+  hostStatuses,
+  vaultState,
+  reasonCodeOf,
+  digestOf,
+  secretsTopic,
+  type SecretsFact,
+} from './vault/status.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialsInUse } from './credentials.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { withheldReason } from '../reboots/service.ts';
-import { isOnline } from '../../crdt/model.ts';
-import { soleSecretCopies } from './vault/sole-copies.ts';
+import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { objectIds } from '../../daemon/sdk/edits.ts';
@@ -23,6 +28,11 @@ import {
   type PreparedValues,
 } from './operations/new-values.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { secretsFor, versionsInUse } from './vault/needs.ts';
+import type { CopySurvey, SoleCopy } from '../../daemon/sdk/storage.ts';
 
 /** Stores the secrets that come with an applied file, and generates the values that it declares with `generate`. */
 async function prepareApply(
@@ -204,3 +214,78 @@ export default defineHooks({
     },
   ],
 });
+
+/** Checks whether the kernel could write this host's volatile secrets to a disk. */
+export function hasVolatileSecrets(node: NodeApi): boolean {
+  const { host } = node.self;
+  const hasVault = hostStatuses(node).some((one) => one.host.id === host && one.stored > 0);
+  const secrets = hasVault ? [...versionsInUse(node).values()] : secretsFor(node, host);
+  return secrets.some(({ isVolatile }) => isVolatile);
+}
+
+/** `root` is the directory that contains `proc` and `sys`. */
+export function volatileMemoryCheck(root = '/'): CheckResult {
+  const read = (path: string): string =>
+    existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8').trim() : '';
+  // Swap in compressed memory (zram) never reaches a disk, and cannot hold a hibernation image.
+  const swaps = (read('proc/swaps').match(/^\/\S+/gm) ?? []).filter(
+    (device) => !/\/zram\d+$/.test(device),
+  );
+  if (swaps.length === 0) return resultOf([], 'this host has no swap on a disk');
+  // A limit applies to the cgroup that has it and to all below it.
+  const cgroup = (/^0::(.*)$/m.exec(read('proc/self/cgroup'))?.[1] ?? '').split('/');
+  const isProtected = cgroup.some(
+    (_, index) =>
+      read(join('sys/fs/cgroup', ...cgroup.slice(0, index + 1), 'memory.swap.max')) === '0',
+  );
+  const hibernation = {
+    text: 'this host can hibernate, which would write volatile secrets to disk',
+    todo: 'add `nohibernate` to the kernel command line and reboot, or turn swap off',
+  };
+  const swap = {
+    text: `the daemon's memory, which contains volatile secrets, can be swapped to ${listed(swaps)}`,
+    todo: 'run the daemon with `MemorySwapMax=0` on cgroup v2, as the installer does, or turn swap off',
+  };
+  const problems = [
+    ...(/\bdisk\b/.test(read('sys/power/state')) ? [hibernation] : []),
+    ...(isProtected ? [] : [swap]),
+  ];
+  return resultOf(
+    problems.map((problem) => ({ ...problem, severity: 'warn' })),
+    'the daemon is never swapped out, and this host cannot hibernate',
+  );
+}
+
+/** Finds the values of secrets that only one host has in its vault files. */
+async function soleSecretCopies(host: HostView, survey: CopySurvey): Promise<readonly SoleCopy[]> {
+  const inUse = versionsInUse(survey.node);
+  if (inUse.size === 0) return [];
+  const { value, ageMs } = await survey.own(secretsTopic);
+  const own = value ?? undefined;
+  if (own?.stored === 0) return [];
+  const others = (await survey.others(secretsTopic)).flatMap((one) => one.value ?? []);
+  const enough = [own?.digest, digestOf([...inUse.keys()])];
+  if (others.some(({ digest }) => enough.includes(digest))) return [];
+  const lacks = (name: string, { isVault, lacking }: SecretsFact): boolean =>
+    !isVault || lacking.includes(name);
+  const names = [...new Set([...inUse.values()].map(({ name }) => name))]
+    .filter((name) => own?.lacking.includes(name) !== true)
+    .filter((name) => others.every((other) => lacks(name, other)))
+    .toSorted();
+  return [
+    {
+      what:
+        names.length === 0
+          ? 'previous values of secrets'
+          : `the values of secrets ${listed(names, names.length)}`,
+      details:
+        own === undefined
+          ? `${host.name} has not reported its vault, and no other online host has stored them`
+          : 'no other online host has stored them',
+      todo:
+        ageMs === null
+          ? 'run `trellis login`, and wait until `trellis secret vault` shows another open vault host, which must not have `voter=never`'
+          : `bring ${host.name} or another vault host back online`,
+    },
+  ];
+}

@@ -3,7 +3,6 @@ import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { withoutTakenPorts } from './operations/port-takeover.ts';
 import { waitForBalancers } from './operations/balancer.ts';
-import { siteProblems } from './operations/site-problems.ts';
 import { refuseUnintendedApiSite, validateSites } from './operations/site-validation.ts';
 import { waitForSites } from './operations/wait-for-sites.ts';
 import { balancerRole } from './schema/resolve.ts';
@@ -12,6 +11,13 @@ import { siteSettingKeys, siteSettings, type SiteSettingKey } from './schema/sit
 import { invalid, refuse } from '../../daemon/errors.ts';
 import { editAndPlan, isPlanStale } from '../../daemon/sdk/edits.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';
+import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { siteStatuses } from './operations/site-rows.ts';
+import { activeRollouts, instancesOf } from '../../daemon/sdk/services.ts';
+
+/** Delay before alerting, because a newly started instance needs time to pass its first health check. */
+const holdMs = 30_000;
 
 export default defineHooks({
   settings: Object.fromEntries(siteSettingKeys.map((key) => [key, envSetting(key)])),
@@ -74,4 +80,51 @@ function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut 
   if (value !== null || isOff) return { object: 'settings', pointer: settingPointer(key), value };
   const reason = `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`;
   throw invalid(reason);
+}
+
+/** Finds sites that are down although their service may look healthy. Only one host reports them. */
+export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
+  if (node.committedPlan()?.inputs.sites === undefined) return [];
+  const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
+  if (alive.some(({ id }) => id < node.self.host)) return [];
+  const all = siteStatuses(node, nowMs);
+  const served = new Set(
+    all.flatMap(({ hosts, row }) =>
+      hosts.some(({ state }) => state === 'serving') ? row.service : [],
+    ),
+  );
+  return all.flatMap(({ one, hosts, row, balancers }) => {
+    const isFailing = balancers.some(({ fact }) =>
+      fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)),
+    );
+    const unchecked = hosts.find(
+      ({ cause }) => cause === 'errors' || (isFailing && cause === 'service'),
+    );
+    const hasNoBalancer = hosts.every(({ cause }) => cause === 'balancer' || cause === 'daemon');
+    if (!hasNoBalancer && one.fault === null && unchecked === undefined) return [];
+    const { reason, todo } = unchecked ?? row;
+    const where = unchecked !== undefined && row.state === 'partly' ? ` on ${unchecked.host}` : '';
+    return {
+      subject: `site ${row.name}`,
+      objects: objectRefs('site', [row.name]),
+      text: `site ${row.name} is unavailable${where}: ${reason}`,
+      todo: unchecked?.cause === 'service' ? serviceAdvice(node, row.service, todo) : (todo ?? ''),
+      holdMs,
+      ...(hosts.length > 0 && !served.has(row.service) && { unreachable: row.service }),
+    };
+  });
+}
+
+function serviceAdvice(node: NodeApi, service: string, general: string | null): string {
+  const idle = node
+    .hosts()
+    .flatMap((host) => (host.liveness === 'alive' ? instancesOf(node, host).instances : []))
+    .find((one) => one.service === service && one.idlePort !== undefined);
+  const advice =
+    idle === undefined
+      ? `${general}; if it is listening on 0.0.0.0, check the firewall and the network of its host`
+      : `${idle.idlePort}; make ${service} listen on 0.0.0.0 and on the site's port`;
+  return activeRollouts(node).get(service)?.state === 'going'
+    ? `${advice}; or end its update with \`trellis service rollback ${service}\``
+    : advice;
 }

@@ -5,9 +5,15 @@
 import { ClusterError } from '../../errors.ts';
 import { readTextFile } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
-import { parseTicket } from '../ticket.ts';
 import { joinedCluster } from '../views/cluster.ts';
 import { callOperation, show } from '../show.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
+
+interface Ticket {
+  readonly code: string;
+  readonly peers?: readonly string[];
+  readonly caPem?: string;
+}
 
 export async function run(run: Run): Promise<number> {
   const { codeFile, caFile, ...params } = run.params;
@@ -35,4 +41,45 @@ async function readCode(run: Run, file: unknown): Promise<string> {
     throw new ClusterError('USAGE', { reason, command: 'join' });
   }
   return code.trim();
+}
+
+/**
+ * The invitation that `trellis join` accepts: a bare code, the output of `trellis invite --json`, or the join command
+ * that `trellis invite` prints. The last two also include the peer addresses and the cluster's CA certificate.
+ */
+export function parseTicket(text: string): Ticket {
+  const trimmed = text.trim();
+  return (
+    fromJson(trimmed) ?? fromLine(trimmed) ?? { code: trimmed.split('\n', 1)[0]?.trim() ?? '' }
+  );
+}
+
+function fromJson(text: string): Ticket | null {
+  if (!text.startsWith('{')) return null;
+  const value = jsonOrNull(text) as { code?: unknown; peers?: unknown; caPem?: unknown } | null;
+  if (typeof value?.code !== 'string') return null;
+  return {
+    code: value.code,
+    ...(Array.isArray(value.peers) ? { peers: value.peers.map(String) } : {}),
+    ...(typeof value.caPem === 'string' ? { caPem: value.caPem } : {}),
+  };
+}
+
+const begin = '-----BEGIN CERTIFICATE-----';
+const end = '-----END CERTIFICATE-----';
+
+/** Parses the join command printed by `trellis invite`: `(c=CODE; for p in PEERS; do … 'BEGIN' BASE64 … 'END' …)`. */
+function fromLine(text: string): Ticket | null {
+  const code = /\bc=([0-9a-z-]+);/.exec(text)?.[1];
+  const peers = /\bfor p in ([^;]+);/.exec(text)?.[1];
+  const body = new RegExp(`'${begin}' ([A-Za-z0-9+/=\\s]+) '${end}'`).exec(text)?.[1];
+  if (code === undefined || peers === undefined || body === undefined) return null;
+  return {
+    code,
+    peers: peers
+      .trim()
+      .split(/\s+/)
+      .map((peer) => peer.replaceAll(/['"]/g, '')),
+    caPem: [begin, ...body.trim().split(/\s+/), end, ''].join('\n'),
+  };
 }

@@ -1,10 +1,27 @@
 /** Fetches and streams the logs of a service or instance from the API. */
 import { ApiError, call, type Hooks } from '../data/api.ts';
 import { IdleTimeout } from '../data/idle-timeout.ts';
-import { TimeSlicer } from '../data/time-slicer.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf, type LogRow } from './rows.ts';
 import type { Message, Params } from '../client/api.ts';
+
+const sliceMsMax = 12;
+
+/** Lets long-running work yield to the browser regularly, so that the page stays responsive. */
+class TimeSlicer {
+  #sinceMs = performance.now();
+
+  /** Await this after each small step. It yields only when the time slice has been used up. */
+  next(): Promise<void> | undefined {
+    if (performance.now() - this.#sinceMs < sliceMsMax) return undefined;
+    return new Promise((resolve) =>
+      setTimeout(() => {
+        this.#sinceMs = performance.now();
+        resolve();
+      }),
+    );
+  }
+}
 
 /** The number of rows per page, divided evenly among the instances. */
 const pageRows = 600;

@@ -6,18 +6,19 @@ import { effect, useComputed, useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ActivityFeed, entriesMax } from '../activity/activity-feed.ts';
 import { ActivityRows, useActivityAround, fetchActivity } from '../activity/activity-panel.tsx';
-import { ActivityFilters, filterIn } from '../activity/filters.tsx';
 import { MinuteList, UnreachableHosts } from '../activity/minute-list.tsx';
-import { matchesFilter } from '../activity/minutes.ts';
+import { matchesFilter, type ActivityFilter } from '../activity/minutes.ts';
 import { nowMs } from '../data/clock.ts';
 import { useRequest, useLifetime } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
 import { Problem } from '../parts/status.tsx';
-import { at as addressOf, route, validTime } from '../route.ts';
+import { at as addressOf, route, validTime, setQuery } from '../route.ts';
 import { ButtonLink } from '../parts/links.tsx';
 import { Button } from '../parts/buttons.tsx';
+import { Filter, NameChoice } from '../parts/filters.tsx';
+import { Check } from '../parts/forms.tsx';
 
 export default function Activity() {
   const { query } = route.value;
@@ -171,4 +172,29 @@ const noMatches = 'No activity matches the filters.';
 function endOfListMessage(all: number, shown: number): string {
   if (all === 0) return 'No activity yet.';
   return shown === 0 ? noMatches : 'No older activity.';
+}
+
+/** The filter controls of the activity list. Their values are stored in the URL. */
+function filterIn(query: URLSearchParams): ActivityFilter {
+  return {
+    words: query.get('find') ?? '',
+    host: query.get('host') ?? '',
+    service: query.get('service') ?? '',
+    isPeople: query.has('people'),
+  };
+}
+
+function ActivityFilters({ filter }: { readonly filter: ActivityFilter }) {
+  return (
+    <search class="filters">
+      <Filter label="Search activity" hint="text, operator, value" />
+      <NameChoice of="host" />
+      <NameChoice of="service" />
+      <Check
+        word="Operator changes only"
+        isOn={filter.isPeople}
+        onChange={(isOn) => setQuery({ people: isOn ? '1' : null })}
+      />
+    </search>
+  );
 }

@@ -20,9 +20,28 @@ import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
 import type { BackupList, BackupResult, ResumeResult } from '../answers.ts';
 import commands from '../commands.ts';
 import { callWithSecrets, optionsOf } from './forward.ts';
-import { ListingQueue } from './listing-queue.ts';
 import { failure } from '../restic/errors.ts';
 import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
+import { KeyedQueue } from '../../docker/queues.ts';
+
+const listingsMax = 8;
+
+/** Runs one listing per repository at a time, because each starts a restic process and every viewer can request one. */
+export class ListingQueue {
+  readonly #queue = new KeyedQueue();
+  /** The repository of each listing that is running or waiting. */
+  readonly #pending: string[] = [];
+
+  async run<T>(repository: string, list: () => Promise<T>): Promise<T> {
+    const pending = this.#pending;
+    if (pending.filter((one) => one === repository).length >= listingsMax)
+      throw new ClusterError('BUSY', { what: `listings of ${repository}`, max: listingsMax });
+    pending.push(repository);
+    return await this.#queue
+      .run(repository, list)
+      .finally(() => pending.splice(pending.indexOf(repository), 1));
+  }
+}
 
 const planWaitMs = 3_000;
 

@@ -18,9 +18,31 @@ import { balancerOperations, inspectLocalBalancer, waitForBalancers } from './ba
 import { certificateRows } from './certificate-rows.ts';
 import { certificateOperations } from './certificate.ts';
 import { namesInDns } from './dns-records.ts';
-import { hashPasswordOperation } from './hash-password.ts';
 import type { SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
+import { randomBytes } from 'node:crypto';
+import { z } from 'zod';
+import commands from '../commands.ts';
+
+/** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */
+const costFactor = 6;
+/** bcrypt ignores everything after the first 72 bytes of a password. */
+const passwordBytesMax = 72;
+
+const hashPasswordOperation = handle(commands['site hash-password'], {
+  params: {
+    password: z
+      .string()
+      .regex(/^\P{Cc}+$/u, 'must be one line of text')
+      .refine(
+        (text) => Buffer.byteLength(text) <= passwordBytesMax,
+        `must be at most ${passwordBytesMax} bytes long`,
+      ),
+  },
+  run: async (_context, { user, password }) => ({
+    entry: `${user}:${await hashPassword(password)}`,
+  }),
+});
 
 const countMsMax = 3_000;
 
@@ -109,4 +131,10 @@ async function remove(
   if (source === commandSource) return answer;
   const warning = `the site is still defined in ${source} and will be recreated the next time you apply ${source}`;
   return { ...answer, warnings: [...(answer.warnings ?? []), warning] };
+}
+
+/** `trellis site hash-password`: creates an entry for a site's `basicAuth`. Nothing is stored. */
+export async function hashPassword(password: string): Promise<string> {
+  const { bcrypt } = await import('hash-wasm');
+  return await bcrypt({ password, salt: randomBytes(16), costFactor });
 }

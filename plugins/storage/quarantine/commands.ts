@@ -1,5 +1,5 @@
 /** Commands that inspect quarantined data without changing it. */
-import { command, section, typed } from '../../../daemon/sdk/commands.ts';
+import { command, section, typed, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   confirmDryRun,
@@ -9,7 +9,6 @@ import {
   stringFlag,
 } from '../../../daemon/cli/flags.ts';
 import { hereParam, quarantineArgs, quarantineHostFlag, storageArg } from '../cli/arguments.ts';
-import { cloneSummary, fileTable, quarantineTable } from '../cli/quarantine-views.ts';
 import type {
   CloneAnswer,
   FileChunk,
@@ -17,6 +16,10 @@ import type {
   QuarantinedRow,
   ReadAnswer,
 } from '../operations/storage-answers.ts';
+import { ago, table, when } from '../../../daemon/cli/layout.ts';
+import { formatBytes } from '../../shared/sizes.ts';
+import { inspectAdvice } from './text.ts';
+import { shellQuote } from '../../../crdt/text.ts';
 
 const readsData = { access: 'operator', privilege: 'depends', isMutation: false } as const;
 const pathArg = { name: 'PATH', param: 'path', min: 1, max: 4_096 } as const;
@@ -104,3 +107,45 @@ export const quarantineCommands = section('leases', {
     confirm: confirmDryRun,
   }),
 });
+
+/** Formats the output of the commands that inspect quarantined data. */
+function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext): string {
+  const [first] = rows;
+  if (first === undefined) return 'no data is quarantined';
+  const lines = rows.map(({ storage, name, host, at, bytes, reason, path }) => [
+    storage,
+    name,
+    host,
+    ago(Math.max(0, Date.now() - Date.parse(at))),
+    bytes === null ? '' : formatBytes(bytes),
+    path,
+    reason,
+  ]);
+  const head = ['STORAGE', 'DATA', 'HOST', 'AGE', 'SIZE', 'PATH', 'REASON'];
+  const advice = style.dim(inspectAdvice(first.storage, first.name, first.host));
+  return `${table(head, lines, style)}\n${advice}`;
+}
+
+function fileTable({ entries, isCut }: FilesAnswer, { style }: ViewContext): string {
+  const lines = entries.map(({ name, type, mode, owner, bytes, modifiedAt, target }) => [
+    mode,
+    owner,
+    type === 'file' ? formatBytes(bytes) : '',
+    when(modifiedAt),
+    `${name}${type === 'directory' ? '/' : ''}${target === undefined ? '' : ` -> ${target}`}`,
+  ]);
+  const text = table(['MODE', 'OWNER', 'SIZE', 'MODIFIED', 'NAME'], lines, style);
+  const note = `only ${entries.length} entries are listed; \`trellis storage cp\` copies all of them`;
+  return isCut ? `${text}${style.warn(note)}` : text || 'the directory is empty';
+}
+
+function cloneSummary({ project, host, path, services }: CloneAnswer): string {
+  const [first] = services;
+  return [
+    `copied the data to ${path} on ${host}`,
+    ...(first === undefined
+      ? []
+      : [`starting ${services.join(', ')}; open a shell with \`trellis shell ${first}\``]),
+    `to remove the scratch project, run \`trellis down ${project}\`, and then \`rm -r ${shellQuote(path)}\` on ${host}`,
+  ].join('\n');
+}

@@ -5,11 +5,16 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent } from 'node:http';
-import { connect, createSecureServer, createServer } from 'node:http2';
-import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
+import {
+  connect,
+  createSecureServer,
+  createServer,
+  type Http2ServerRequest,
+  type Http2ServerResponse,
+} from 'node:http2';
 import { createServer as createHttpsServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
-import { hashPassword } from '../../../plugins/sites/operations/hash-password.ts';
+import { hashPassword } from '../../../plugins/sites/operations/site.ts';
 import { backendStats, readCheckResults, ErrorStreaks } from '../../../plugins/sites/host/stats.ts';
 import { runProbe } from '../../../plugins/docker/status/health.ts';
 import { eventually } from '../../await.ts';

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { optionsOf } from '../../../plugins/backups/operations/forward.ts';
-import { ListingQueue } from '../../../plugins/backups/operations/listing-queue.ts';
+import { ListingQueue } from '../../../plugins/backups/operations/backups.ts';
 import { problemIn } from '../../../plugins/backups/restic/errors.ts';
 import { Restic } from '../../../plugins/backups/restic/restic.ts';
 import { systemClock } from '../../../daemon/clock.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { renderJoinCommand } from '../../../bootstrap/join-script.ts';
-import { parseTicket } from '../../../daemon/cli/ticket.ts';
+import { parseTicket } from '../../../daemon/cli/handlers/join.ts';
 
 const caPem = `-----BEGIN CERTIFICATE-----\n${'QUJD'.repeat(16)}\nREVG\n-----END CERTIFICATE-----\n`;
 const code = 'y0sq-sgc3-5tks-mz6p-h3my-259j-1yw6-vnye';

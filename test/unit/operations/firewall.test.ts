@@ -6,7 +6,7 @@ import type { FirewallAnswer } from '../../../plugins/firewall/operations/firewa
 import { firewallOperations } from '../../../plugins/firewall/operations/firewall.ts';
 import { shownFirewall } from '../../../plugins/firewall/operations/policy-setting.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { firewallReport } from '../../../plugins/firewall/cli/views.ts';
+import { firewallReport } from '../../../plugins/firewall/commands.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
 import { FakeNode, runOperation } from './fake-node.ts';
 

@@ -17,7 +17,7 @@ import {
 import { VolumeData } from '../../../daemon/plan/data/volume-data.ts';
 import { leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
-import { unreplicatedVolumeProblems } from '../../../plugins/storage/operations/unreplicated-volumes.ts';
+import { unreplicatedVolumeProblems } from '../../../plugins/storage/hooks.ts';
 import {
   hostOf,
   inputsOf,

@@ -5,7 +5,7 @@ import { levelOfPuts } from '../../../crdt/levels.ts';
 import { allOperations, type OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { registryLogin } from '../../../plugins/docker/images/registry-access.ts';
-import { hasVolatileSecrets } from '../../../plugins/secrets/doctor.ts';
+import { hasVolatileSecrets } from '../../../plugins/secrets/hooks.ts';
 import hooks from '../../../plugins/secrets/hooks.ts';
 import type { SecretChange, SecretRow } from '../../../plugins/secrets/operations/answers.ts';
 import { createEntry } from '../../../plugins/secrets/vault/entry.ts';

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { volatileMemoryCheck } from '../../../plugins/secrets/doctor.ts';
+import { volatileMemoryCheck } from '../../../plugins/secrets/hooks.ts';
 
 const swaps = (device: string) => ({
   'proc/swaps': `Filename\tType\tSize\tUsed\tPriority\n${device}\tpartition\t1024\t0\t-2\n`,

@@ -14,7 +14,7 @@ import { isPlanStale } from '../../../daemon/operations/planning/planning.ts';
 import { auditedParams } from '../../../daemon/operations/audit/audited-params.ts';
 import { resolveSites } from '../../../plugins/sites/schema/resolve.ts';
 import type { SiteAddAnswer, SiteRow } from '../../../plugins/sites/operations/site-answers.ts';
-import { siteProblems } from '../../../plugins/sites/operations/site-problems.ts';
+import { siteProblems } from '../../../plugins/sites/hooks.ts';
 import { siteOperations } from '../../../plugins/sites/operations/site.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
