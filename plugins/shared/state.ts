@@ -63,7 +63,7 @@ export function readState<State>(definition: StateDefinition<State>, place: Stat
   try {
     if (detail !== null) renameSync(path, copy);
   } catch (error) {
-    place.reportDamage(path, `${ifDamaged.report} (it could not be set aside: ${reasonOf(error)})`);
+    place.reportDamage(path, `${ifDamaged.report} (it could not be renamed: ${reasonOf(error)})`);
   }
   if (existsSync(copy)) place.reportDamage(copy, ifDamaged.report);
   return state;

@@ -20,19 +20,19 @@ test('prevents other processes from binding a held port, and forwards its connec
   const service = await serve();
   const other = await serve();
   const place = { protocol: 'tcp', port: other.port, address: '127.0.0.1' } as const;
-  const ways = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
+  const targets = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
   const held = new ReservedPorts();
   onTestFinished(() => held.keepOnly([]));
-  expect([await isFree(place), await held.hold(place, ways)]).toEqual([false, false]);
+  expect([await isFree(place), await held.hold(place, targets)]).toEqual([false, false]);
   await new Promise((resolve) => other.server.close(resolve));
-  expect([await isFree(place), await held.hold(place, ways)]).toEqual([true, true]);
+  expect([await isFree(place), await held.hold(place, targets)]).toEqual([true, true]);
   expect([await isFree(place), held.has(place)]).toEqual([false, true]);
   expect(await text(connect(other.port, '127.0.0.1'))).toBe('served');
   // The port is now wanted on all addresses, and still counts as held by the daemon.
   const everywhere = { ...place, address: '0.0.0.0' };
   expect(held.has(everywhere)).toBe(true);
   held.keepOnly([everywhere]);
-  expect([held.has(everywhere), await held.hold(everywhere, ways)]).toEqual([false, true]);
+  expect([held.has(everywhere), await held.hold(everywhere, targets)]).toEqual([false, true]);
   held.keepOnly([]);
   expect([await isFree(place), held.has(place)]).toEqual([true, false]);
 });
@@ -48,13 +48,13 @@ test('holds the same port number on loopback and on all other addresses at once'
   // Only the daemon's own listener conflicts, so the daemon treats the port as free.
   expect([await isFree(everywhere), await held.isFree(everywhere)]).toEqual([false, true]);
   expect([held.has(own), held.has(everywhere)]).toEqual([true, false]);
-  const both = withoutConflicts([own, everywhere].map((place) => ({ place, ways: [] })));
+  const both = withoutConflicts([own, everywhere].map((place) => ({ place, targets: [] })));
   expect(both.map(({ place }) => place)).toEqual([
     { ...own, address: '::1' },
     { ...everywhere, isWithoutIpv6: true },
   ]);
   held.keepOnly(both.map(({ place }) => place));
-  for (const { place, ways } of both) expect(await held.hold(place, ways)).toBe(true);
+  for (const { place, targets } of both) expect(await held.hold(place, targets)).toBe(true);
   expect([held.has(own), held.has(everywhere)]).toEqual([true, true]);
   held.keepOnly([own]);
   expect(await held.hold(own, [])).toBe(true);
@@ -96,7 +96,7 @@ test.each([
       route,
       fixed: { number, reach: 'loopback', isPublic: false },
       key: `tcp/${number}`,
-      ways: [{ address: '192.0.2.1', to: '192.0.2.1:80', isLocal }],
+      targets: [{ address: '192.0.2.1', to: '192.0.2.1:80', isLocal }],
     };
     const fixed = await FixedPorts.create('false');
     const situation = {
@@ -121,16 +121,16 @@ test.each([
 test('forwards IPv6 connections to a wildcard port, and frees an address that one service binds specifically', async () => {
   const [service, { server, port }] = [await serve(), await serve()];
   await new Promise((resolve) => server.close(resolve));
-  const ways = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
+  const targets = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
   const everywhere = { protocol: 'tcp', port, address: '0.0.0.0' } as const;
   const one = { protocol: 'tcp', port, address: '2001:db8::1', isAlone: true } as const;
   const held = new ReservedPorts();
   onTestFinished(() => held.keepOnly([]));
-  await held.hold(everywhere, ways);
+  await held.hold(everywhere, targets);
   expect(await text(connect(port, '::1'))).toBe('served');
   expect([held.has(one), await held.isFree(one)]).toEqual([true, true]);
-  const both = withoutConflicts([one, everywhere].map((place) => ({ place, ways })));
+  const both = withoutConflicts([one, everywhere].map((place) => ({ place, targets })));
   held.keepOnly(both.map(({ place }) => place));
-  await held.hold(both[1]!.place, ways);
+  await held.hold(both[1]!.place, targets);
   expect([held.has(one), await text(connect(port, '::1'))]).toEqual([false, 'served']);
 });

@@ -1,4 +1,4 @@
-/** Reports the damaged state files that were set aside, until an operator deletes them. */
+/** Reports the damaged state files that were renamed, until an operator deletes them. */
 import { existsSync } from 'node:fs';
 import type { Symptom } from '../problem.ts';
 

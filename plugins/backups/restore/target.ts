@@ -104,7 +104,7 @@ export function chooseBackup(list: BackupList, name: string, from: string): Back
   if (from !== 'latest' || newest === undefined)
     throw new ClusterError('NOT_FOUND', {
       kind: 'backup',
-      name: from === 'latest' ? `of ${name}` : `${from} of ${name}`,
+      name: `${from} of ${name}`,
       list: 'trellis backup ls',
     });
   const own = backups.find(({ isOwn }) => isOwn);

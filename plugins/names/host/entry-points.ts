@@ -6,7 +6,7 @@ import type { DesiredView } from '../../api.ts';
 import { targetsOf } from './balance.ts';
 import { addressOf, openKey } from './fixed-rules.ts';
 import type { OpenPort } from './rule-inputs.ts';
-import { isIpv4, type UsableRoute } from './usable-routes.ts';
+import { isIpv4, type UsableRoute, itemOf, withVirtualAddress } from './usable-routes.ts';
 import type { FixedPort } from '../../routes-api.ts';
 
 export interface EntryPoint {
@@ -26,18 +26,22 @@ export interface EntryPoint {
  * addresses.
  */
 export function entryPointsOf(
-  { virtualAddress, advertise, tunnel }: DesiredView,
+  view: DesiredView,
   found: {
     readonly routes: readonly UsableRoute[];
     readonly open: readonly OpenPort[];
     readonly own: readonly string[];
   },
 ): EntryPoint[] {
-  const fixed = new Map(found.open.map(({ route, ways }) => [route, ways]));
-  return found.routes.flatMap((route): EntryPoint[] => {
+  const { virtualAddress, advertise, tunnel } = view;
+  const routes = found.own.includes(advertise)
+    ? found.routes
+    : withVirtualAddress(found.routes, view);
+  const fixed = new Map(found.open.map(({ route, targets }) => [itemOf(route), targets]));
+  return routes.flatMap((route): EntryPoint[] => {
     const { address, port } = route;
     const { protocol, isExclusive = false } = port;
-    const way = (
+    const entryPoint = (
       number: number,
       addresses: readonly string[],
       targets: readonly string[],
@@ -45,17 +49,17 @@ export function entryPointsOf(
       return { key: String(number), protocol, port: number, addresses, targets, isExclusive };
     };
     const targets = targetsOf(port).map(({ to }) => to);
-    const ways = [
-      way(port.number, [virtualAddress, advertise, tunnel?.address ?? []].flat(), targets),
+    const entryPoints = [
+      entryPoint(port.number, [virtualAddress, advertise, tunnel?.address ?? []].flat(), targets),
     ];
     if (address !== undefined) {
       const key = `${address}:${port.container}`;
-      ways.push({ ...way(port.container, [address], targets), key });
+      entryPoints.push({ ...entryPoint(port.container, [address], targets), key });
     }
     if (port.fixed !== undefined && !isOfAnother(route, port.fixed, found.open)) {
       const { number } = port.fixed;
       const only = addressOf(port.fixed);
-      const open = (fixed.get(route) ?? []).map(({ to }) => to);
+      const open = (fixed.get(itemOf(route)) ?? []).map(({ to }) => to);
       const others = new Set(
         found.open.flatMap((one) =>
           one.fixed.number === number ? (addressOf(one.fixed) ?? []) : [],
@@ -63,17 +67,18 @@ export function entryPointsOf(
       );
       if (only === null) {
         const addresses = found.own.filter((one) => !others.has(one));
-        ways.push(way(number, addresses, open));
+        entryPoints.push(entryPoint(number, addresses, open));
       }
       // IPv6 addresses are skipped, because the daemon proxies those connections itself.
-      else if (isIpv4(only)) ways.push({ ...way(number, [only], open), key: `${only}:${number}` });
+      else if (isIpv4(only))
+        entryPoints.push({ ...entryPoint(number, [only], open), key: `${only}:${number}` });
     }
-    return ways;
+    return entryPoints;
   });
 }
 
 /** Whether this host forwards the same published port to a different service. */
 function isOfAnother(route: UsableRoute, fixed: FixedPort, open: readonly OpenPort[]): boolean {
   const key = openKey(fixed, route.port.protocol);
-  return open.some((one) => one.key === key && one.route !== route);
+  return open.some((one) => one.key === key && itemOf(one.route) !== itemOf(route));
 }

@@ -116,9 +116,9 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
    */
   async hold(ports: readonly OpenPort[], advertise: string): Promise<void> {
     const places = withoutConflicts(
-      ports.map(({ route, fixed, ways }) => ({
+      ports.map(({ route, fixed, targets }) => ({
         place: bindingOf(fixed, route.port.protocol, advertise),
-        ways,
+        targets,
       })),
     );
     this.reserved.keepOnly(places.map(({ place }) => place));
@@ -126,7 +126,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
       place.isAlone === true && !isHere(place.address) ? [place.address] : [],
     );
     // If another program takes the port first, the next check finds it.
-    for (const { place, ways } of places) await this.reserved.hold(place, ways);
+    for (const { place, targets } of places) await this.reserved.hold(place, targets);
   }
 }
 
@@ -135,11 +135,11 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
  * and notices when it becomes free.
  */
 function portConflict(
-  { route, fixed, key, ways }: OpenPort,
+  { route, fixed, key, targets }: OpenPort,
   { owner, isServed, host }: { owner: string; isServed: boolean; host: string },
 ): ItemFailure {
   const item = itemOf(route);
-  if (!isServed && ways.some(({ isLocal }) => isLocal)) {
+  if (!isServed && targets.some(({ isLocal }) => isLocal)) {
     const message = `port ${key} is in use by ${owner}: ${item} is not reachable on it`;
     const details = { port: fixed.number, host, owner, isDisputed: true };
     return { item, code: 'PORT_TAKEN', message, details, isTransient: false };

@@ -26,8 +26,8 @@ export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[]
     if (fixed === undefined || !isPort(fixed.number)) continue;
     const key = openKey(fixed, protocol);
     if (open.has(key)) continue;
-    const ways = fixedTargetsOf(route.port);
-    if (ways.length > 0) open.set(key, { route, fixed, key, ways });
+    const targets = fixedTargetsOf(route.port);
+    if (targets.length > 0) open.set(key, { route, fixed, key, targets });
   }
   const isAnywhere = ({ fixed }: OpenPort): number => Number(addressOf(fixed) === null);
   return [...open.values()].toSorted((a, b) => isAnywhere(a) - isAnywhere(b));
@@ -64,15 +64,15 @@ export function fixedRules(
   inputs: RuleInputs,
 ): ChainRules {
   const rules = { nat: [] as string[], post: [] as string[], forward: [] as string[] };
-  for (const { route, fixed, ways } of inputs.open) {
+  for (const { route, fixed, targets: all } of inputs.open) {
     const { protocol, number } = route.port;
-    for (const { targets, ...entrance } of entrancesOf(fixed, ways, inputs))
+    for (const { targets, ...entrance } of entrancesOf(fixed, all, inputs))
       rules.nat.push(
         ...balance({ chain: chains.nat, port: fixed.number, ...entrance }, route, targets),
       );
     const translated = `-m conntrack --ctstate DNAT --ctorigdstport ${fixed.number}`;
     rules.forward.push(`-A ${chains.forward} -p ${protocol} ${translated} -j ACCEPT`);
-    if (ways.some(({ isLocal }) => !isLocal)) {
+    if (all.some(({ isLocal }) => !isLocal)) {
       const elsewhere = `-p ${protocol} -m ${protocol} --dport ${number}`;
       rules.post.push(`-A ${chains.post} ${elsewhere} ${translated} -j MASQUERADE`);
     }
@@ -85,10 +85,10 @@ type FixedEntrance = Omit<Entrance, 'chain' | 'port'> & { readonly targets: read
 /** Returns the host addresses that a port is open on, with the targets for each. */
 function entrancesOf(
   { reach, isPublic }: OpenPort['fixed'],
-  ways: readonly Target[],
+  targets: readonly Target[],
   { advertise, isAdvertiseLocal, isLoopbackLed, tunnel }: RuleInputs,
 ): FixedEntrance[] {
-  const toLocal = { match: '-m addrtype --dst-type LOCAL', targets: ways };
+  const toLocal = { match: '-m addrtype --dst-type LOCAL', targets };
   // Only IPv4 addresses get rules; the daemon proxies IPv6 (see `reserved-ports.ts`). The address may move between
   // hosts, so the rule matches only while it is local.
   if (isHostAddress(reach))
@@ -97,11 +97,11 @@ function entrancesOf(
   if (reach === 'loopback') {
     // Match only local sources, so that a container cannot forge packets to 127.0.0.1.
     const match = '-m addrtype --src-type LOCAL';
-    return [{ destination: '-d 127.0.0.1/32', match, targets: ways }];
+    return [{ destination: '-d 127.0.0.1/32', match, targets }];
   }
   if (isPublic) {
-    const own = isLoopbackLed ? ways.filter(({ isLocal }) => isLocal) : [];
-    if (own.length === ways.length) return [{ ...toLocal, destination: '' }];
+    const own = isLoopbackLed ? targets.filter(({ isLocal }) => isLocal) : [];
+    if (own.length === targets.length) return [{ ...toLocal, destination: '' }];
     // The kernel does not route packets from 127.0.0.1 to other hosts, so only local targets apply (see
     // `reserved-ports.ts`).
     const loopback = { destination: '-d 127.0.0.0/8', targets: own };
@@ -110,6 +110,6 @@ function entrancesOf(
   if (isAdvertiseLocal || isLoopback(advertise))
     return [advertise, tunnel ?? []]
       .flat()
-      .map((one) => ({ destination: `-d ${one}/32`, targets: ways }));
+      .map((one) => ({ destination: `-d ${one}/32`, targets }));
   return [{ ...toLocal, destination: '! -d 127.0.0.0/8' }];
 }

@@ -227,7 +227,8 @@ function loopbackBridges(inputs: RuleInputs): readonly string[] {
   const isNeeded =
     isLoopbackLed &&
     open.some(
-      ({ fixed, ways }) => isOnLoopback(fixed, advertise) && ways.some(({ isLocal }) => isLocal),
+      ({ fixed, targets }) =>
+        isOnLoopback(fixed, advertise) && targets.some(({ isLocal }) => isLocal),
     );
   return isNeeded ? bridges.map(({ name }: Bridge) => name) : [];
 }

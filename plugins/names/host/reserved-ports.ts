@@ -24,7 +24,7 @@ export interface PortBinding {
 
 export interface ReservationRequest {
   readonly place: PortBinding;
-  readonly ways: readonly Target[];
+  readonly targets: readonly Target[];
 }
 
 /**
@@ -36,17 +36,17 @@ export function withoutConflicts(
 ): readonly ReservationRequest[] {
   const placesOf = ({ protocol, port }: PortBinding): readonly PortBinding[] =>
     all.flatMap(({ place }) => (place.protocol === protocol && place.port === port ? [place] : []));
-  return all.flatMap(({ place, ways }): readonly ReservationRequest[] => {
+  return all.flatMap(({ place, targets }): readonly ReservationRequest[] => {
     const others = placesOf(place);
     if (place.isAlone !== true) {
       if (others.some(({ address }) => address === loopback))
-        return [{ place: { ...place, isWithoutIpv6: true }, ways }];
+        return [{ place: { ...place, isWithoutIpv6: true }, targets }];
       const isShared = others.some(({ address }) => address.includes(':'));
-      return [{ place: isShared ? { ...place, isIpv6Shared: true } : place, ways }];
+      return [{ place: isShared ? { ...place, isIpv6Shared: true } : place, targets }];
     }
-    if (place.address.includes(':') || !others.some(isEverywhere)) return [{ place, ways }];
+    if (place.address.includes(':') || !others.some(isEverywhere)) return [{ place, targets }];
     const isPassedOn = place.address === loopback && place.protocol === 'tcp';
-    return isPassedOn ? [{ place: { ...place, address: '::1' }, ways }] : [];
+    return isPassedOn ? [{ place: { ...place, address: '::1' }, targets }] : [];
   });
 }
 
@@ -68,7 +68,7 @@ type Close = () => void;
 interface Reservation {
   readonly place: PortBinding;
   readonly sockets: Close[];
-  ways: readonly Target[];
+  targets: readonly Target[];
 }
 
 /** The maximum number of proxied connections across all ports. Further connections are reset. */
@@ -98,7 +98,7 @@ export class ReservedPorts {
     );
     for (const held of own) this.#drop(held);
     const isOpen = await isFree(place);
-    for (const held of own) await this.hold(held.place, held.ways);
+    for (const held of own) await this.hold(held.place, held.targets);
     return isOpen;
   }
 
@@ -106,15 +106,15 @@ export class ReservedPorts {
    * Reserves a port by listening on it, and resolves to false if another program uses it. To move a reservation to
    * another address, release it with `keepOnly` first.
    */
-  async hold(place: PortBinding, ways: readonly Target[]): Promise<boolean> {
+  async hold(place: PortBinding, targets: readonly Target[]): Promise<boolean> {
     const key = keyOf(place);
     const known = this.#held.get(key);
     if (known !== undefined) {
-      known.ways = ways;
+      known.targets = targets;
       return true;
     }
-    const held: Reservation = { place, sockets: [], ways };
-    const pass = (client: Socket): void => this.#proxy(client, held.ways);
+    const held: Reservation = { place, sockets: [], targets };
+    const pass = (client: Socket): void => this.#proxy(client, held.targets);
     const address = ipv6Of(place);
     const others = address === null ? [] : [{ ...place, address }];
     for (const one of [place, ...others]) {
@@ -150,15 +150,15 @@ export class ReservedPorts {
     for (const close of sockets) close();
   }
 
-  #proxy(client: Socket, [way]: readonly Target[]): void {
+  #proxy(client: Socket, [target]: readonly Target[]): void {
     // Destroying the client also closes the upstream socket.
     client.on('error', () => client.destroy());
-    if (way === undefined || this.#proxied.size >= proxiedMax) {
+    if (target === undefined || this.#proxied.size >= proxiedMax) {
       client.resetAndDestroy();
       return;
     }
-    this.#proxied.set(client, way.to);
-    const [host = '', port = ''] = way.to.split(':');
+    this.#proxied.set(client, target.to);
+    const [host = '', port = ''] = target.to.split(':');
     const service = connect({ host, port: Number(port), allowHalfOpen: true });
     service.on('error', () => client.resetAndDestroy());
     service.on('close', () => client.destroy());

@@ -21,7 +21,7 @@ export interface OpenPort {
   /** The port's unique key. See `openKey`. */
   readonly key: string;
   /** The targets that the port is forwarded to. There is at least one. */
-  readonly ways: readonly Target[];
+  readonly targets: readonly Target[];
 }
 
 export interface RuleInputs {

@@ -59,7 +59,7 @@ export function serviceAddressRules(
         : [`-A ${chain} ${destination} -j ${none}`]),
     );
   }
-  const ways = [...parts.keys()].map(
+  const jumps = [...parts.keys()].map(
     (part) => `-A ${own} -d 169.254.${part * partBlocks}.0/22 -j ${named(`OWN${part}`)}`,
   );
   const tunneled = tunnelRules({ ...chains, any: named('ANY') }, inputs);
@@ -67,7 +67,7 @@ export function serviceAddressRules(
     nat: [
       ...tunneled.nat,
       `-A ${chains.nat} -d ${linkLocalNetwork} -j ${own}`,
-      ...ways,
+      ...jumps,
       ...[...parts.values()].flat(),
       ...['tcp', 'udp'].map(
         (protocol) =>

@@ -43,7 +43,7 @@ export async function toSnapshots(parts: StorageParts): Promise<Conversion> {
       try {
         await subvolumes.mount(asideName);
       } catch (error) {
-        await layout.asides.putBack(asideName, path);
+        await layout.quarantined.putBack(asideName, path);
         await rename(subvolumes.live, target);
         throw error;
       }

@@ -51,7 +51,7 @@ export interface Lost {
 
 export class Layout {
   readonly path: string;
-  readonly asides: Quarantine;
+  readonly quarantined: Quarantine;
   readonly copy: string;
   readonly next: string;
   readonly snapshot: string;
@@ -88,7 +88,7 @@ export class Layout {
     this.backup = join(this.#work, 'backup');
     this.restored = join(this.#work, 'restore');
     this.verify = join(this.#work, 'verify');
-    this.asides = new Quarantine(this.#work);
+    this.quarantined = new Quarantine(this.#work);
     this.#id = id;
   }
 
@@ -176,7 +176,7 @@ export class Layout {
     const state = found.role === 'adopting' ? await this.#finishAdoption(found) : found;
     const name =
       state.role === 'copy' ? previousReplicaName(state.id, state) : `copy-${state.id.slice(0, 8)}`;
-    if (await hasEntries(this.copy)) await this.asides.add(this.copy, name);
+    if (await hasEntries(this.copy)) await this.quarantined.add(this.copy, name);
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes === null) return await this.purge({ isSpare: true });
     // Keep the snapshots, as history and as bases for the new storage's first transfer.
@@ -356,7 +356,7 @@ export class Layout {
     const left: StorageState = { ...state, role: 'none' };
     // Write the state first. After a crash before the move, the data becomes a replica again on the next start.
     await this.write(left);
-    await this.asides.add(this.copy, name);
+    await this.quarantined.add(this.copy, name);
     return left;
   }
 
@@ -414,7 +414,7 @@ export class Layout {
     const hasCopy = await exists(this.copy);
     if (hasCopy && (await isProven(state)))
       return { path: this.copy, isOurs: true, isProven: true };
-    const path = hasCopy ? this.copy : (await this.asides.list())[0]?.path;
+    const path = hasCopy ? this.copy : (await this.quarantined.list())[0]?.path;
     return path === undefined || this.#isNextProven
       ? null
       : { path, isOurs: hasCopy, isProven: false };
@@ -437,13 +437,13 @@ export class Layout {
   async setAside(name: string): Promise<void> {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if ((await readdir(this.path)).length === 0) return;
-    await this.asides.add(this.path, name);
+    await this.quarantined.add(this.path, name);
     await mkdir(this.path, { recursive: true, mode: 0o700 });
   }
 
   /** Swaps the path's content with quarantined data. Rejects if there is none with this name. */
   async restore(name: string): Promise<Roots> {
-    const quarantined = await this.asides.get(name);
+    const quarantined = await this.quarantined.get(name);
     if ((await lstat(quarantined.path)).isSymbolicLink())
       throw new Error(`${name} is a btrfs snapshot: convert the storage to snapshots first`);
     await this.setAside('replaced');
@@ -474,7 +474,7 @@ export class Layout {
     if (!isCopySpare || state === null || state.role === 'promoting')
       for (const whole of [this.copy, this.#whole])
         if (names.includes(basename(whole)))
-          await this.asides.add(whole, `copy-${state?.epoch ?? 0}-${state?.version ?? 0}`);
+          await this.quarantined.add(whole, `copy-${state?.epoch ?? 0}-${state?.version ?? 0}`);
     const subvolumes = await Subvolumes.find(this.path);
     // Only the state says which snapshot is the replica, so keep them all.
     if (subvolumes !== null && (await this.hasUnknownState())) return;

@@ -375,7 +375,7 @@ export class ManagedStorage {
   async restore(quarantined: string): Promise<void> {
     await this.#alone(async () => {
       if (this.desired.driver === 'local') {
-        const { path } = await this.#layout.asides.get(quarantined);
+        const { path } = await this.#layout.quarantined.get(quarantined);
         if (
           !(await lstat(path)).isDirectory() ||
           (await Subvolumes.find(this.#layout.path)) !== null
@@ -468,11 +468,11 @@ export class ManagedStorage {
   async #dropConverted(): Promise<void> {
     const { status, layout, context } = this.#parts;
     this.#mayHaveConverted = false;
-    for (const { name } of await layout.asides.list()) {
+    for (const { name } of await layout.quarantined.list()) {
       const [, epoch, version] = /^aside-converted-(\d+)-(\d+)$/.exec(name) ?? [];
       if (epoch === undefined) continue;
       if (!status.contains({ epoch: Number(epoch), version: Number(version) })) continue;
-      await layout.asides.remove(name);
+      await layout.quarantined.remove(name);
       context.requestReconcile('deleted the replica from the previous replication method');
     }
   }
@@ -490,7 +490,7 @@ export class ManagedStorage {
     if (inherited.length === 0) return;
     const { log } = this.#context;
     try {
-      const asides = await this.#layout.asides.dropInherited(inherited);
+      const asides = await this.#layout.quarantined.dropInherited(inherited);
       if (asides.length === 0) return;
       log.info('storage.copies-inherited', { storage: this.desired.name, asides });
       this.#context.requestReconcile('deleted replicas left over from a removed storage');

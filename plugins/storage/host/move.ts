@@ -135,7 +135,7 @@ async function switchToCopy({ id, link, from, to }: Move, asideName: string): Pr
   }
   await syncFileSystem(dirname(to.path));
   // After a crash between these steps the path is missing, so the services wait instead of starting empty.
-  const kept = await from.asides.add(from.path, asideName);
+  const kept = await from.quarantined.add(from.path, asideName);
   if (isBack) await rm(link);
   await rename(next, link);
   await syncFileSystem(dirname(link));

@@ -157,7 +157,7 @@ export class PathRegistry {
       if (hasReplica && !isSpare && nowMs < place.dueMs - spareMs + lastReplicaMs) continue;
       await layout.purge({ isSpare });
       // Keep the record for as long as there is quarantined data.
-      if ((await layout.asides.list()).length > 0) continue;
+      if ((await layout.quarantined.list()).length > 0) continue;
       await this.#write(this.#all.filter((one) => one !== place));
     }
   }
@@ -173,7 +173,7 @@ export class PathRegistry {
   async asides(): Promise<readonly OwnedQuarantinedData[]> {
     const all = await Promise.all(
       this.#all.map(async ({ path, id }) =>
-        (await new Layout(path, id).asides.list()).map((quarantined) => ({
+        (await new Layout(path, id).quarantined.list()).map((quarantined) => ({
           ...quarantined,
           of: { path, id },
         })),
@@ -185,7 +185,7 @@ export class PathRegistry {
   /** Deletes quarantined data. Returns false if there is none with this name. */
   async removeAside(path: string, name: string): Promise<boolean> {
     const place = this.#at(path);
-    return place !== undefined && (await new Layout(path, place.id).asides.remove(name));
+    return place !== undefined && (await new Layout(path, place.id).quarantined.remove(name));
   }
 
   #at(path: string): PathRecord | undefined {

@@ -81,7 +81,7 @@ export async function swapDirectory(
 ): Promise<KeptData> {
   // After a crash between the two renames the path is missing, so the services wait instead of starting empty.
   const kept = (await hasEntries(layout.path))
-    ? await layout.asides.add(layout.path, 'replaced')
+    ? await layout.quarantined.add(layout.path, 'replaced')
     : null;
   try {
     await rename(directory, layout.path);

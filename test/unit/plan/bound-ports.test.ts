@@ -11,6 +11,7 @@ import { entryPointsOf } from '../../../plugins/names/host/entry-points.ts';
 import { exportedAgain, service } from '../compose/project.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 import type { RoutePort, FixedPort } from '../../../plugins/routes-api.ts';
+import { withVirtualAddress } from '../../../plugins/names/host/usable-routes.ts';
 
 test.each([
   ['192.168.1.5', '192.168.1.5'],
@@ -117,19 +118,20 @@ describe('iptables rules for bound ports', () => {
     expect(rulesFor(fixed).every((one) => one.includes(place))).toBe(true);
   });
 
+  const route = (service: string, reach: FixedPort['reach'], own: string[]) => ({
+    service,
+    port: {
+      name: 'p',
+      protocol: 'tcp',
+      number: 20_001,
+      container: 80,
+      local: own,
+      remote: own.length === 0 ? ['10.0.0.2'] : [],
+      fixed: { number: 8080, reach, isPublic: reach !== 'loopback' },
+    } as RoutePort,
+  });
+
   test('give local ports priority, and route all other addresses to the cluster-wide owner', () => {
-    const route = (service: string, reach: FixedPort['reach'], own: string[]) => ({
-      service,
-      port: {
-        name: 'p',
-        protocol: 'tcp',
-        number: 20_001,
-        container: 80,
-        local: own,
-        remote: own.length === 0 ? ['10.0.0.2'] : [],
-        fixed: { number: 8080, reach, isPublic: reach !== 'loopback' },
-      } as RoutePort,
-    });
     const wiki = route('wiki', 'cluster', []);
     const leads = (...routes: (typeof wiki)[]) => {
       const inputs = { advertise: '10.0.0.1', isAdvertiseLocal: true, isLoopbackLed: true };
@@ -153,6 +155,15 @@ describe('iptables rules for bound ports', () => {
       { key: '8080', addresses: ['10.0.0.1'], targets: ['10.0.0.2:20001'] },
       { key: '127.0.0.1:8080', addresses: ['127.0.0.1'], targets: ['172.30.0.2:80'] },
     ]);
+  });
+
+  test('have the forwarded targets as entry points on a host behind 1:1 NAT', () => {
+    const view = { virtualAddress: '169.254.1.2', advertise: '203.0.113.1' } as DesiredView;
+    const routes = [route('cloud', 'host', [view.advertise])];
+    const open = openPortsOf(withVirtualAddress(routes, view));
+    const entryPoints = entryPointsOf(view, { routes, open, own: ['10.0.0.1'] });
+    expect(entryPoints.find(({ port }) => port === 8080)?.targets).toEqual(['169.254.1.2:80']);
+    expect(entryPoints[0]?.targets).toContain('169.254.1.2:80');
   });
 
   test('open the same port number on two addresses', () => {

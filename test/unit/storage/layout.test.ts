@@ -287,7 +287,7 @@ describe('a storage recreated at an old path', () => {
     crashedWith(state({ id: 'old-one', role: 'copy' }));
     mkdirSync(join(work, 'copy'));
     await new Layout(path, 'x').open();
-    expect(await new Layout(path, 'x').asides.list()).toEqual([]);
+    expect(await new Layout(path, 'x').quarantined.list()).toEqual([]);
   });
 
   test('starts with files that a user added to the path on a host that had a replica', async () => {
@@ -388,7 +388,7 @@ test('keeps every quarantined directory, even if their names would collide', asy
     put(path, content);
     await layout.demote(state({ role: 'active', epoch }), false);
   }
-  const asides = await layout.asides.list();
+  const asides = await layout.quarantined.list();
   expect(asides.map(({ name }) => name).toSorted()).toEqual([
     'aside-1',
     'aside-2',
@@ -398,8 +398,8 @@ test('keeps every quarantined directory, even if their names would collide', asy
   expect(
     asides.map((quarantined) => readFileSync(join(quarantined.path, 'row'), 'utf8')).toSorted(),
   ).toEqual(['another of the third', 'one', 'three', 'two']);
-  expect(await layout.asides.remove('aside-2')).toBe(true);
-  expect(await layout.asides.remove('../db')).toBe(false);
+  expect(await layout.quarantined.remove('aside-2')).toBe(true);
+  expect(await layout.quarantined.remove('../db')).toBe(false);
   expect(readdirSync(work).filter((name) => name.startsWith('aside-'))).toHaveLength(3);
 });
 

@@ -147,7 +147,7 @@ export class SnapshotReplicator implements Replicator {
 
   async restore(name: string): Promise<void> {
     const { layout } = this.#parts;
-    const quarantined = await layout.asides.get(name);
+    const quarantined = await layout.quarantined.get(name);
     const isSnapshot = (await lstat(quarantined.path)).isSymbolicLink();
     const source = isSnapshot
       ? await realpath(quarantined.path)
@@ -156,7 +156,7 @@ export class SnapshotReplicator implements Replicator {
     await this.subvolumes.setAside(this.subvolumes.live, 'replaced');
     await this.#replaceLive(source);
     if (!isSnapshot) await deleteSubvolumes([source]);
-    await layout.asides.remove(name);
+    await layout.quarantined.remove(name);
   }
 
   stop(): Promise<void> {

@@ -45,7 +45,7 @@ export class Subvolumes {
   readonly #snapshots: string;
   readonly #old: string;
   readonly #probe: string;
-  readonly #asides: Quarantine;
+  readonly #quarantined: Quarantine;
 
   private constructor(path: string, directory: string) {
     this.path = path;
@@ -59,7 +59,7 @@ export class Subvolumes {
     this.#old = join(directory, 'old');
     this.#probe = join(directory, 'probe');
     this.pool = Pool.holding(directory);
-    this.#asides = new Quarantine(workDirectory(path));
+    this.#quarantined = new Quarantine(workDirectory(path));
   }
 
   /** Returns a path's subvolumes, or null if it does not use snapshots on this host. */
@@ -126,7 +126,7 @@ export class Subvolumes {
     if (await this.#isMounted()) return;
     await this.unmount();
     if (await hasEntries(this.path)) {
-      await this.#asides.add(this.path, name);
+      await this.#quarantined.add(this.path, name);
       await mkdir(this.path, { mode: 0o700 });
     }
     await run(['mount', '--bind', this.live, this.path]);
@@ -184,7 +184,7 @@ export class Subvolumes {
 
   /** Quarantines a writable snapshot of `source` until an operator discards it, and resolves to its name. */
   async setAside(source: string, name: string): Promise<string> {
-    const target = await this.#asides.addLink(this.directory, name);
+    const target = await this.#quarantined.addLink(this.directory, name);
     await snapshot(source, target, 'writable');
     return basename(target);
   }

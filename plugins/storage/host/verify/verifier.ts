@@ -203,12 +203,12 @@ export class Verifier {
     const { status, layout, context } = this.#parts;
     const { role, epoch, version } = status.state;
     if (role !== 'copy') throw new Error('this host no longer has a replica');
-    const before = new Set((await layout.asides.list()).map(({ name }) => name));
+    const before = new Set((await layout.quarantined.list()).map(({ name }) => name));
     await replicator.setReplicaAside(`differing-${epoch}-${version}`).catch((error: unknown) => {
       throw new Error(`the replica differs, but cannot be quarantined: ${reasonOf(error)}`);
     });
     if (replicator instanceof SnapshotReplicator) await replicator.distrustSnapshots();
-    const added = (await layout.asides.list()).find(({ name }) => !before.has(name));
+    const added = (await layout.quarantined.list()).find(({ name }) => !before.has(name));
     const files = differing.slice(0, namedFilesMax).map((file) => file.slice(0, fileCharsMax));
     const difference = { aside: added?.name ?? '', files, count: differing.length };
     context.log.warn('storage.replica-differs', { storage: status.desired.name, ...difference });
