@@ -22,7 +22,6 @@ import type { SiteDetails } from './site-answers.ts';
 import { siteStatuses, findSite, siteName } from './site-rows.ts';
 import { randomBytes } from 'node:crypto';
 import { z } from 'zod';
-import commands from '../commands.ts';
 
 /** The bcrypt cost is low because haproxy computes the hash for every request. This value takes about 4 ms. */
 const costFactor = 6;
