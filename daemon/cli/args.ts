@@ -9,8 +9,9 @@ import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
 import { dockerEquivalent } from './docker-equivalents.ts';
 import type { Params } from './client.ts';
-import { globalFlags, type Command, type Flag, type Positional } from './spec.ts';
+import type { Command, Flag, Positional } from './spec.ts';
 import { suggest, suggestCommand } from './suggest.ts';
+import { globalFlags } from './flags.ts';
 
 export interface Parsed {
   readonly command: Command;
@@ -133,12 +134,8 @@ function unknownFirstFlag(
 
 /** Returns the subcommand names that can follow `words`. */
 export function subcommands(table: readonly Command[], words: readonly string[]): string[] {
-  const names = new Set<string>();
-  for (const command of table) {
-    const name = command.words[words.length];
-    if (name !== undefined && words.every((word, i) => command.words[i] === word)) names.add(name);
-  }
-  return [...names];
+  const members = table.filter((command) => words.every((word, i) => command.words[i] === word));
+  return [...new Set(members.flatMap((command) => command.words[words.length] ?? []))];
 }
 
 function unknownCommand(table: readonly Command[], words: readonly string[]): ClusterError {

@@ -171,7 +171,7 @@ function envFilesOf({ params, terminal }: Run): readonly string[] {
 /** Finds the default Compose file when `--file` is not given. Returns null if there is none. */
 function defaultComposeFile({ terminal }: Run): string | null {
   if ((terminal.env['COMPOSE_FILE'] ?? '') !== '') return byVariable;
-  const found = findComposeFileUpward(process.cwd());
+  const found = composeFile();
   const file = found === null ? statSync('.env', { throwIfNoEntry: false }) : undefined;
   const isNamed =
     file?.isFile() === true &&
@@ -192,8 +192,9 @@ function missingFileMessage(directory: string): string {
 }
 
 /** Returns the Compose file that `trellis apply` would use in the current directory, or null if there is none. */
-export function composeFile(): string | null {
-  return findComposeFileUpward(process.cwd());
+export function composeFile(directory = process.cwd()): string | null {
+  const above = path.dirname(directory);
+  return composeFileIn(directory) ?? (above === directory ? null : composeFile(above));
 }
 
 /**
@@ -228,11 +229,6 @@ function named(file: string): string | null {
 function composeFileIn(directory: string): string | null {
   const files = composeNames.map((name) => path.join(directory, name));
   return files.find((file) => existsSync(file)) ?? null;
-}
-
-function findComposeFileUpward(directory: string): string | null {
-  const above = path.dirname(directory);
-  return composeFileIn(directory) ?? (above === directory ? null : findComposeFileUpward(above));
 }
 
 const dockerfileBytesMax = 1 << 20;

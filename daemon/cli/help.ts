@@ -1,8 +1,9 @@
 /** Generates help text from the command table. */
 import { findCommand, subcommands } from './args.ts';
 import type { Command, Flag, Positional, Section } from './spec.ts';
-import { globalFlags, sections } from './spec.ts';
+import { sections } from './spec.ts';
 import type { Style } from './terminal.ts';
+import { globalFlags } from './flags.ts';
 
 const sectionTitles: Readonly<Record<Section, string>> = {
   cluster: 'Cluster and access',
@@ -122,9 +123,7 @@ function aliasesOf({ alias, flags = [] }: Command): string[] {
 }
 
 export function usage(command: Command): string {
-  const parts: string[] = [...command.words];
-  for (const positional of command.positionals ?? []) parts.push(positionalUsage(positional));
-  return parts.join(' ');
+  return [...command.words, ...(command.positionals ?? []).map(positionalUsage)].join(' ');
 }
 
 function positionalUsage(positional: Positional): string {

@@ -8,7 +8,6 @@ export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly isOutTty: boolean;
   readonly isInTty: boolean;
-  readonly columns: number;
   readonly style: Style;
   /** Writes text to stdout unchanged. Only command results go to stdout. */
   out(text: string): void;
@@ -74,7 +73,6 @@ export function processTerminal(): Terminal {
     env,
     isOutTty: stdout.isTTY,
     isInTty: stdin.isTTY,
-    columns: terminalSize(stdout).columns,
     style: {
       ...makeStyle(isColored(env, stdout.isTTY)),
       ...(stdout.isTTY ? { columns: terminalSize(stdout).columns } : {}),

@@ -82,7 +82,7 @@ export function boxShapes(box: MapBox): readonly Shape[] {
       kind: 'path',
       outline: rectangle(x, y, width, height, 6),
       fill: tint ?? 'surface',
-      stroke: tint === undefined ? 'line' : toneColors[tone],
+      stroke: tint === undefined ? 'line' : colorOf(tone),
       width: isAbsent ? 1.5 : 1,
       isDashed: isAbsent,
     },
@@ -92,7 +92,7 @@ export function boxShapes(box: MapBox): readonly Shape[] {
       [state],
       { x: left + iconWidth, y: stateY, lineHeight: stateLine, widthMax: widthMax - iconWidth },
       textFont,
-      toneColors[tone],
+      colorOf(tone),
     ),
     ...facts.map((lines, at) => {
       const above = facts.slice(0, at).flat().length * textLine;
@@ -102,14 +102,9 @@ export function boxShapes(box: MapBox): readonly Shape[] {
   ];
 }
 
-const toneColors: Readonly<Record<MapTone, Color>> = {
-  ok: 'ok',
-  busy: 'busy',
-  warn: 'warn',
-  bad: 'bad',
-  unknown: 'unknown',
-  off: 'muted',
-};
+function colorOf(tone: MapTone): Color {
+  return tone === 'off' ? 'muted' : tone;
+}
 
 const octagon = [
   [-2.8, -6.8, 2.8, -6.8, 6.8, -2.8, 6.8, 2.8],
@@ -118,7 +113,7 @@ const octagon = [
 
 /** Draws a 14 by 14 pixel status icon centered on the given point. Each has its own shape, so it does not rely on color. */
 function statusIcon(tone: MapTone, x: number, y: number): readonly Shape[] {
-  const colour = toneColors[tone];
+  const colour = colorOf(tone);
   const at = (...corners: readonly number[]): Outline =>
     polyline(corners.map((value, place) => value + (place % 2 === 0 ? x : y)));
   const filled = (outline: Outline): Shape => ({ kind: 'path', outline, fill: colour });

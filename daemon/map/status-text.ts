@@ -13,19 +13,20 @@ import {
   type KnownWorkload,
 } from './input.ts';
 
-const hostTones: Readonly<Record<HostState, MapTone>> = {
+/** In the order in which `hostCounts` lists the states. */
+export const hostTones: Readonly<Record<HostState, MapTone>> = {
   ready: 'ok',
+  // A dead host is shown as a warning, not an error. Any resulting outage is shown on the affected services.
+  dead: 'warn',
+  suspect: 'warn',
   joining: 'busy',
   starting: 'busy',
   draining: 'busy',
   drained: 'off',
-  suspect: 'warn',
-  // A dead host is shown as a warning, not an error. Any resulting outage is shown on the affected services.
-  dead: 'warn',
   left: 'off',
 };
 
-const workTones: Readonly<Record<WorkState, MapTone>> = {
+export const workTones: Readonly<Record<WorkState, MapTone>> = {
   running: 'ok',
   done: 'ok',
   standby: 'off',
@@ -84,20 +85,9 @@ export function storageStatusText({ kind, others }: KnownStorage): string {
   return `storage: ${inSync} of ${others.length} in sync`;
 }
 
-const hostStates: readonly HostState[] = [
-  'ready',
-  'dead',
-  'suspect',
-  'joining',
-  'starting',
-  'draining',
-  'drained',
-  'left',
-];
-
 /** Formats the number of hosts in each state, such as '12 ready, 1 dead'. */
 export function hostCounts(hosts: readonly KnownHost[]): string {
-  return hostStates
+  return Object.keys(hostTones)
     .map((state) => [state, hosts.filter((host) => host.state === state).length] as const)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)

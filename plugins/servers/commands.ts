@@ -1,6 +1,6 @@
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { reads } from '../../daemon/cli/flags.ts';
-import { table } from '../../daemon/cli/layout.ts';
+import { listView } from '../../daemon/cli/layout.ts';
 import type { NetworkServerRow } from './answers.ts';
 
 export default section('sites', {
@@ -10,22 +10,18 @@ export default section('sites', {
     ...reads,
     examples: ['trellis server ls'],
     answer: typed<readonly NetworkServerRow[]>(),
-    view: (rows, { style }) =>
-      rows.length === 0
-        ? 'No DNS, time or mail server is configured. See `trellis help env set`.'
-        : table(
-            ['SERVER', 'ROLE', 'ADDRESSES', 'UPSTREAM', 'HOSTS'],
-            rows.map(({ kind, role, addresses, upstream, hosts }) => {
-              const states = hosts.map(
-                ({ name, state, reason }) => `${name} ${state}${reason && ` (${reason})`}`,
-              );
-              return [
-                kind,
-                role ?? '-',
-                ...[addresses, upstream, states].map((all) => all.join(', ') || '-'),
-              ];
-            }),
-            style,
-          ),
+    view: listView<NetworkServerRow>(
+      'No DNS, time or mail server is configured. See `trellis help env set`.',
+      ({ kind, role, addresses, upstream, hosts }) => ({
+        SERVER: kind,
+        ROLE: role ?? '-',
+        ADDRESSES: addresses.join(', ') || '-',
+        UPSTREAM: upstream.join(', ') || '-',
+        HOSTS:
+          hosts
+            .map(({ name, state, reason }) => `${name} ${state}${reason && ` (${reason})`}`)
+            .join(', ') || '-',
+      }),
+    ),
   }),
 });

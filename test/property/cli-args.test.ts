@@ -2,11 +2,11 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { camelCase, parseArgs } from '../../daemon/cli/args.ts';
 import { completionAtCursor } from '../../daemon/cli/complete.ts';
-import { globalFlags } from '../../daemon/cli/spec.ts';
 import { suggest } from '../../daemon/cli/suggest.ts';
 import { commands } from '../../daemon/cli/table.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { editDistance } from '../../crdt/text.ts';
+import { globalFlags } from '../../daemon/cli/flags.ts';
 
 const known = [
   ...commands.flatMap((command) => command.words),

@@ -23,7 +23,7 @@ import {
 import { cluster } from '../data/store.ts';
 import { submitting, bound } from '../parts/forms.tsx';
 import { Button } from '../parts/buttons.tsx';
-import { useLifetime } from '../data/requests.ts';
+import { useAbortable, useLifetime } from '../data/requests.ts';
 
 export function ActionDialog() {
   const action = current.value;
@@ -115,18 +115,15 @@ function usePreview(
   words: Signal<ActionLabels>,
 ): Signal<ActionAnswer | null> {
   const preview = useSignal<ActionAnswer | null>(action.hasNoPlan === true ? {} : null);
-  useEffect(() => {
-    if (action.hasNoPlan === true) return undefined;
-    const ending = new AbortController();
-    void attempt(async () => {
-      const answer = await callAction(action, { dryRun: true }, { signal: ending.signal });
-      // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
-      // changes in between, the host rejects the outdated plan.
-      words.value = await currentLabels(action);
-      preview.value = answer;
-    }, problem);
-    return () => ending.abort();
-  }, [action]);
+  const load = async (signal: AbortSignal): Promise<void> => {
+    if (action.hasNoPlan === true) return;
+    const answer = await callAction(action, { dryRun: true }, { signal });
+    // Fetch the dialog's title and button text after the plan, so that they are never older than it. If the rollout
+    // changes in between, the host rejects the outdated plan.
+    words.value = await currentLabels(action);
+    preview.value = answer;
+  };
+  useAbortable((signal) => attempt(() => load(signal), problem), [action]);
   return preview;
 }
 

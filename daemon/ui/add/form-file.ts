@@ -127,6 +127,6 @@ function partOf(path: string): string {
   return path.replaceAll(/[^A-Za-z0-9._@+-]+/g, '-').replaceAll(/^[-.]+|-+$/g, '') || 'data';
 }
 
-function words(text: string): readonly string[] {
+export function words(text: string): readonly string[] {
   return text.split(/[\s,]+/).filter(Boolean);
 }

@@ -11,6 +11,7 @@ import { convertDockerRun, isDockerRun } from './docker-run.ts';
 import { splitMainFile, readFiles, type ChosenFiles } from './dropped.ts';
 import type { PreparedFile, FilePlan, ApplyOptions } from './file-plan.ts';
 import { withoutSecrets } from './secrets.ts';
+import { words } from './form-file.ts';
 
 const begin = 'new file.';
 
@@ -33,7 +34,7 @@ export const problem = signal<string | null>(null);
 export function fields() {
   const secret = draft(`${begin}secret`, '', withoutSecrets);
   return {
-    text: draft(`${begin}text`, '', (text) => withoutSecrets(text, namesIn(secret.value))),
+    text: draft(`${begin}text`, '', (text) => withoutSecrets(text, words(secret.value))),
     /** The file name, or '' for pasted text. */
     fileName: draft(`${begin}name`),
     source: draft(`${begin}source`),
@@ -46,10 +47,6 @@ export function fields() {
     plain: draft(`${begin}plain`, '', withoutSecrets),
     keepsSecrets: draft(`${begin}keeps secrets`),
   };
-}
-
-function namesIn(text: string): readonly string[] {
-  return text.split(/[\s,]+/).filter((name) => name !== '');
 }
 
 export function forget(): void {
@@ -87,8 +84,8 @@ function choicesNow(): Choices {
     ...Object.fromEntries(entered),
     ...(isEmpty.value === '' ? {} : { empty: true }),
     ...(keepsSecrets.value === '' ? {} : { keepSecrets: true }),
-    secret: namesIn(secret.value),
-    plain: namesIn(plain.value),
+    secret: words(secret.value),
+    plain: words(plain.value),
   };
 }
 

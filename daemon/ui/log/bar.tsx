@@ -34,7 +34,12 @@ interface LogBarProps {
 
 export function LogBar(props: LogBarProps) {
   const { choice, feed, find, current, children } = props;
-  const saving = useDownload(choice);
+  const { problem, isBusy, attempt } = useRequest();
+  const signal = useLifetime();
+  const startDownload = (): void => {
+    problem.value = null;
+    void attempt(() => downloadLog(choice, signal), signal);
+  };
   return (
     <div class="log-bar">
       <Choices {...props} />
@@ -47,9 +52,9 @@ export function LogBar(props: LogBarProps) {
       <span class="wide-only">
         <Switch word="Wrap" isOn={isWrapped} />
         <Switch word="Timestamps" isOn={areTimesShown} />
-        <Button disabled={saving.isBusy} onClick={saving.save}>
+        <Button disabled={isBusy.value} onClick={startDownload}>
           <Icon shapes={download} />
-          {saving.isBusy ? 'Downloading…' : 'Download'}
+          {isBusy.value ? 'Downloading…' : 'Download'}
         </Button>
       </span>
       {children}
@@ -65,11 +70,11 @@ export function LogBar(props: LogBarProps) {
               word: areTimesShown.value ? 'Hide timestamps' : 'Show timestamps',
               act: () => (areTimesShown.value = !areTimesShown.value),
             },
-            { word: 'Download', act: saving.save },
+            { word: 'Download', act: startDownload },
           ]}
         />
       </span>
-      <Problem text={saving.problem} />
+      <Problem text={problem.value} />
     </div>
   );
 }
@@ -99,16 +104,6 @@ function Choices({ choice, instances, onChoose }: LogBarProps) {
 function attemptLabel(attempt: number): string {
   if (attempt === 0) return 'Current attempt';
   return attempt === 1 ? 'Previous attempt' : `${attempt} attempts ago`;
-}
-
-function useDownload(choice: LogChoice) {
-  const { problem, isBusy, attempt } = useRequest();
-  const signal = useLifetime();
-  const start = (): void => {
-    problem.value = null;
-    void attempt(() => downloadLog(choice, signal), signal);
-  };
-  return { isBusy: isBusy.value, problem: problem.value, save: start };
 }
 
 /** The maximum number of lines per instance, which is the API's limit for one request. */

@@ -5,6 +5,8 @@
 import type { HostState } from '../../operations/hosts/host-answers.ts';
 import type { ServiceRow, WorkState } from '../../operations/services/service-answers.ts';
 import { capitalize } from './format.ts';
+import type { MapTone } from '../../map/response.ts';
+import { hostTones, workTones } from '../../map/status-text.ts';
 
 /**
  * The visual category of a state. `idle` means intentionally inactive, and `unknown` means that the state cannot be
@@ -12,43 +14,20 @@ import { capitalize } from './format.ts';
  */
 export type Tone = 'ok' | 'busy' | 'warn' | 'bad' | 'unknown' | 'idle';
 
-const work: Readonly<Record<WorkState, Tone>> = {
-  running: 'ok',
-  done: 'ok',
-  standby: 'idle',
-  stopped: 'idle',
-  stopping: 'busy',
-  starting: 'busy',
-  unknown: 'unknown',
-  'waiting-secrets': 'warn',
-  outdated: 'warn',
-  unhealthy: 'warn',
-  degraded: 'warn',
-  down: 'bad',
-  failing: 'bad',
-};
-
-const hosts: Readonly<Record<HostState, Tone>> = {
-  ready: 'ok',
-  joining: 'busy',
-  starting: 'busy',
-  draining: 'busy',
-  drained: 'idle',
-  suspect: 'warn',
-  dead: 'warn',
-  left: 'idle',
-};
+function fromMapTone(tone: MapTone | undefined): Tone {
+  return tone === 'off' ? 'idle' : (tone ?? 'unknown');
+}
 
 /**
  * Returns the status color and icon for a service or instance. A newer host may report states that this web UI does not
  * recognize, and those are shown as unknown.
  */
 export function toneOfWork(condition: string): Tone {
-  return work[condition as WorkState] ?? 'unknown';
+  return fromMapTone(workTones[condition as WorkState]);
 }
 
 export function toneOfHost(state: string): Tone {
-  return hosts[state as HostState] ?? 'unknown';
+  return fromMapTone(hostTones[state as HostState]);
 }
 
 export function isDrained(state: string): boolean {

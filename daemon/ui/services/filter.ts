@@ -21,14 +21,8 @@ const noProject = '-';
 export const filterNames = ['find', 'state', 'role', 'project', 'host'] as const;
 
 export function filterOf(query: URLSearchParams): Filter {
-  const of = (name: (typeof filterNames)[number]): string => query.get(name) ?? '';
-  return {
-    find: of('find'),
-    state: of('state'),
-    role: of('role'),
-    project: of('project'),
-    host: of('host'),
-  };
+  const entries = filterNames.map((name) => [name, query.get(name) ?? '']);
+  return Object.fromEntries(entries) as Filter;
 }
 
 export function isFiltering(filter: Filter): boolean {

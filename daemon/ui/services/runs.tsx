@@ -6,7 +6,7 @@ import { usePolled } from '../data/requests.ts';
 import { duration } from '../parts/format.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem } from '../parts/status.tsx';
-import { DataTable, Row, Card } from '../parts/page.tsx';
+import { ListTable, Card } from '../parts/page.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { runDetails, scheduleOf, toneOfRun } from './run-format.ts';
 import { runNow } from './service-actions.ts';
@@ -56,34 +56,28 @@ function Next({ job: { enabled, next } }: { readonly job: JobHistory }) {
 function History({ runs }: Pick<JobHistory, 'runs'>) {
   if (runs.length === 0) return <p class="muted">The job has not run yet.</p>;
   return (
-    <DataTable label="Job runs" columns={columns}>
-      {runs.map((run) => (
-        <Run key={run.number} run={run} />
-      ))}
-    </DataTable>
+    <ListTable label="Job runs" columns={columns} rows={runs} by="number">
+      {runCells}
+    </ListTable>
   );
 }
 
-function Run({ run }: { readonly run: RunRow }) {
+function runCells(run: RunRow) {
   const { started, host, durationMs, isAsked, skipped } = run;
-  return (
-    <Row
-      cells={[
-        <Clock of={started} />,
-        <Badge tone={toneOfRun(run)} label={statusLabel(run.state)} />,
-        host,
-        duration(durationMs),
-        isAsked ? 'Manual' : 'Automatic',
-        <>
-          {runDetails(run) || null}
-          {skipped !== undefined && <small>{formatSkipped(skipped)}</small>}
-          {run.output?.map((line, index) => (
-            <p key={index} class="output">
-              {line}
-            </p>
-          ))}
-        </>,
-      ]}
-    />
-  );
+  return [
+    <Clock of={started} />,
+    <Badge tone={toneOfRun(run)} label={statusLabel(run.state)} />,
+    host,
+    duration(durationMs),
+    isAsked ? 'Manual' : 'Automatic',
+    <>
+      {runDetails(run) || null}
+      {skipped !== undefined && <small>{formatSkipped(skipped)}</small>}
+      {run.output?.map((line, index) => (
+        <p key={index} class="output">
+          {line}
+        </p>
+      ))}
+    </>,
+  ];
 }

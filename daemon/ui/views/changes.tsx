@@ -14,7 +14,7 @@ import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem } from '../parts/status.tsx';
-import { DataTable, Row, Card } from '../parts/page.tsx';
+import { DataTable, ListTable, Row, Card } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { sentence, formatValue } from '../parts/format.ts';
@@ -112,33 +112,25 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
     done: `Set ${field} of ${subject} to ${value}`,
   });
   return (
-    <section class="card" aria-labelledby={`conflict-${id}`}>
-      <h2 id={`conflict-${id}`}>
-        Conflict: {subject}, {field}
-      </h2>
+    <Card id={`conflict-${id}`} title={`Conflict: ${subject}, ${field}`}>
       <p class="muted">
         This field was set to {values.length} different values at the same time. Choose one to see
         its plan.
       </p>
-      <DataTable label="Conflicting values" columns={conflictColumns}>
-        {values.map(({ n, value, operator, at, inForce: active }) => {
+      <ListTable label="Conflicting values" columns={conflictColumns} rows={values} by="n">
+        {({ n, value, operator, at, inForce: active }) => {
           const text = formatValue(value);
           const word = `${active ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this value' : text}`;
-          return (
-            <Row
-              key={n}
-              cells={[
-                <code>{text}</code>,
-                <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
-                operator,
-                <Clock of={at} />,
-                <ActionButton of={pick(n, text, word)} />,
-              ]}
-            />
-          );
-        })}
-      </DataTable>
-    </section>
+          return [
+            <code>{text}</code>,
+            <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
+            operator,
+            <Clock of={at} />,
+            <ActionButton of={pick(n, text, word)} />,
+          ];
+        }}
+      </ListTable>
+    </Card>
   );
 }
 

@@ -21,7 +21,7 @@ import { size, shortenCause, sentence } from '../parts/format.ts';
 import { store, rolesNow } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
 import { Badge, WorkBadge, StatusIcon, Reason, Paragraph } from '../parts/status.tsx';
-import { DataTable, Row, ListTable, Card } from '../parts/page.tsx';
+import { ListTable, Card } from '../parts/page.tsx';
 import { Dialog } from '../parts/dialog.tsx';
 import { bound, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
@@ -235,11 +235,14 @@ function Instances({ host: { silentSince, instances } }: { readonly host: LiveHo
         <p class="muted">{instances > 0 ? 'Loading instances…' : 'No instances.'}</p>
       )}
       {rows.length > 0 && (
-        <DataTable label="Instances" columns={instanceColumns}>
-          {rows.map((row) => (
-            <InstanceLine key={`${row.instance}/${row.host}`} row={row} />
-          ))}
-        </DataTable>
+        <ListTable
+          label="Instances"
+          columns={instanceColumns}
+          rows={rows}
+          by={['instance', 'host']}
+        >
+          {instanceCells}
+        </ListTable>
       )}
     </Card>
   );
@@ -259,23 +262,19 @@ function currentLocation({ service, instance, host, condition }: InstanceRow): s
 
 const up: ReadonlySet<string> = new Set(['running', 'done', 'unhealthy', 'outdated']);
 
-function InstanceLine({ row }: { readonly row: InstanceRow }) {
+function instanceCells(row: InstanceRow) {
   const { service, instance, condition, cause, image, since, epoch } = row;
   const reason = currentLocation(row) ?? (cause === null ? null : shortenCause(cause, row));
-  return (
-    <Row
-      cells={[
-        <NameLink href={at(['services', service])}>{instance}</NameLink>,
-        <WorkBadge condition={condition} />,
-        <>
-          {reason !== null && <Reason text={reason} />}
-          {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
-        </>,
-        <code>{image}</code>,
-        since !== null && <Age of={since} />,
-      ]}
-    />
-  );
+  return [
+    <NameLink href={at(['services', service])}>{instance}</NameLink>,
+    <WorkBadge condition={condition} />,
+    <>
+      {reason !== null && <Reason text={reason} />}
+      {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
+    </>,
+    <code>{image}</code>,
+    since !== null && <Age of={since} />,
+  ];
 }
 
 /** Asks for the new address of a host that is offline. */

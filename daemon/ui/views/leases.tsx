@@ -12,7 +12,7 @@ import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem, Reason } from '../parts/status.tsx';
-import { DataTable, Row, Empty } from '../parts/page.tsx';
+import { DataTable, ListTable, Row, Empty } from '../parts/page.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { ServiceLinks } from '../parts/links.tsx';
@@ -195,40 +195,30 @@ function Details({ row }: { readonly row: Lease }) {
     <>
       <Problem text={problem.value} />
       <Timeline history={history} />
-      <DataTable label={`Candidates for ${row.title}`} columns={candidateColumns}>
-        {candidates.map((candidate) => (
-          <Candidate
-            key={candidate.host}
-            candidate={candidate}
-            position={next.indexOf(candidate) + 1}
-          />
-        ))}
-      </DataTable>
+      <ListTable
+        label={`Candidates for ${row.title}`}
+        columns={candidateColumns}
+        rows={candidates}
+        by="host"
+      >
+        {(candidate) => candidateCells(candidate, next.indexOf(candidate) + 1)}
+      </ListTable>
     </>
   );
 }
 
-interface CandidateProps {
-  readonly candidate: CandidateRow;
-  /** The host's position in the failover order, where 1 is next. */
-  readonly position: number;
-}
-
-function Candidate({ candidate: { host, isHolder, mayTake, reasons }, position }: CandidateProps) {
+/** `position` is the host's position in the failover order, where 1 is next. */
+function candidateCells({ host, isHolder, mayTake, reasons }: CandidateRow, position: number) {
   const tone = isHolder ? 'ok' : mayTake ? 'idle' : 'warn';
   const label = isHolder ? 'Holder' : mayTake ? 'Standby' : 'Ineligible';
   const details = mayTake
     ? `Number ${position} in the failover order`
     : reasons.map(({ text }) => text).join('; ');
-  return (
-    <Row
-      cells={[
-        <b>{host}</b>,
-        <Badge tone={tone} label={label} />,
-        !isHolder && <Reason text={details} />,
-      ]}
-    />
-  );
+  return [
+    <b>{host}</b>,
+    <Badge tone={tone} label={label} />,
+    !isHolder && <Reason text={details} />,
+  ];
 }
 
 /**

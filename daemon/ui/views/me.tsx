@@ -11,7 +11,7 @@ import { forget, session } from '../data/session.ts';
 import { KeysSwitch } from '../frame/key-list.tsx';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { DataTable, Row, ListTable, Card } from '../parts/page.tsx';
+import { ListTable, Card } from '../parts/page.tsx';
 import { bound, submitting, Select } from '../parts/forms.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
@@ -74,22 +74,15 @@ async function logOut(): Promise<void> {
 function Logins() {
   const { list, problem, change } = useEditableList(() => call('operator/logins', {}));
   const { logins = [], unheard = [] } = list ?? {};
+  const sorted = logins.toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)));
   return (
     <Card id="logins" title="Active sessions">
       <p class="muted">Revoking a session also closes its shells and log streams.</p>
       <Problem text={problem} />
       {list === null && problem === null && <p class="muted">Loading…</p>}
-      <DataTable label="Sessions" columns={loginColumns}>
-        {logins
-          .toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)))
-          .map((login) => (
-            <Login
-              key={`${login.id} ${login.host}`}
-              login={login}
-              onEnd={(id) => change(() => call('operator/logout', { login: id }))}
-            />
-          ))}
-      </DataTable>
+      <ListTable label="Sessions" columns={loginColumns} rows={sorted} by={['id', 'host']}>
+        {(login) => loginCells(login, (id) => change(() => call('operator/logout', { login: id })))}
+      </ListTable>
       {unheard.map(({ host, reason }) => (
         <p key={host} class="muted">
           {host} {reason}, so its sessions may not be listed.
@@ -103,30 +96,21 @@ function isThisPage({ id }: Pick<LoginRow, 'id'>): boolean {
   return session.value?.session.startsWith(id) === true;
 }
 
-interface LoginProps {
-  readonly login: LoginRow;
-  readonly onEnd: (id: string) => void;
-}
-
-function Login({ login: { id, operator, host, until, isHeard }, onEnd }: LoginProps) {
+function loginCells({ id, operator, host, until, isHeard }: LoginRow, onEnd: (id: string) => void) {
   const isThis = isThisPage({ id });
   const isOwn = operator === session.value?.operator;
   const notAllowed = isOwn ? undefined : missingPermission('admin');
   const not = isThis ? 'Use Log out to end this session' : notAllowed;
   const left = duration(Date.parse(until) - nowMs.value);
-  return (
-    <Row
-      cells={[
-        <b>{operator}</b>,
-        host,
-        left,
-        isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
-        <Button not={not} onClick={() => onEnd(id)}>
-          Revoke
-        </Button>,
-      ]}
-    />
-  );
+  return [
+    <b>{operator}</b>,
+    host,
+    left,
+    isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
+    <Button not={not} onClick={() => onEnd(id)}>
+      Revoke
+    </Button>,
+  ];
 }
 
 const displayColumns = ['Display', 'Added', 'Added by', 'Actions'];

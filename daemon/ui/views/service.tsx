@@ -6,7 +6,7 @@ import { useInstancesOf } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { Age } from '../parts/age.tsx';
 import { WorkBadge, MessageText, Reason } from '../parts/status.tsx';
-import { DataTable, Row } from '../parts/page.tsx';
+import { ListTable } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
@@ -154,39 +154,39 @@ function Instances({ service }: { readonly service: string }) {
     return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
   }
   return (
-    <DataTable label="Instances" columns={columns} class="instances">
-      {rows.map((row) => (
-        <Instance key={`${row.instance} ${row.host}`} row={row} />
-      ))}
-    </DataTable>
+    <ListTable
+      label="Instances"
+      columns={columns}
+      class="instances"
+      rows={rows}
+      by={['instance', 'host']}
+    >
+      {instanceCells}
+    </ListTable>
   );
 }
 
-function Instance({ row }: { readonly row: InstanceRow }) {
+function instanceCells(row: InstanceRow) {
   const { instance, host, condition, cause, since, restarts, lastEnd, epoch } = row;
-  return (
-    <Row
-      cells={[
-        <b>{instance}</b>,
-        <WorkBadge condition={condition} />,
-        <a href={at(['hosts', host])}>{host}</a>,
-        <>
-          {cause !== null && <Reason text={shortenCause(cause, row)} />}
-          {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
-        </>,
-        since === null ? 'Never started' : <Age of={since} />,
-        restarts,
-        lastEnd !== null && (
-          <>
-            {lastEnd.text}
-            {lastEnd.atMs > 0 && (
-              <small>
-                <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
-              </small>
-            )}
-          </>
-        ),
-      ]}
-    />
-  );
+  return [
+    <b>{instance}</b>,
+    <WorkBadge condition={condition} />,
+    <a href={at(['hosts', host])}>{host}</a>,
+    <>
+      {cause !== null && <Reason text={shortenCause(cause, row)} />}
+      {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
+    </>,
+    since === null ? 'Never started' : <Age of={since} />,
+    restarts,
+    lastEnd !== null && (
+      <>
+        {lastEnd.text}
+        {lastEnd.atMs > 0 && (
+          <small>
+            <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
+          </small>
+        )}
+      </>
+    ),
+  ];
 }

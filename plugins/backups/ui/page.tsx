@@ -159,11 +159,14 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
   if (!backups?.length) return <p class="muted">{backups ? 'No backups yet.' : 'Loading…'}</p>;
   return (
     <>
-      <DataTable label={`Backups in ${name}`} columns={backupColumns}>
-        {backups.slice(0, shownMax).map((one) => (
-          <Backup key={one.id} backup={one} />
-        ))}
-      </DataTable>
+      <ListTable
+        label={`Backups in ${name}`}
+        columns={backupColumns}
+        rows={backups.slice(0, shownMax)}
+        by="id"
+      >
+        {backupCells}
+      </ListTable>
       {backups.length > shownMax && (
         <p class="muted">
           List older backups with <code>trellis backup ls</code>.
@@ -173,7 +176,7 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
   );
 }
 
-function Backup({ backup }: { readonly backup: BackupRow }) {
+function backupCells(backup: BackupRow) {
   const { id, storage, at, repository, isOwn, cluster, data } = backup;
   const restore = (name: string): Action => ({
     title: `Restore ${storage} from backup ${id}`,
@@ -182,17 +185,13 @@ function Backup({ backup }: { readonly backup: BackupRow }) {
     word: 'Restore',
     done: `Restored ${storage}. Its previous data is on the Storage page`,
   });
-  return (
-    <Row
-      cells={[
-        storage ?? 'Configuration and secrets',
-        <Clock of={at} />,
-        data === undefined ? '-' : <Clock of={data.at} />,
-        versionText(data),
-        <code>{id}</code>,
-        isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
-        storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
-      ]}
-    />
-  );
+  return [
+    storage ?? 'Configuration and secrets',
+    <Clock of={at} />,
+    data === undefined ? '-' : <Clock of={data.at} />,
+    versionText(data),
+    <code>{id}</code>,
+    isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
+    storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
+  ];
 }

@@ -13,7 +13,7 @@ import {
   type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
 import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, DataTable, Empty, PageHead, Reason, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { Badge, ListTable, Empty, PageHead, Reason } from '../../../daemon/sdk/ui-parts.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
@@ -43,27 +43,27 @@ export default function Pools() {
         </Empty>
       )}
       {pools.length > 0 && (
-        <DataTable
+        <ListTable
           label="Pools"
           columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
           isCard
+          rows={pools}
+          by="name"
         >
-          {pools.map((one) => (
-            <Pool key={one.name} row={one} />
-          ))}
-        </DataTable>
+          {poolCells}
+        </ListTable>
       )}
       {volumes.length > 0 && (
         <section class="card">
           <h2>Volumes</h2>
-          <DataTable
+          <ListTable
             label="Volumes"
             columns={['Volume', 'Status', 'Size', 'Used by', 'Copies', 'Actions']}
+            rows={volumes}
+            by="name"
           >
-            {volumes.map((one) => (
-              <Volume key={one.name} row={one} onGrow={() => (growing.value = one.name)} />
-            ))}
-          </DataTable>
+            {(one) => volumeCells(one, () => (growing.value = one.name))}
+          </ListTable>
         </section>
       )}
       {isAdding.value && <AddPoolDialog onClose={() => (isAdding.value = false)} />}
@@ -72,7 +72,7 @@ export default function Pools() {
   );
 }
 
-function Pool({ row }: { readonly row: PoolRow }) {
+function poolCells(row: PoolRow) {
   const { name, path, problem, sizeBytes, reservedBytes, freeBytes } = row;
   const remove: Action = {
     title: `Move the copies out of pool ${name}, and remove it`,
@@ -81,23 +81,19 @@ function Pool({ row }: { readonly row: PoolRow }) {
     word: `Remove ${name}`,
     done: `Removed pool ${name}`,
   };
-  return (
-    <Row
-      cells={[
-        name,
-        <>
-          <Badge tone={problem ? 'warn' : 'ok'} label={problem ? 'Unavailable' : 'Ready'} />
-          <Reason text={problem} />
-        </>,
-        <code>{path}</code>,
-        ...[sizeBytes, reservedBytes, freeBytes].map(formatSize),
-        <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
-      ]}
-    />
-  );
+  return [
+    name,
+    <>
+      <Badge tone={problem ? 'warn' : 'ok'} label={problem ? 'Unavailable' : 'Ready'} />
+      <Reason text={problem} />
+    </>,
+    <code>{path}</code>,
+    ...[sizeBytes, reservedBytes, freeBytes].map(formatSize),
+    <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
+  ];
 }
 
-function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow: () => void }) {
+function volumeCells(row: IscsiVolumeRow, onGrow: () => void) {
   const { name, state, details, sizeBytes, host, copies } = row;
   const params = { name };
   const repair: Action = {
@@ -115,29 +111,25 @@ function Volume({ row, onGrow }: { readonly row: IscsiVolumeRow; readonly onGrow
     typed: name,
     done: `Deleted the unused copies of ${name}`,
   };
-  return (
-    <Row
-      cells={[
-        name,
-        <>
-          <Badge tone={tones[state]} label={capitalize(state)} />
-          <Reason text={details} />
-        </>,
-        formatSize(sizeBytes),
-        host,
-        copies.map(formatCopy).join(', '),
-        <div class="buttons">
-          {state === 'in sync' && <OperatorButton onClick={onGrow}>Grow</OperatorButton>}
-          {(state === 'degraded' || (state === 'in sync' && copies.length === 1)) && (
-            <ActionButton of={repair} />
-          )}
-          {(state === 'unused' || copies.some((one) => one.state === 'left')) && (
-            <ActionButton of={discard} />
-          )}
-        </div>,
-      ]}
-    />
-  );
+  return [
+    name,
+    <>
+      <Badge tone={tones[state]} label={capitalize(state)} />
+      <Reason text={details} />
+    </>,
+    formatSize(sizeBytes),
+    host,
+    copies.map(formatCopy).join(', '),
+    <div class="buttons">
+      {state === 'in sync' && <OperatorButton onClick={onGrow}>Grow</OperatorButton>}
+      {(state === 'degraded' || (state === 'in sync' && copies.length === 1)) && (
+        <ActionButton of={repair} />
+      )}
+      {(state === 'unused' || copies.some((one) => one.state === 'left')) && (
+        <ActionButton of={discard} />
+      )}
+    </div>,
+  ];
 }
 
 function AddPoolDialog({ onClose }: Closable) {

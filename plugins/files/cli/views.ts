@@ -1,25 +1,22 @@
 /** Formats the output of the `config` and `file` commands. */
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import type { FileDetails, FileRow, FileText, ValueRow } from '../operations/files-answers.ts';
-import { table, when } from '../../../daemon/cli/layout.ts';
+import { listView, table, when } from '../../../daemon/cli/layout.ts';
 import { editedText, planLines, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { count } from '../../../crdt/listed.ts';
 
 const valueCharsMax = 40;
 
-export function valueTable(rows: readonly ValueRow[], { style }: ViewContext): string {
-  const lines = rows.map((row) => [
-    row.name,
-    inOneLine(row.value ?? ''),
-    row.from === 'missing' ? style.bad(row.from) : row.from,
-    row.usedBy.join(', '),
-    inOneLine(row.description, Number.POSITIVE_INFINITY),
-  ]);
-  return (
-    table(['NAME', 'VALUE', 'ORIGIN', 'USED BY', ''], lines, style) ||
-    'no configuration values are declared; see `trellis help file config`'
-  );
-}
+export const valueTable = listView<ValueRow>(
+  'no configuration values are declared; see `trellis help file config`',
+  (row, style) => ({
+    NAME: row.name,
+    VALUE: inOneLine(row.value ?? ''),
+    ORIGIN: row.from === 'missing' ? style.bad(row.from) : row.from,
+    'USED BY': row.usedBy.join(', '),
+    '': inOneLine(row.description, Number.POSITIVE_INFINITY),
+  }),
+);
 
 export function valueDetails(row: ValueRow, { style }: ViewContext): string {
   return [...(row.value === null ? [] : [row.value]), style.dim(formatOrigin(row))].join('\n');

@@ -16,14 +16,13 @@ import {
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
-  DataTable,
+  ListTable,
   Filter,
   filtered,
   MessageText,
   NameChoice,
   PageHead,
   Paragraph,
-  Row,
   StatusIcon,
   type Tone,
 } from '../../../daemon/sdk/ui-parts.ts';
@@ -102,11 +101,14 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
   const found = filtered(rows, (row) => [row.port, formatPurpose(row), ...row.from]);
   return (
     <section class="card" aria-label={`Ports of ${host}`}>
-      <DataTable label="Ports" columns={columns}>
-        {found.slice(0, rowsShown).map((row) => (
-          <Port key={`${row.kind} ${row.port} ${row.at}`} host={host} row={row} />
-        ))}
-      </DataTable>
+      <ListTable
+        label="Ports"
+        columns={columns}
+        rows={found.slice(0, rowsShown)}
+        by={['kind', 'port', 'at']}
+      >
+        {(row) => portCells(host, row)}
+      </ListTable>
       {found.length === 0 && <p class="muted">No ports match the filter.</p>}
       {found.length > rowsShown && (
         <p class="muted">{found.length - rowsShown} more not shown. Use the filter to find them.</p>
@@ -115,27 +117,21 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
   );
 }
 
-function Port({ host, row }: { readonly host: string; readonly row: FirewallRow }) {
+function portCells(host: string, row: FirewallRow) {
   const { kind, port, at } = row;
-  return (
-    <Row
-      cells={[
-        <>
-          <b>{port}</b>
-          {at !== undefined && <small>{at}</small>}
-        </>,
-        formatSources(row),
-        capitalizeMessage(formatPurpose(row)),
-        formatCounters(row),
-        <>
-          {(kind === 'taken-over' || kind === 'allowed') && (
-            <ActionButton of={closePort(host, port)} />
-          )}
-          {kind === 'closed' && <ActionButton of={allow(host, port)} />}
-        </>,
-      ]}
-    />
-  );
+  return [
+    <>
+      <b>{port}</b>
+      {at !== undefined && <small>{at}</small>}
+    </>,
+    formatSources(row),
+    capitalizeMessage(formatPurpose(row)),
+    formatCounters(row),
+    <>
+      {(kind === 'taken-over' || kind === 'allowed') && <ActionButton of={closePort(host, port)} />}
+      {kind === 'closed' && <ActionButton of={allow(host, port)} />}
+    </>,
+  ];
 }
 
 const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {

@@ -14,10 +14,9 @@ import {
   Badge,
   Choice,
   choicesOf,
-  DataTable,
+  ListTable,
   NameChoice,
   Problem,
-  Row,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { Button } from '../../../daemon/sdk/ui-actions.ts';
@@ -109,11 +108,14 @@ function Results({ params }: { readonly params: Params<'log/search'> }) {
         <p class="muted">{answer.value ? none : 'Searching…'}</p>
       )}
       {lines.length > 0 && (
-        <DataTable label="Log lines, newest first" columns={columns}>
-          {lines.toReversed().map((line) => (
-            <Line key={line.id} line={line} />
-          ))}
-        </DataTable>
+        <ListTable
+          label="Log lines, newest first"
+          columns={columns}
+          rows={lines.toReversed()}
+          by="id"
+        >
+          {lineCells}
+        </ListTable>
       )}
       <div class="buttons">
         {cursors.value.length > 0 && (
@@ -127,7 +129,7 @@ function Results({ params }: { readonly params: Params<'log/search'> }) {
   );
 }
 
-function Line({ line }: { readonly line: StoredLogLine }) {
+function lineCells(line: StoredLogLine) {
   const filterBy = (name: 'host' | 'boot' | 'source') => (
     <a
       style={unsqueezed}
@@ -136,19 +138,15 @@ function Line({ line }: { readonly line: StoredLogLine }) {
       {line[name]}
     </a>
   );
-  return (
-    <Row
-      cells={[
-        <time dateTime={line.at}>{`${dayOf(line.at)} ${formatTime(line.at)}`}</time>,
-        filterBy('host'),
-        filterBy('boot'),
-        filterBy('source'),
-        <span class="wrapped">
-          {line.level === 'error' && <Badge tone="bad" label="Error" />}
-          {line.level === 'warn' && <Badge tone="warn" label="Warning" />}{' '}
-          <samp class="log-said">{stripAnsi(line.text)}</samp>
-        </span>,
-      ]}
-    />
-  );
+  return [
+    <time dateTime={line.at}>{`${dayOf(line.at)} ${formatTime(line.at)}`}</time>,
+    filterBy('host'),
+    filterBy('boot'),
+    filterBy('source'),
+    <span class="wrapped">
+      {line.level === 'error' && <Badge tone="bad" label="Error" />}
+      {line.level === 'warn' && <Badge tone="warn" label="Warning" />}{' '}
+      <samp class="log-said">{stripAnsi(line.text)}</samp>
+    </span>,
+  ];
 }

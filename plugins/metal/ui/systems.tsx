@@ -123,30 +123,27 @@ function Differences({ params }: { readonly params: Params<'system/diff'> }) {
 
 function HostSystems({ hosts }: Pick<SystemList, 'hosts'>) {
   return (
-    <DataTable
+    <ListTable
       label="Systems of hosts"
       columns={['Host', 'Status', 'Running', 'Other partition', 'Details']}
+      rows={hosts}
+      by="name"
     >
-      {hosts.map((one) => {
+      {(one) => {
         const tone =
           one.state === 'current'
             ? 'ok'
             : ['failed', 'rolled-back'].includes(one.state)
               ? 'bad'
               : 'warn';
-        return (
-          <Row
-            key={one.name}
-            cells={[
-              one.name,
-              <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
-              one.running,
-              one.other,
-              <MessageText text={capitalize(one.details)} />,
-            ]}
-          />
-        );
-      })}
-    </DataTable>
+        return [
+          one.name,
+          <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
+          one.running,
+          one.other,
+          <MessageText text={capitalize(one.details)} />,
+        ];
+      }}
+    </ListTable>
   );
 }

@@ -15,14 +15,12 @@ import {
   Age,
   Badge,
   Card,
-  DataTable,
   Empty,
   Filter,
   filtered,
   ListTable,
   PageHead,
   Paragraph,
-  Row,
   ServiceLinks,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
@@ -63,11 +61,15 @@ export default function Secrets() {
         </Empty>
       )}
       {shown.length > 0 && (
-        <DataTable label="Secrets" columns={mayChange ? operatorColumns : viewerColumns} isCard>
-          {shown.map((row) => (
-            <Secret key={row.name} row={row} onSet={() => (editing.value = { secret: row.name })} />
-          ))}
-        </DataTable>
+        <ListTable
+          label="Secrets"
+          columns={mayChange ? operatorColumns : viewerColumns}
+          isCard
+          rows={shown}
+          by="name"
+        >
+          {(row) => secretCells(row, () => (editing.value = { secret: row.name }))}
+        </ListTable>
       )}
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
@@ -82,49 +84,45 @@ export default function Secrets() {
   );
 }
 
-function Secret({ row, onSet }: { readonly row: SecretRow; readonly onSet: () => void }) {
+function secretCells(row: SecretRow, onSet: () => void) {
   const { name, description, version, setBy, usedBy } = row;
   // Users other than services start with their kind, as in 'file NAME'.
   const others = usedBy.filter((user) => user.includes(' '));
-  return (
-    <Row
-      cells={[
-        <>
-          <b>{name}</b>
-          {description !== '' && <small>{description}</small>}
-        </>,
-        <Status row={row} />,
-        capitalize(secretType(row)),
-        version !== null && (
-          <>
-            <code>{shortVersion(version)}</code>
-            {setBy !== null && (
-              <small>
-                Set by {setBy.operator} <Age of={setBy.at} /> ago
-              </small>
-            )}
-          </>
-        ),
-        <>
-          {usedBy.length === 0 && 'Not used'}
-          <ServiceLinks names={usedBy.filter((user) => !others.includes(user))} />
-          {others.length > 0 && <small>{others.join(', ')}</small>}
-        </>,
-        <div class="buttons">
-          {!row.isPerHost && (
-            <Button aria-label={`Set ${name}`} onClick={onSet}>
-              Set
-            </Button>
-          )}
-          {actionsFor(row).map(([label, action]) => (
-            <Button key={label} aria-label={action.title} onClick={() => confirmAction(action)}>
-              {label}
-            </Button>
-          ))}
-        </div>,
-      ]}
-    />
-  );
+  return [
+    <>
+      <b>{name}</b>
+      {description !== '' && <small>{description}</small>}
+    </>,
+    <Status row={row} />,
+    capitalize(secretType(row)),
+    version !== null && (
+      <>
+        <code>{shortVersion(version)}</code>
+        {setBy !== null && (
+          <small>
+            Set by {setBy.operator} <Age of={setBy.at} /> ago
+          </small>
+        )}
+      </>
+    ),
+    <>
+      {usedBy.length === 0 && 'Not used'}
+      <ServiceLinks names={usedBy.filter((user) => !others.includes(user))} />
+      {others.length > 0 && <small>{others.join(', ')}</small>}
+    </>,
+    <div class="buttons">
+      {!row.isPerHost && (
+        <Button aria-label={`Set ${name}`} onClick={onSet}>
+          Set
+        </Button>
+      )}
+      {actionsFor(row).map(([label, action]) => (
+        <Button key={label} aria-label={action.title} onClick={() => confirmAction(action)}>
+          {label}
+        </Button>
+      ))}
+    </div>,
+  ];
 }
 
 function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: SecretRow }) {

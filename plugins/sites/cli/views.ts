@@ -12,7 +12,7 @@ import type {
   SiteOnHost,
   SiteRow,
 } from '../operations/site-answers.ts';
-import { pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
+import { listView, pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
 import { type ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
@@ -42,41 +42,30 @@ export function sitePlan(answer: SiteAddAnswer): string {
   ].join('\n');
 }
 
-export function siteTable(rows: readonly SiteRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['SITE', 'SERVICE', 'LOAD BALANCERS', 'STATE', 'CERTIFICATE', ''],
-      rows.map((row) => [
-        row.name,
-        targetOf(row),
-        listed(row.balancers),
-        stateOf(row.state, style),
-        row.certificate === null ? '-' : briefly(row.certificate, style),
-        row.reason ?? row.certificate?.reason ?? '',
-      ]),
-      style,
-    ) || 'no sites; add one with `trellis site add --domain DOMAIN --image IMAGE`'
-  );
-}
+export const siteTable = listView<SiteRow>(
+  'no sites; add one with `trellis site add --domain DOMAIN --image IMAGE`',
+  (row, style) => ({
+    SITE: row.name,
+    SERVICE: targetOf(row),
+    'LOAD BALANCERS': listed(row.balancers),
+    STATE: stateOf(row.state, style),
+    CERTIFICATE: row.certificate === null ? '-' : briefly(row.certificate, style),
+    '': row.reason ?? row.certificate?.reason ?? '',
+  }),
+);
 
-export function certificateTable(rows: readonly CertificateRow[], { style }: ViewContext): string {
-  return (
-    table(
-      ['CERTIFICATE', 'KIND', 'STATE', 'EXPIRES', 'NEXT RENEWAL', 'HOSTS', ''],
-      rows.map((row) => [
-        row.name,
-        row.kind,
-        stateOf(row.state, style),
-        minute(row.until),
-        minute(row.next),
-        listed(row.hosts),
-        row.reason ?? (row.kind === 'acme' ? '' : `for ${listed(row.names)}`),
-      ]),
-      style,
-    ) ||
-    'no certificates; each site with a domain gets one automatically, or upload your own with `trellis cert put`'
-  );
-}
+export const certificateTable = listView<CertificateRow>(
+  'no certificates; each site with a domain gets one automatically, or upload your own with `trellis cert put`',
+  (row, style) => ({
+    CERTIFICATE: row.name,
+    KIND: row.kind,
+    STATE: stateOf(row.state, style),
+    EXPIRES: minute(row.until),
+    'NEXT RENEWAL': minute(row.next),
+    HOSTS: listed(row.hosts),
+    '': row.reason ?? (row.kind === 'acme' ? '' : `for ${listed(row.names)}`),
+  }),
+);
 
 export function certificateUploaded(
   { certificate: row, warnings = [] }: CertificatePutAnswer,

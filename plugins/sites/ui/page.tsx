@@ -5,14 +5,13 @@ import { at, nowMs, route, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { notice } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
-  DataTable,
+  ListTable,
   Empty,
   Filter,
   filtered,
   NameLink,
   PageHead,
   Reason,
-  Row,
   statusLabel,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { AddSite } from './add-site.tsx';
@@ -49,11 +48,9 @@ function List() {
         </Empty>
       )}
       {found.length > 0 && (
-        <DataTable label="Sites" columns={columns} isCard>
-          {found.slice(0, shownMax).map((row) => (
-            <Site key={row.name} row={row} isKnown={sites.problem === null} />
-          ))}
-        </DataTable>
+        <ListTable label="Sites" columns={columns} isCard rows={found.slice(0, shownMax)} by="name">
+          {(row) => siteCells(row, sites.problem === null)}
+        </ListTable>
       )}
       {found.length > shownMax && (
         <p class="muted">{found.length - shownMax} more not shown. Use the filter to find them.</p>
@@ -65,28 +62,24 @@ function List() {
   );
 }
 
-function Site({ row, isKnown }: { readonly row: SiteRow; readonly isKnown: boolean }) {
+function siteCells(row: SiteRow, isKnown: boolean) {
   const { name, service, state, reason, todo, balancers, certificate } = row;
   const badge = (of: string) => (
     <Badge tone={isKnown ? toneOf(of) : 'unknown'} label={statusLabel(of)} />
   );
-  return (
-    <Row
-      cells={[
-        <NameLink href={at(['sites'], { site: name })}>{name}</NameLink>,
-        badge(state),
-        reason !== null && <Reason text={reason} todo={todo} />,
-        row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
-        balancers.join(', ') || 'None',
-        certificate === null ? (
-          'None'
-        ) : (
-          <>
-            {badge(certificate.state)}
-            <small>{formatCertificateStatus(certificate, nowMs.value)}</small>
-          </>
-        ),
-      ]}
-    />
-  );
+  return [
+    <NameLink href={at(['sites'], { site: name })}>{name}</NameLink>,
+    badge(state),
+    reason !== null && <Reason text={reason} todo={todo} />,
+    row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
+    balancers.join(', ') || 'None',
+    certificate === null ? (
+      'None'
+    ) : (
+      <>
+        {badge(certificate.state)}
+        <small>{formatCertificateStatus(certificate, nowMs.value)}</small>
+      </>
+    ),
+  ];
 }

@@ -2,7 +2,7 @@
 import type { SnapshotRow } from '../operations/storage-answers.ts';
 import { useAnswer } from '../../../daemon/sdk/ui-data.ts';
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import { Clock, DataTable, Problem, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { Clock, ListTable, Problem } from '../../../daemon/sdk/ui-parts.ts';
 
 const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
 
@@ -27,11 +27,15 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
       </div>
       <Problem text={problem.value} />
       {snapshots.length > 0 && (
-        <DataTable label={`Snapshots of ${name}`} columns={columns} class="snapshots">
-          {snapshots.toReversed().map((snapshot) => (
-            <Snapshot key={snapshot.id} name={name} snapshot={snapshot} />
-          ))}
-        </DataTable>
+        <ListTable
+          label={`Snapshots of ${name}`}
+          columns={columns}
+          class="snapshots"
+          rows={snapshots.toReversed()}
+          by="id"
+        >
+          {(snapshot) => snapshotCells(name, snapshot)}
+        </ListTable>
       )}
       {unreachable.map(({ host, reason }) => (
         <p key={host} class="muted">
@@ -42,7 +46,7 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
   );
 }
 
-function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot: SnapshotRow }) {
+function snapshotCells(name: string, snapshot: SnapshotRow) {
   const { id, label, at, reason, hosts } = snapshot;
   const called = label === '' ? id : label;
   const rollBack: Action = {
@@ -59,24 +63,20 @@ function Snapshot({ name, snapshot }: { readonly name: string; readonly snapshot
     word: 'Delete snapshot',
     done: `Deleted snapshot ${called} from the hosts that are online`,
   };
-  return (
-    <Row
-      cells={[
-        <span title={id}>
-          <Clock of={at} />
-        </span>,
-        label,
-        reason,
-        hosts.join(', '),
-        // The snapshot of type 'latest' gets no buttons, because it mirrors the current data and is replaced as the
-        // data changes.
-        reason !== 'latest' && (
-          <div class="buttons">
-            <ActionButton of={rollBack}>Roll back…</ActionButton>
-            <ActionButton of={remove}>Delete…</ActionButton>
-          </div>
-        ),
-      ]}
-    />
-  );
+  return [
+    <span title={id}>
+      <Clock of={at} />
+    </span>,
+    label,
+    reason,
+    hosts.join(', '),
+    // The snapshot of type 'latest' gets no buttons, because it mirrors the current data and is replaced as the
+    // data changes.
+    reason !== 'latest' && (
+      <div class="buttons">
+        <ActionButton of={rollBack}>Roll back…</ActionButton>
+        <ActionButton of={remove}>Delete…</ActionButton>
+      </div>
+    ),
+  ];
 }

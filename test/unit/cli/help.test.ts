@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { allCommands, commandHelp, overview, usage } from '../../../daemon/cli/help.ts';
 import { parseArgs } from '../../../daemon/cli/args.ts';
-import { globalFlags } from '../../../daemon/cli/spec.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { isColored, makeStyle } from '../../../daemon/cli/terminal.ts';
 import { editSecret } from '../../../daemon/cli/prompts.ts';
 import { completionScript } from '../../../daemon/cli/handlers/completion.ts';
+import { globalFlags } from '../../../daemon/cli/flags.ts';
 
 const plain = makeStyle(false);
 

@@ -25,7 +25,6 @@ export function fakeTerminal(options: {
     env: options.env ?? {},
     isOutTty: false,
     isInTty: options.answers !== undefined,
-    columns: 80,
     style: makeStyle(false),
     out: (text) => void (written.stdout += text),
     write: (stream, bytes) => {
