@@ -145,7 +145,6 @@ export function runCommand(
     env: {},
     isOutTty: false,
     isInTty: false,
-    columns: 200,
     style: makeStyle(false),
     out: (text) => void (result.stdout += text),
     write: async (stream, bytes) => void (result[stream] += Buffer.from(bytes).toString()),
