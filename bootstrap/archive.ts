@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream, createWriteStream } from 'node:fs';
-import { lstat, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { lstat, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { createGzip } from 'node:zlib';
@@ -48,11 +48,8 @@ export async function writeArchive(options: {
   try {
     await Promise.all([
       fill(tar, options.dir, options.top, await listEntries(options.dir, options.exclude)),
-      pipeline(tar, createGzip({ level: 3 }), createWriteStream(draft)),
+      pipeline(tar, createGzip({ level: 3 }), createWriteStream(draft, { flush: true })),
     ]);
-    const handle = await open(draft, 'r+');
-    await handle.sync();
-    await handle.close();
     await rename(draft, options.file);
   } finally {
     await rm(draft, { force: true });

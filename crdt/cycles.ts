@@ -5,65 +5,42 @@
  */
 import { compareText } from './codec.ts';
 
-export function cyclesOf(edges: ReadonlyMap<string, readonly string[]>): string[][] {
-  const search = new Search(edges);
-  for (const name of edges.keys()) search.from(name);
-  return search.cycles.toSorted((a, b) => compareText(a[0] ?? '', b[0] ?? ''));
-}
-
 interface Visit {
   readonly name: string;
-  readonly targets: readonly string[];
+  readonly index: number;
+  /** The lowest index of an open visit that this one reaches. */
+  low: number;
   next: number;
 }
 
-class Search {
-  readonly cycles: string[][] = [];
-  readonly #edges: ReadonlyMap<string, readonly string[]>;
-  readonly #index = new Map<string, number>();
-  readonly #low = new Map<string, number>();
-  readonly #open: string[] = [];
-  readonly #isOpen = new Set<string>();
-
-  constructor(edges: ReadonlyMap<string, readonly string[]>) {
-    this.#edges = edges;
-  }
-
-  from(start: string): void {
-    if (this.#index.has(start)) return;
-    const visits: Visit[] = [this.#enter(start)];
+export function cyclesOf(edges: ReadonlyMap<string, readonly string[]>): string[][] {
+  const cycles: string[][] = [];
+  // A name whose component is complete has the index Infinity, so that it lowers no other.
+  const indexes = new Map<string, number>();
+  const open: string[] = [];
+  const visits: Visit[] = [];
+  const enter = (name: string): void => {
+    visits.push({ name, index: indexes.size, low: indexes.size, next: 0 });
+    indexes.set(name, indexes.size);
+    open.push(name);
+  };
+  const leave = ({ name, index, low }: Visit): void => {
+    visits.pop();
+    const parent = visits.at(-1);
+    if (parent !== undefined) parent.low = Math.min(parent.low, low);
+    if (low !== index) return;
+    const members = open.splice(open.lastIndexOf(name));
+    for (const member of members) indexes.set(member, Infinity);
+    if (members.length > 1) cycles.push(members.toSorted(compareText));
+  };
+  for (const start of edges.keys()) {
+    if (!indexes.has(start)) enter(start);
     for (let visit = visits.at(-1); visit !== undefined; visit = visits.at(-1)) {
-      const target = visit.targets[visit.next++];
-      if (target === undefined) {
-        visits.pop();
-        this.#leave(visit.name);
-        const parent = visits.at(-1);
-        if (parent !== undefined) this.#lower(parent.name, this.#low.get(visit.name));
-      } else if (!this.#index.has(target)) {
-        if (this.#edges.has(target)) visits.push(this.#enter(target));
-      } else if (this.#isOpen.has(target)) {
-        this.#lower(visit.name, this.#index.get(target));
-      }
+      const target = edges.get(visit.name)?.[visit.next++];
+      if (target === undefined) leave(visit);
+      else if (indexes.has(target)) visit.low = Math.min(visit.low, indexes.get(target)!);
+      else if (edges.has(target)) enter(target);
     }
   }
-
-  #enter(name: string): Visit {
-    const index = this.#index.size;
-    this.#index.set(name, index);
-    this.#low.set(name, index);
-    this.#open.push(name);
-    this.#isOpen.add(name);
-    return { name, targets: this.#edges.get(name) ?? [], next: 0 };
-  }
-
-  #lower(name: string, to = Number.MAX_SAFE_INTEGER): void {
-    if (to < (this.#low.get(name) ?? 0)) this.#low.set(name, to);
-  }
-
-  #leave(name: string): void {
-    if (this.#low.get(name) !== this.#index.get(name)) return;
-    const members = this.#open.splice(this.#open.lastIndexOf(name));
-    for (const member of members) this.#isOpen.delete(member);
-    if (members.length > 1) this.cycles.push(members.toSorted(compareText));
-  }
+  return cycles.toSorted((a, b) => compareText(a[0] ?? '', b[0] ?? ''));
 }

@@ -85,13 +85,11 @@ export function parseSize(value: unknown): number | null {
 export function formatSize(bytes: number): string {
   if (bytes === 0) return '0';
   const units = ['Ti', 'Gi', 'Mi', 'Ki', 'T', 'G', 'M', 'k', ''] as const;
-  const forms = units
-    .filter((unit) => bytes % sizeUnits[unit] === 0)
-    .map((unit) => ({
-      text: `${bytes / sizeUnits[unit]}${unit}`,
-      digits: bytes / sizeUnits[unit],
-    }));
-  return forms.reduce((best, form) => (form.digits < best.digits ? form : best)).text;
+  const exact = units.filter((unit) => bytes % sizeUnits[unit] === 0);
+  const unit = exact.reduce((best, one) =>
+    bytes / sizeUnits[one] < bytes / sizeUnits[best] ? one : best,
+  );
+  return `${bytes / sizeUnits[unit]}${unit}`;
 }
 
 /** Parses a CPU amount in cores: 0.5, '0.5' or '500m'. It must be a multiple of 0.001. */

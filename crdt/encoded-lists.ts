@@ -4,6 +4,7 @@
  */
 import { concatBytes, encode } from './codec.ts';
 import { memoized } from './memoized.ts';
+import { isRecord } from './json.ts';
 
 const map = 0xa0;
 const list = 0x80;
@@ -30,9 +31,7 @@ export function encodeLists(value: object): Uint8Array {
  * lookup.
  */
 function hasObjects(part: unknown): part is readonly object[] {
-  const isObject = (item: unknown): boolean =>
-    typeof item === 'object' && item !== null && !Array.isArray(item);
-  return Array.isArray(part) && part.every(isObject);
+  return Array.isArray(part) && part.every(isRecord);
 }
 
 /** Encodes a CBOR length header, which is an integer with a different major type. */

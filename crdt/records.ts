@@ -11,7 +11,7 @@
  * departure.
  */
 import { z } from 'zod';
-import { decode, encode } from './codec.ts';
+import { concatBytes, decode, encode } from './codec.ts';
 
 const bytes = (length: number) =>
   z.custom<Uint8Array>((value) => value instanceof Uint8Array && value.length === length);
@@ -362,10 +362,7 @@ const domain = new TextEncoder().encode('trellis/1\n');
 
 /** Returns the bytes that a signature covers. A fixed prefix separates them from anything else that the key might sign. */
 export function signedBytes(payload: Uint8Array): Uint8Array {
-  const out = new Uint8Array(domain.length + payload.length);
-  out.set(domain);
-  out.set(payload, domain.length);
-  return out;
+  return concatBytes([domain, payload]);
 }
 
 /**

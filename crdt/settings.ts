@@ -47,10 +47,10 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
   const numbers = new Map<string, number>();
   const addresses = new Map<string, number>();
   let autoApply: EnvView['autoApply'] = 'safe';
-  let voters: EnvView['voters'] = null;
-  let isFrozen = false;
-  let needs = firstLevel;
-  let window: string | undefined;
+  const voters = votersOf(leaves.get('/voters') ?? null);
+  const isFrozen = leaves.get('/frozen') === true;
+  const needs = levelOf(leaves.get('/needs'));
+  const window = leaves.get('/window');
   for (const pointer of [...leaves.keys()].toSorted(compareText)) {
     const value = leaves.get(pointer) ?? null;
     const [group, ...path] = segmentsOf(pointer);
@@ -72,21 +72,13 @@ export function readSettings(leaves: ReadonlyMap<string, LeafValue>): Settings {
       addresses.set(path[0] ?? '', value);
     } else if (group === 'autoApply' && value === 'off') {
       autoApply = 'off';
-    } else if (group === 'voters' && path.length === 0) {
-      voters = votersOf(value);
-    } else if (group === 'frozen' && path.length === 0) {
-      isFrozen = value === true;
-    } else if (group === 'needs' && path.length === 0) {
-      needs = levelOf(value);
-    } else if (group === 'window' && path.length === 0 && isWindowText(value)) {
-      window = value;
     }
   }
   const ofPlugins = pluginSchemas.map(({ settings }) => settings?.read(leaves));
   const more = {
     ...(Object.assign({}, ...ofPlugins) as PluginSettings),
     ...(needs === firstLevel ? {} : { needs }),
-    ...(window === undefined ? {} : { window }),
+    ...(isWindowText(window) && { window }),
     ...(leaves.get('/failover') === 'manual' && { failover: 'manual' as const }),
     ...(leaves.get(approvalPointer) === 'plans' && { approval: 'plans' as const }),
   };

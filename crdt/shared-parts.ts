@@ -15,13 +15,10 @@ export function withPartsOf<T extends object>(value: T, known: object | null | u
   if (known === null || known === undefined) return value;
   const fields = Object.entries(value).map(([name, part]: [string, unknown]) => {
     const before = (known as Readonly<Record<string, unknown>>)[name];
-    return [name, isList(part) && isList(before) ? sharedList(part, before) : part] as const;
+    const areLists = Array.isArray(part) && Array.isArray(before);
+    return [name, areLists ? sharedList(part, before) : part] as const;
   });
   return Object.fromEntries(fields) as T;
-}
-
-function isList(part: unknown): part is readonly unknown[] {
-  return Array.isArray(part);
 }
 
 /**

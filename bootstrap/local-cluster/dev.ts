@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
+import { invalid, asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
 import { lastLines, type CommandResult, firstLine, startDetached } from './run-command.ts';
@@ -55,11 +55,8 @@ const makerFile = join(runsDir(), `${lanName}.maker`);
  * may also throw TOOL_MISSING or COMMAND_FAILED.
  */
 async function devUp(hosts: number, progress: Progress): Promise<DevStatus> {
-  if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax) {
-    throw new ClusterError('INVALID', {
-      reason: `a local cluster must have 1 to ${hostsMax} hosts`,
-    });
-  }
+  if (!Number.isInteger(hosts) || hosts < 1 || hosts > hostsMax)
+    throw invalid(`a local cluster must have 1 to ${hostsMax} hosts`);
   checkTools();
   if (isBeingCreated())
     throw new ClusterError('CONFLICT', {

@@ -15,7 +15,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { ClusterError } from '../../daemon/errors.ts';
+import { refuse, ClusterError } from '../../daemon/errors.ts';
 import { gatewayAddress, prefixLength, type LanSwitch } from './lan-switch.ts';
 import { isRunning, killProcess, processId, type ProcessId } from './process-id.ts';
 import {
@@ -131,11 +131,7 @@ export class LocalHost {
 
   /** Boots the host with its existing disk and a new boot ID. Firewall rules, addresses and processes are not preserved. */
   async boot(): Promise<void> {
-    if (this.isOn)
-      throw new ClusterError('CONFLICT', {
-        reason: `${this.name} is already running`,
-        todo: 'power it off first',
-      });
+    if (this.isOn) refuse(`${this.name} is already running`, 'power it off first');
     const isFresh = !existsSync(join(this.dir, 'upper'));
     for (const name of ['upper', 'work', 'root', 'docker', 'logs'])
       mkdirSync(join(this.dir, name), { recursive: true });
@@ -330,8 +326,7 @@ export class LocalHost {
   }
 
   #on(): ProcessId {
-    if (this.#init === null)
-      throw new ClusterError('CONFLICT', { reason: `${this.name} is off`, todo: 'boot it first' });
+    if (this.#init === null) refuse(`${this.name} is off`, 'boot it first');
     return this.#init;
   }
 

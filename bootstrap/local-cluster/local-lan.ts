@@ -4,7 +4,7 @@
  */
 import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid, refuse, ClusterError } from '../../daemon/errors.ts';
 import { LanSwitch, hostAddress } from './lan-switch.ts';
 import { LocalHost } from './local-host.ts';
 import { processId, type ProcessId } from './process-id.ts';
@@ -59,12 +59,8 @@ export class LocalLan {
   static async create(options: LanOptions): Promise<LocalLan> {
     checkOptions(options);
     const lan = new LocalLan(options.name, options.diesWithParent ? processId(process.pid) : null);
-    if (readRecord(lan.dir) !== null) {
-      throw new ClusterError('CONFLICT', {
-        reason: `a local network named ${options.name} already exists`,
-        todo: 'remove it first',
-      });
-    }
+    if (readRecord(lan.dir) !== null)
+      refuse(`a local network named ${options.name} already exists`, 'remove it first');
     mkdirSync(lan.dir, { recursive: true, mode: 0o755 });
     if (options.hasSharedDisk === true) mkdirSync(join(lan.dir, 'shared'));
     lan.#record();
@@ -199,7 +195,6 @@ export class LocalLan {
 }
 
 function checkOptions({ name, hosts }: Pick<LanOptions, 'name' | 'hosts'>): void {
-  const invalid = (reason: string): ClusterError => new ClusterError('INVALID', { reason });
   if (process.getuid?.() !== 0)
     throw invalid(
       'running hosts on this machine requires root, because each host needs its own namespaces',

@@ -6,7 +6,7 @@
 import { parseDuration } from '../durations.ts';
 import { fieldsOf, join, type FileNode } from '../file/file-tree.ts';
 import type { ImageBuild, TagLookupPolicy, DeclaredBuild } from './image-build.ts';
-import { itemsOf, textIn, scalarText } from './nodes.ts';
+import { entriesOf, itemsOf, textIn, scalarText } from './nodes.ts';
 import { ServiceReading, type DesiredFields, type Project } from './reading.ts';
 import { warnAt } from './warnings.ts';
 import { parseDockerSize } from './docker-size.ts';
@@ -272,11 +272,9 @@ function baseImageServices(
 ): readonly string[] {
   const order = fields.get('depends_on')?.value;
   const names =
-    order?.kind === 'map'
-      ? order.entries.map(({ key }) => key)
-      : order?.kind === 'list'
-        ? order.items.map((item) => scalarText(item) ?? '')
-        : [];
+    order?.kind === 'list'
+      ? order.items.map((item) => scalarText(item) ?? '')
+      : entriesOf(order).map(({ key }) => key);
   const bases = contexts.map(([, value]) => value.replace(servicePrefix, ''));
   return [...names, ...bases].flatMap((name) => project.services.get(name) ?? []);
 }

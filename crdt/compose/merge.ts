@@ -229,9 +229,6 @@ function unique(items: readonly FileNode[]): FileNode[] {
   const texts = new Set<string>();
   return items.filter((item) => {
     const text = scalarText(item);
-    if (text === undefined) return true;
-    const isNew = !texts.has(text);
-    texts.add(text);
-    return isNew;
+    return text === undefined || (!texts.has(text) && texts.add(text));
   });
 }

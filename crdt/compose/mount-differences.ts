@@ -8,23 +8,20 @@ import type { ComposeMount } from './reading.ts';
 
 const namedMax = 5;
 
-export function mountDifferences(project: ComposeProject): readonly Difference[] {
-  return [separateCopies(project)].filter(({ services }) => services.length > 0);
-}
-
 /** Finds paths that are mounted on their own although a writable directory mount contains them. */
-function separateCopies({ mounts }: ComposeProject): Difference {
+export function mountDifferences({ mounts }: ComposeProject): readonly Difference[] {
   const written = mounts.filter(({ kind, isReadOnly }) => kind === 'directory' && !isReadOnly);
   const isSeparate = ({ kind, source }: ComposeMount): boolean =>
     (kind === 'file' || kind === 'upload') &&
     written.some((outer) => isAtOrBelow(plainPath(source), plainPath(outer.source)));
   const separate = mounts.filter(isSeparate);
   const paths = [...new Set(separate.map(({ source }) => source))];
-  return {
+  const difference = {
     code: 'separate-copy',
     services: [...new Set(separate.map(({ service }) => service))],
     message: `The mount of ${listed(paths, namedMax)} is a separate copy from the writable directory that contains it, so writes to one do not appear in the other.`,
     remedy:
       'If the containers change it, mount the same directory in each service, or use an absolute path outside the project directory.',
   };
+  return separate.length === 0 ? [] : [difference];
 }

@@ -5,20 +5,14 @@
 import { scalarText } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 
-/** Maps Docker's namespace modes to Trellis values. Default modes need no entry. */
-const network = { host: 'host', none: 'none' } as const;
-const pid = { host: 'host' } as const;
-const ipc = { host: 'host', none: 'none', private: 'private', shareable: 'shareable' } as const;
-const cgroup = { host: 'host', private: 'private' } as const;
-const host = { host: 'host' } as const;
-
+/** `words` lists the modes that Docker and Trellis both have. Default modes need no entry. */
 const modes = [
-  { field: 'network_mode', as: 'networkMode', words: network, hasOthers: true },
-  { field: 'pid', as: 'pidMode', words: pid, hasOthers: true },
-  { field: 'ipc', as: 'ipcMode', words: ipc, hasOthers: true },
-  { field: 'cgroup', as: 'cgroupMode', words: cgroup, hasOthers: false },
-  { field: 'userns_mode', as: 'userMode', words: host, hasOthers: false },
-  { field: 'uts', as: 'utsMode', words: host, hasOthers: false },
+  { field: 'network_mode', as: 'networkMode', words: ['host', 'none'], hasOthers: true },
+  { field: 'pid', as: 'pidMode', words: ['host'], hasOthers: true },
+  { field: 'ipc', as: 'ipcMode', words: ['host', 'none', 'private', 'shareable'], hasOthers: true },
+  { field: 'cgroup', as: 'cgroupMode', words: ['host', 'private'], hasOthers: false },
+  { field: 'userns_mode', as: 'userMode', words: ['host'], hasOthers: false },
+  { field: 'uts', as: 'utsMode', words: ['host'], hasOthers: false },
 ] as const;
 
 export const modeFields = modes.map(({ field }) => field);
@@ -31,10 +25,9 @@ export function modesOf(service: ServiceReading): DesiredFields {
     const text = scalarText(node) ?? '';
     // Docker's default mode needs no setting.
     if (node === undefined || ['', 'bridge', 'default'].includes(text)) continue;
-    const word = Object.hasOwn(words, text) ? (words as Record<string, string>)[text] : undefined;
+    const word = words.find((one) => one === text);
     const mode = word ?? (hasOthers ? sharedNamespaceMode(service, field) : undefined);
-    if (mode === undefined)
-      service.unsupported(node, field, text, `use ${Object.keys(words).join(' or ')}`);
+    if (mode === undefined) service.unsupported(node, field, text, `use ${words.join(' or ')}`);
     else if (mode !== null) found[as] = mode;
   }
   return found;

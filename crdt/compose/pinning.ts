@@ -2,6 +2,7 @@
 import type { ContainerSettings } from '../containers/container-settings.ts';
 import { networkVolumesOf } from '../containers/network-volume.ts';
 import { isHostSpecific } from './host-paths.ts';
+import { joinedIn } from '../containers/shared-namespaces.ts';
 
 /** The services of one project, by their cluster-wide names. */
 export type ProjectServices = ReadonlyMap<string, ContainerSettings>;
@@ -39,9 +40,7 @@ export function hostSpecificPaths(service: ContainerSettings): readonly string[]
 
 /** Lists the services whose network, PID or IPC namespace a service joins. */
 function namespaceOwners({ networkMode, pidMode, ipcMode }: ContainerSettings): readonly string[] {
-  return [networkMode, pidMode, ipcMode].flatMap((mode) =>
-    mode?.startsWith('with:') === true ? mode.slice('with:'.length) : [],
-  );
+  return [networkMode, pidMode, ipcMode].flatMap((mode) => joinedIn(mode) ?? []);
 }
 
 /**

@@ -14,8 +14,7 @@ const numberMax = 2 ** 50;
  * If a setting's value is invalid, returns a description of what is expected, such as 'a list of strings'. Returns null
  * if the value is valid.
  */
-export function settingExpectation(name: string, value: unknown): string | null {
-  if (!isSetting(name)) return 'a known setting';
+export function settingExpectation(name: SettingName, value: unknown): string | null {
   const setting: Setting = containerSettings[name];
   return isGood(setting, value) ? null : describeSetting(name).join('');
 }
@@ -116,8 +115,4 @@ function isGoodText({ isText }: Pick<Setting, 'isText'>, value: unknown): boolea
     !value.includes('\0') &&
     isText?.(value) !== false
   );
-}
-
-function isSetting(name: string): name is SettingName {
-  return Object.hasOwn(containerSettings, name);
 }

@@ -17,6 +17,7 @@ import type { Hash, ObjectId, SessionId } from '../ids.ts';
 import type { LeafSource } from './leaf-source.ts';
 import type { LeafPut, LeafReader, LeafValue } from './leaves.ts';
 import { equalLeaves } from './pointer.ts';
+import { jsonOrNull } from '../json.ts';
 
 export type Container = ObjectId | 'names' | 'settings';
 
@@ -351,14 +352,10 @@ function decodeLeaf(value: unknown): LeafValue {
 }
 
 function decodeList(bytes: Uint8Array): LeafValue {
-  try {
-    const parsed: unknown = JSON.parse(new TextDecoder().decode(bytes));
-    return Array.isArray(parsed) ? parsed : null;
-  } catch {
-    // The bytes are not a JSON list, and may be a format from a newer release. Treat the field as absent; the bytes
-    // stay in the document.
-    return null;
-  }
+  const parsed = jsonOrNull(new TextDecoder().decode(bytes));
+  // Bytes that are not a JSON list may be a format from a newer release. Treat the field as absent; the bytes stay in
+  // the document.
+  return Array.isArray(parsed) ? parsed : null;
 }
 
 function notePatch(

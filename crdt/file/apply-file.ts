@@ -31,7 +31,6 @@ import {
   inFile,
   isDefault,
   isNumberOfInstances,
-  isEquivalentAfterEdit,
   pointersToCompare,
 } from './file-comparison.ts';
 import { addressPuts, numberPuts } from './number-allocation.ts';
@@ -282,7 +281,9 @@ class EditBuilder {
       wanted.delete('/source');
       this.#noteForeign({ kind, name, leaves: wanted }, now, String(owner));
     }
-    const isSame = isEquivalentAfterEdit(kind, now, { wanted, isWhole: isOurs });
+    const after = isOurs ? inFile(kind, now, wanted) : new Map([...now, ...wanted]);
+    // Adding or omitting a default value does not count as a change.
+    const isSame = areEquivalent(kind, now, after);
     const isChanged = changedSince(kind, applied, now);
     const rolledBack = now.get(rolledBackPointer) ?? null;
     const isNewer = (pointer: string, to: LeafValue): boolean =>

@@ -13,19 +13,6 @@ export function inFile(kind: ObjectKind, now: LeafMap, file: LeafMap): LeafMap {
 }
 
 /**
- * Whether applying the file would leave an object effectively unchanged. Adding or omitting a default value does not
- * count as a change.
- */
-export function isEquivalentAfterEdit(
-  kind: ObjectKind,
-  now: LeafMap,
-  file: { readonly wanted: LeafMap; readonly isWhole: boolean },
-): boolean {
-  const after = file.isWhole ? inFile(kind, now, file.wanted) : new Map([...now, ...file.wanted]);
-  return areEquivalent(kind, now, after);
-}
-
-/**
  * Returns a function that checks whether a field changed since the last apply. If there was no previous apply, no field
  * counts as changed.
  */

@@ -117,9 +117,7 @@ export class FileErrors {
   }
 
   missingValue(at: Place, missing: NonNullable<FileError['missing']>, message: string): void {
-    const { line, column, file = this.#file } = at;
-    const path = `config.${missing.name}`;
-    this.#errors.push({ file, line, column, path, code: 'FILE_INVALID', message, missing });
+    this.#push(at, `config.${missing.name}`, { code: 'FILE_INVALID', message, missing });
   }
 
   sorted(): FileError[] {

@@ -1,6 +1,6 @@
 /** Finds source positions by key path, for errors that are detected after parsing. */
 import type { FileNode, MapEntry, FileErrors, ErrorDetails } from './file-tree.ts';
-import { nodeAt } from '../compose/nodes.ts';
+import { entryOf, nodeAt } from '../compose/nodes.ts';
 
 /** A path of keys and list indexes from the root of the file. */
 export type Where = readonly (string | number)[];
@@ -23,18 +23,12 @@ export function locate(tree: FileNode, where: Where): { line: number; column: nu
   let node: FileNode = tree;
   let place: { line: number; column: number } = tree;
   for (const part of where) {
-    if (node.kind === 'list' && typeof part === 'number') {
-      const item: FileNode | undefined = node.items[part];
-      if (item === undefined) return place;
-      node = place = item;
-    } else if (node.kind === 'map') {
-      const entry: MapEntry | undefined = node.entries.find((candidate) => candidate.key === part);
-      if (entry === undefined) return place;
-      place = entry.at;
-      node = entry.value;
-    } else {
-      return place;
-    }
+    const entry: MapEntry | undefined = typeof part === 'string' ? entryOf(node, part) : undefined;
+    const next: FileNode | undefined =
+      node.kind === 'list' && typeof part === 'number' ? node.items[part] : entry?.value;
+    if (next === undefined) break;
+    place = entry?.at ?? next;
+    node = next;
   }
   return place;
 }

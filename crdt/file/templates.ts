@@ -104,16 +104,11 @@ export function renderSecrets(text: string, resolve: (name: string) => string): 
   });
 }
 
-function secretReference(inner: string): TemplateRef | string {
-  const name = inner.slice('secret.'.length);
-  if (secretNameError(name) === null) return { kind: 'secret', name };
-  return `{{${inner}}} is not a valid secret name; filters and conditions are only available in file templates`;
-}
-
-function valueReference(inner: string): TemplateRef | string {
-  const name = inner.slice('config.'.length);
-  if (valueNameError(name) === null) return { kind: 'value', name };
-  return `{{${inner}}} is not a valid value name; filters and conditions are only available in file templates`;
+function namedReference(kind: 'secret' | 'value', inner: string): TemplateRef | string {
+  const name = inner.split('.').slice(1).join('.');
+  const fault = kind === 'secret' ? secretNameError(name) : valueNameError(name);
+  if (fault === null) return { kind, name };
+  return `{{${inner}}} is not a valid ${kind} name; filters and conditions are only available in file templates`;
 }
 
 function parseReference(inner: string): TemplateRef | string {
@@ -121,8 +116,8 @@ function parseReference(inner: string): TemplateRef | string {
   if (inner === 'braces') return { kind: 'braces' };
   if (group === 'roles' || (group === 'services' && field === 'instances'))
     return `{{${inner}}} is a list, and lists are only available in file templates`;
-  if (group === 'secret') return secretReference(inner);
-  if (group === 'config') return valueReference(inner);
+  if (group === 'secret') return namedReference('secret', inner);
+  if (group === 'config') return namedReference('value', inner);
   if (group === 'host') return hostReference(inner);
   if (group !== 'services') {
     return `{{${inner}}} is unknown; use config.NAME, secret.NAME, services.NAME.host, services.NAME.ports.PORT, services.NAME.address, host.name or host.meta.KEY`;

@@ -158,3 +158,10 @@ export const commandForm = oneLeaf<readonly string[]>({
   },
   isGood: isTexts,
 });
+
+export const argvForm: Form<readonly string[]> = oneLeaf({
+  type: 'a list of arguments, or a string that is split into arguments',
+  schema: { type: ['array', 'string'], items: { type: ['string', 'number', 'boolean'] } },
+  read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
+  isGood: isTexts,
+});

@@ -4,7 +4,7 @@ import type { FieldReader } from '../file/field-reader.ts';
 import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
 import type { PlacementPolicy, Service } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
-import { isText, isTexts, oneLeaf, textMap } from './forms.ts';
+import { oneOf, isText, isTexts, oneLeaf, textMap } from './forms.ts';
 import { group } from './group.ts';
 
 export type Placement = Service['placement'];
@@ -38,12 +38,7 @@ const parts: PartsOf<Placement> = {
     about:
       'Which eligible hosts are preferred. `spread`: distribute evenly; `pack`: the fullest host. The other policies are for exclusive services. `load`: the least loaded host; `order`: the hosts in `hosts`, then all others; `pinned`: only the hosts in `hosts`; `score`: the host with the highest number in metadata `key`; `sticky`: the previous host; `location`: hosts with the same metadata `key` as the previous host.',
     example: 'pack',
-    form: oneLeaf<PlacementPolicy>({
-      type: policies.join(' or '),
-      schema: { enum: policies },
-      read: readPolicy,
-      isGood: (value) => policies.includes(value as PlacementPolicy),
-    }),
+    form: { ...oneOf(policies), read: readPolicy },
     default: placementDefault.policy,
     privilege: 'none',
   },

@@ -2,7 +2,7 @@
  * Defines a service's ports. In a file, `ports` also sets where each port is published (`reach`), which is stored
  * separately.
  */
-import { choice, listOf, wholeNumber, type FieldReader } from '../file/field-reader.ts';
+import { choice, listOf, type FieldReader } from '../file/field-reader.ts';
 import { FileErrors, type FileNode } from '../file/file-tree.ts';
 import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach, Service, ServicePort } from '../objects.ts';
@@ -11,7 +11,7 @@ import { pointerOf } from '../document/pointer.ts';
 import { addressesOverlap, bindAddressOf, type BindAddress } from '../addresses/bind-addresses.ts';
 import { longPorts } from '../file/short-forms.ts';
 import type { Form, PartsOf } from './field.ts';
-import { isText, isWhole, nameOf, oneLeaf, oneOf } from './forms.ts';
+import { whole, isText, nameOf, oneLeaf, oneOf } from './forms.ts';
 import { findParts, fitsParts, group, printParts, storeParts } from './group.ts';
 import { mirrorPortGrants } from '../privileges/containers.ts';
 
@@ -27,12 +27,7 @@ interface WrittenPort extends ServicePort {
   readonly reach?: PortReach | 'host';
 }
 
-const portNumber = oneLeaf<number>({
-  type: 'a port from 1 to 65535',
-  schema: { type: 'integer', minimum: 1, maximum: 65_535 },
-  read: (node, path, errors) => wholeNumber(node, path, errors, { min: 1, max: 65_535 }),
-  isGood: isWhole,
-});
+const portNumber = { ...whole({ min: 1, max: 65_535 }), type: 'a port from 1 to 65535' };
 
 /** Stands for `host: auto` until `apply` allocates a port. */
 export const autoPort = 0;

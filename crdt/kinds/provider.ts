@@ -6,6 +6,7 @@ import type { Provider } from '../objects.ts';
 import { checkedText, isText, nameOf, oneLeaf, whole } from './forms.ts';
 import { group } from './group.ts';
 import { cooldownPart } from './scale.ts';
+import { jsonOrNull } from '../json.ts';
 
 export const machinesMax = 100;
 
@@ -20,13 +21,7 @@ function plainValue(node: FileNode): unknown {
 }
 
 function isOptions(text: unknown): boolean {
-  try {
-    return (
-      isText(text) && text.length <= 8_192 && text.startsWith('{') && JSON.parse(text) !== null
-    );
-  } catch {
-    return false;
-  }
+  return isText(text) && text.length <= 8_192 && text.startsWith('{') && jsonOrNull(text) !== null;
 }
 
 export const providerForm = group<Provider, Provider>({

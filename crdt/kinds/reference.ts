@@ -5,7 +5,7 @@
 import { serviceFields } from '../compose/fields.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import { knownLevel } from '../levels.ts';
-import type { AnyKind, Described, Field, Form, Schema, Shape } from './field.ts';
+import type { AnyKind, Described, Field, Form, Schema } from './field.ts';
 import { mapSchema, nameInFile, isEmpty } from './group.ts';
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
 
@@ -75,12 +75,8 @@ function referencesOf(fields: Described, above: string, since: number): readonly
 
 function defaultOf({ default: value, form }: Described[string]): string | null {
   if (value === undefined) return null;
-  const shown = isForm(form) ? form.print(value, {}) : value;
+  const shown = 'print' in form ? (form as Form).print(value, {}) : value;
   return shown === undefined || isEmpty(shown) ? null : flow(shown);
-}
-
-function isForm(shape: Shape): shape is Form {
-  return 'print' in shape;
 }
 
 /** Formats a value as one line of flow-style YAML. */

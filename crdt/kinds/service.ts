@@ -6,7 +6,6 @@ import {
   checkTemplate,
   choice,
   scalarText,
-  texts,
   valueOf,
   reportInvalid,
   type FieldReader,
@@ -19,7 +18,7 @@ import { serviceNames } from '../file/other-names.ts';
 import { longPairs } from '../file/short-forms.ts';
 import { countForm, type CountSpec } from './count.ts';
 import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
-import { flag, isTexts, mark, nameOf, oneLeaf, oneOf, textMap, time, whole } from './forms.ts';
+import { argvForm, flag, mark, nameOf, oneLeaf, oneOf, textMap, time, whole } from './forms.ts';
 import { group } from './group.ts';
 import { healthForm, type HealthSpec } from './health.ts';
 import { leaseForm, type LeaseSpec } from './lease.ts';
@@ -61,13 +60,6 @@ interface PartialFields {
  */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
-
-const command: Form<readonly string[]> = oneLeaf({
-  type: 'a list of arguments, or a string that is split into arguments',
-  schema: { type: ['array', 'string'], items: { type: ['string', 'number', 'boolean'] } },
-  read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
-  isGood: isTexts,
-});
 
 const amount = (value: unknown): boolean => Number.isFinite(value) && (value as number) >= 0;
 
@@ -219,7 +211,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       about:
         "Arguments for the image's entrypoint. Defaults to the image's command. Templates such as `{{services.db.host}}` are expanded.",
       example: '[httpd, -f]',
-      form: command,
+      form: argvForm,
       default: [],
       change: 'restart',
       isFreeText: true,

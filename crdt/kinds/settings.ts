@@ -4,7 +4,7 @@ import type { ContainerSettings, SettingName } from '../containers/container-set
 import type { Setting } from '../containers/settings/setting.ts';
 import { readSetting } from '../file/desired-settings.ts';
 import { formatSize } from '../durations.ts';
-import type { LeafSet, Reading } from '../document/leaf-reading.ts';
+import type { Reading } from '../document/leaf-reading.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf } from '../document/pointer.ts';
 import { settingExpectation, describeSetting } from '../containers/setting-values.ts';
@@ -37,8 +37,9 @@ function settingForm(name: SettingName): Form {
     leaves: isMap ? '/[^/]+' : '',
     read: (node, path, errors) => readSetting(name, node, path, errors),
     store: (leaves, at, spec) => {
-      if (isMap) storeMap(leaves, at, spec as object);
-      else leaves.set(at, spec as LeafValue);
+      if (!isMap) return leaves.set(at, spec as LeafValue);
+      for (const [key, value] of Object.entries(spec as object))
+        leaves.set(at + pointerOf(key), value);
     },
     // An invalid value makes the service unusable, with an error that names the field. Docker would reject it on every
     // host anyway.
@@ -52,10 +53,6 @@ function settingForm(name: SettingName): Form {
     print: (value) => (as === 'bytes' ? formatSize(value as number) : value),
     fits: (value) => settingExpectation(name, value) === null,
   };
-}
-
-function storeMap(leaves: LeafSet, at: string, spec: object): void {
-  for (const [key, value] of Object.entries(spec)) leaves.set(at + pointerOf(key), value);
 }
 
 function find(leaves: Reading, at: string, as: Setting['as']): unknown {

@@ -1,8 +1,8 @@
 /** Defines a service's `update` field, which controls how instances are replaced during a rollout. */
-import { texts, valueOf, reportLimit } from '../file/field-reader.ts';
+import { valueOf, reportLimit } from '../file/field-reader.ts';
 import type { UpdateSettings } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
-import { commandForm, isTexts, oneLeaf, oneOf, time } from './forms.ts';
+import { argvForm, commandForm, oneLeaf, oneOf, time } from './forms.ts';
 import { group } from './group.ts';
 
 const unavailableMax = 10_000;
@@ -81,12 +81,7 @@ const parts: PartsOf<UpdateSettings> = {
     about:
       'A command, such as a database migration, that runs in the new image once per rollout, before any instance is replaced.',
     example: '[./manage, migrate]',
-    form: oneLeaf<readonly string[]>({
-      type: 'a list of arguments, or a string that is split into arguments',
-      schema: { type: ['array', 'string'], items: { type: ['string', 'number', 'boolean'] } },
-      read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
-      isGood: isTexts,
-    }),
+    form: argvForm,
     isFreeText: true,
     privilege: 'none',
   },

@@ -69,22 +69,19 @@ export function projectReport(project: Converted, answer: Partial<ApplyNotes>): 
 }
 
 function dataRows({ services, mounts }: Converted, { isReplicated }: Survival): readonly DataRow[] {
-  const followers = services.flatMap(({ name, fields }) =>
-    fields['follows'] === undefined ? [] : name,
-  );
-  const spread = services.flatMap(({ name, fields }) =>
-    fields['follows'] === undefined ? name : [],
+  const { followers = [], spread = [] } = Object.groupBy(services, ({ fields }) =>
+    fields['follows'] === undefined ? 'spread' : 'followers',
   );
   const implied = { source: 'volumes declared by images', target: '', isReadOnly: false };
   const all: readonly ComposeMount[] = [
     // A service that is spread across hosts only gets a read-only copy of a file.
     ...mounts.map((one) =>
-      one.kind === 'file' && spread.includes(one.service)
+      one.kind === 'file' && spread.some(({ name }) => name === one.service)
         ? { ...one, kind: 'upload' as const }
         : one,
     ),
-    ...followers.map((service) => ({ ...implied, service, kind: 'volume' as const })),
-    ...spread.map((service) => ({ ...implied, service, kind: 'system' as const })),
+    ...followers.map(({ name }) => ({ ...implied, service: name, kind: 'volume' as const })),
+    ...spread.map(({ name }) => ({ ...implied, service: name, kind: 'system' as const })),
   ];
   const groups = Map.groupBy(all, ({ source, target, kind }) => `${kind} ${source || target}`);
   const order = Object.keys(handlings);

@@ -3,7 +3,7 @@
  * default. The output is byte-identical to that of `tar`, so a file has the same hash whichever client packs it.
  */
 import type { FilePermissions } from '../../crdt/compose/project-files.ts';
-import { concatBytes } from '@noble/hashes/utils.js';
+import { concatBytes } from '../../crdt/codec.ts';
 
 export interface TarEntry {
   /** The path under `content`, such as 'conf/app.ini', or '' for `content` itself. */
@@ -34,20 +34,15 @@ export function tarOf(entries: readonly TarEntry[]): Uint8Array {
   });
   const bytes = pieces.reduce((sum, piece) => sum + piece.length, 0);
   // An archive ends with two empty blocks and is padded to a whole number of records.
-  const archive = new Uint8Array(Math.ceil((bytes + 2 * blockBytes) / recordBytes) * recordBytes);
-  let at = 0;
-  for (const piece of pieces) {
-    archive.set(piece, at);
-    at += piece.length;
-  }
-  return archive;
+  const total = Math.ceil((bytes + 2 * blockBytes) / recordBytes) * recordBytes;
+  return concatBytes([...pieces, new Uint8Array(total - bytes)]);
 }
 
 /** Builds a tar entry for metadata, such as the hash salt, to put before the `content` entry. Containers never see it. */
 export function extraEntry(name: string, text: string): Uint8Array {
   const bytes = new TextEncoder().encode(text);
   const head = headers(name, { type: '0', sizeBytes: bytes.length, rights: {} });
-  return concatBytes(...head, padded(bytes));
+  return concatBytes([...head, padded(bytes)]);
 }
 
 /** The size of a metadata entry in a tar archive: one header block and one block of text. */

@@ -52,10 +52,7 @@ export function isMissingHost(planned: readonly PlanHost[], now: readonly PlanHo
  * because each host discards a dead host's published status at a different time.
  */
 function isSameHost(one: PlanHost, other: PlanHost, isHere: boolean): boolean {
-  const declared = isHere ? [one.isDrained, one.level] : [];
-  const known = isHere ? [other.isDrained, other.level] : [];
-  return equalBytes(
-    encode([one.name, one.roles, one.meta, ...declared]),
-    encode([other.name, other.roles, other.meta, ...known]),
-  );
+  const compared = ({ name, roles, meta, isDrained, level }: PlanHost): Uint8Array =>
+    encode([name, roles, meta, ...(isHere ? [isDrained, level] : [])]);
+  return equalBytes(compared(one), compared(other));
 }

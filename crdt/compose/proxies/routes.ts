@@ -69,9 +69,7 @@ const protocols: Readonly<Record<string, string>> = {
 export function nginxProxyRoutes(env: Settings): Route[] {
   const isSet = (name: string): boolean => (env.get(name) ?? '') !== '';
   if (isSet('VIRTUAL_HOST_MULTIPORTS'))
-    return [
-      { site: 'VIRTUAL_HOST_MULTIPORTS', port: undefined, isPlainHttp: false, untranslated: [] },
-    ];
+    return [{ ...unknownRoute, site: 'VIRTUAL_HOST_MULTIPORTS' }];
   const protocol = env.get('VIRTUAL_PROTO') || 'http';
   const destination = env.get('VIRTUAL_DEST') ?? '';
   const untranslated = [

@@ -80,11 +80,7 @@ function tagOf(image: string): string {
 }
 
 function shortImage(image: string): string {
-  const digest = /@\w+:[0-9a-f]+$/i.exec(image)?.[0] ?? '';
-  const [algorithm = '', digits = ''] = digest.split(':');
-  return digest === ''
-    ? image
-    : `${image.slice(0, -digest.length)}${algorithm}:${digits.slice(0, digestChars)}`;
+  return image.replace(/(?<=@\w+:)[0-9a-f]+$/i, (digits) => digits.slice(0, digestChars));
 }
 
 /** Names the version before a rollout, using its image tag if the image changed. */

@@ -198,8 +198,7 @@ export class Failover {
     const seen = input.seen.get(key) ?? [];
     const memory = this.#memory(key);
     const owner = hosts.get(placement.host);
-    const isOwnerAlive =
-      owner !== undefined && (owner.liveness === 'alive' || owner.liveness === 'suspect');
+    const isOwnerAlive = owner?.liveness === 'alive' || owner?.liveness === 'suspect';
     const others = seen.filter((instance) => instance.host !== placement.host);
     this.#noteMove(memory, others, isOwnerAlive, input.nowMs);
     if (memory.isTaken) return this.#keeps(placement, memory, isOwnerAlive, evaluation);

@@ -252,11 +252,7 @@ class Reservations {
 
   /** Returns the host of the first of these services that has a placement. */
   homeOf(services: readonly Service[]): HostId | null {
-    for (const service of services) {
-      const home = this.#homes.get(service.id);
-      if (home !== undefined) return home;
-    }
-    return null;
+    return services.flatMap(({ id }) => this.#homes.get(id) ?? [])[0] ?? null;
   }
 
   #reserve(service: Service, host: HostId): void {

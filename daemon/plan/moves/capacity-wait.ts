@@ -4,7 +4,7 @@
  */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { reservedBy, usableMemory } from '../placement/capacity.ts';
+import { usableMemory } from '../placement/capacity.ts';
 
 /**
  * Returns the instances that the plan moves away from this host but that stay until a maintenance window opens. The
@@ -41,10 +41,7 @@ export function placementsThatFit(
   const isAnyGoing = leaving.length > 0 || now.hasHeldOver === true;
   if (!isAnyGoing || host === undefined || host.memoryBytes === 0) return own;
   const services = new Map(inputs.services.map((service) => [service.id, service]));
-  const needOf = (id: ObjectId): number => {
-    const service = services.get(id);
-    return service === undefined ? 0 : reservedBy([service]).memoryBytes;
-  };
+  const needOf = (id: ObjectId): number => services.get(id)?.resources.memoryBytes ?? 0;
   const all = [...own.map(({ service }) => service), ...leaving];
   let over = all.reduce((sum, id) => sum + needOf(id), 0) - usableMemory(host);
   if (over <= 0) return own;

@@ -124,7 +124,7 @@ export class EvictionSearch {
   #fit(seeker: Seeker, load: Load, state: Search, after = -1): void {
     if (this.#stepsLeft-- <= 0) return;
     if (this.#best !== null && state.memory >= this.#best.memory) return;
-    const need = this.#needOf(seeker.instance);
+    const need = this.#hosts.needOf(seeker.instance.service);
     if (fitsIn(need, load, this.#hosts.measure)) {
       change(load, need, 1);
       this.#search({ ...state, places: [...state.places, { seeker, to: load }] });
@@ -135,7 +135,7 @@ export class EvictionSearch {
     for (const { instance, hash } of this.#evictionCandidates(load, need)) {
       // Evicting in hash order ensures that each set of instances is tried only once.
       if (hash <= after) continue;
-      const away = this.#needOf(instance);
+      const away = this.#hosts.needOf(instance.service);
       const gone: Seeker = { instance, from: load, level: seeker.level + 1 };
       this.#moving.add(instance);
       change(load, away, -1);
@@ -161,7 +161,7 @@ export class EvictionSearch {
     return load.placed
       .filter((instance) => !this.#moving.has(instance) && this.#mayMove(instance, load))
       .map((instance) => {
-        const { cpu = 0, memory = 0 } = this.#needOf(instance);
+        const { cpu = 0, memory = 0 } = this.#hosts.needOf(instance.service);
         const help =
           (lack.cpu > 0 ? Math.min(1, cpu / lack.cpu) : 1) +
           (lack.memory > 0 ? Math.min(1, memory / lack.memory) : 1);
@@ -214,10 +214,6 @@ export class EvictionSearch {
       this.#hosts.hasLimits(service) &&
       places.some(({ seeker, to }) => to === load && this.#hosts.hasLimits(seeker.instance.service))
     );
-  }
-
-  #needOf({ service }: PlacedInstance): Need {
-    return this.#hosts.needOf(service);
   }
 }
 

@@ -62,11 +62,9 @@ export class HostPorts {
   /** Marks the ports and similar resources used by one instance of the service as free again. */
   release(service: Service, taken: HostClaims): void {
     for (const { key } of this.#claimsOf(service)) {
-      const left = [...(taken.get(key) ?? [])];
-      left.splice(
-        left.findIndex((claim) => claim.service === service),
-        1,
-      );
+      const claims = taken.get(key) ?? [];
+      const index = claims.findIndex((claim) => claim.service === service);
+      const left = claims.toSpliced(index, 1);
       if (left.length === 0) taken.delete(key);
       else taken.set(key, left);
     }

@@ -164,11 +164,7 @@ export class LeasePlacer {
   }
 
   #clash({ services }: LeaseSubject, load: Load): string | null {
-    for (const service of services) {
-      const clash = this.#hosts.clash(service, load);
-      if (clash !== null) return clash;
-    }
-    return null;
+    return services.flatMap((service) => this.#hosts.clash(service, load) ?? [])[0] ?? null;
   }
 
   /**
