@@ -2,7 +2,7 @@
  * Synchronous Ed25519 and SHA-256 using node:crypto, which produces the same signatures as WebCrypto in 21 µs instead
  * of 71 µs. A daemon's libp2p identity is derived from the same 32-byte seed (`net/peer-ids.ts`).
  */
-import { createHash, createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto';
+import { createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto';
 import type { KeyObject } from 'node:crypto';
 import type { Crypto, KeyPair } from './ports.ts';
 
@@ -45,15 +45,6 @@ export function keyPairFromSeed(seed: Uint8Array): KeyPair {
   };
 }
 
-/** Starts an incremental SHA-256 hash, for data that does not fit in memory. Call `digest` only once. */
-export function startSha256(): { update(bytes: Uint8Array): void; digest(): Uint8Array } {
-  const hasher = createHash('sha256');
-  return {
-    update: (bytes) => void hasher.update(bytes),
-    digest: () => new Uint8Array(hasher.digest()),
-  };
-}
-
 function publicKeyObject(publicKey: Uint8Array): KeyObject {
   const name = Buffer.from(publicKey).toString('latin1');
   const known = keys.get(name);
@@ -63,10 +54,7 @@ function publicKeyObject(publicKey: Uint8Array): KeyObject {
     format: 'der',
     type: 'spki',
   });
-  if (keys.size >= keysMax) {
-    const oldest = keys.keys().next();
-    if (oldest.done !== true) keys.delete(oldest.value);
-  }
+  if (keys.size >= keysMax) keys.delete(keys.keys().next().value!);
   keys.set(name, made);
   return made;
 }

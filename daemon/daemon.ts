@@ -11,7 +11,7 @@ import { PageSource } from '../bootstrap/page-source.ts';
 import { createApi, type Api } from './api/create-api.ts';
 import { TokenTable } from './api/tokens.ts';
 import { defaultConfig } from './config.ts';
-import { ClusterError, reasonOf } from './errors.ts';
+import { invalid, ClusterError, reasonOf } from './errors.ts';
 import { createHostTools } from './member/host-tools.ts';
 import { JoinFiles } from './member/join-files.ts';
 import { waitForFirstContact } from './member/first-contact.ts';
@@ -162,11 +162,8 @@ export class Daemon implements Lifecycle, MachineControl {
 
   async init(request: InitRequest, control: Control): Promise<InitOutcome> {
     await this.#assertCanJoin();
-    if (request.recoveryFile !== null && existsSync(request.recoveryFile)) {
-      throw new ClusterError('INVALID', {
-        reason: `recovery file ${request.recoveryFile} already exists`,
-      });
-    }
+    if (request.recoveryFile !== null && existsSync(request.recoveryFile))
+      throw invalid(`recovery file ${request.recoveryFile} already exists`);
     reportStep(control, 'generating keys and certificates');
     const { identity, stateDir } = this.#state.store;
     const hostName = request.hostName ?? dnsLabelOf(hostname());

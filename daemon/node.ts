@@ -71,8 +71,6 @@ export class TrellisNode extends EnvNode implements NodeApi {
   readonly replica: Replica;
   readonly membership: Membership;
   readonly exclusions: Exclusions;
-  /** Counts of received frames that could not be decoded, by reason. */
-  readonly rejectedFrames = new Map<string, number>();
   protected readonly parts: NodeParts;
   protected readonly leases: PlanningLeases;
   protected readonly planning: Planning;
@@ -291,11 +289,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     if (this.#ticks.isStopped) return;
     const nowMs = this.#nowMs();
     const message = decodeMessage(this.clusterId, frame);
-    if ('rejected' in message) {
-      const { rejected } = message;
-      this.rejectedFrames.set(rejected, (this.rejectedFrames.get(rejected) ?? 0) + 1);
-      return;
-    }
+    if ('rejected' in message) return;
     if (!this.replica.roster.members().has(from)) {
       // The sender is not a known member, but it may have joined recently and its message may prove that. Process only
       // the membership records in it.

@@ -43,8 +43,7 @@ function labelText(labels: Readonly<Record<string, string>>): string {
 }
 
 function valueText(value: number): string {
-  if (Number.isNaN(value)) return 'NaN';
-  if (!Number.isFinite(value)) return value > 0 ? '+Inf' : '-Inf';
+  if (Math.abs(value) === Infinity) return value > 0 ? '+Inf' : '-Inf';
   return String(value);
 }
 

@@ -3,6 +3,7 @@ import { constants } from 'node:fs';
 import { access, stat, statfs } from 'node:fs/promises';
 import type { WrittenDirectory } from '../plan/data/written-paths.ts';
 import type { Clock } from '../ports.ts';
+import { isCode } from '../../plugins/shared/system-calls.ts';
 
 export interface DataDisk {
   /** The writable data directories on this disk, sorted. */
@@ -81,12 +82,8 @@ export async function readDataDisks(
 }
 
 async function deviceOf(path: string): Promise<number | null> {
-  try {
-    return (await stat(path)).dev;
-  } catch {
-    // The directory was removed or has not been created yet.
-    return null;
-  }
+  // The directory may have been removed, or not created yet.
+  return (await stat(path).catch(() => null))?.dev ?? null;
 }
 
 async function readDisk(
@@ -114,11 +111,6 @@ async function readDisk(
 }
 
 async function isReadOnly(path: string): Promise<boolean> {
-  try {
-    await access(path, constants.W_OK);
-    return false;
-  } catch (error) {
-    // Only EROFS means that the disk is read-only. Other errors concern the daemon's permissions.
-    return (error as NodeJS.ErrnoException).code === 'EROFS';
-  }
+  // Only EROFS means that the disk is read-only. Other errors concern the daemon's permissions.
+  return isCode(await access(path, constants.W_OK).catch((error: unknown) => error), 'EROFS');
 }

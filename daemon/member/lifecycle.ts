@@ -130,12 +130,9 @@ export class MemberLifecycle {
       hostsFile,
       refusesTasks: settings.refusesTasks,
       userData: (invitation) => {
-        const {
-          caPem,
-          node: { clusterName },
-        } = member;
+        const { caPem, node } = member;
         return options.renderInvitation(
-          { ...invitation, caPem, clusterName, peers: this.cluster.apiPeers() },
+          { ...invitation, caPem, clusterName: node.clusterName, peers: this.cluster.apiPeers() },
           'cloud-init',
         );
       },

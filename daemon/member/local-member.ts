@@ -9,7 +9,7 @@ import type { DataLoss, SignedBytes } from '../../crdt/records.ts';
 import { ClusterError } from '../errors.ts';
 import { Gateway } from '../net/gateway.ts';
 import { localAddresses, watchLocalAddresses } from '../net/local-addresses.ts';
-import { createNetwork, type PeerNetwork } from '../net/peer-network.ts';
+import { PeerNetwork } from '../net/peer-network.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
 import type { EditSession, MemberInfo } from '../node-api.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
@@ -109,7 +109,8 @@ export class LocalMember {
   readonly addresses: PeerAddresses;
   readonly ownFact: LocalHostFact;
   readonly damaged: DamagedFiles;
-  readonly bootId = readBootId();
+  /** Changes on every boot. If it is empty, as outside Linux, reboots go undetected. */
+  readonly bootId = readTextOrEmpty(bootIdPath(process.env)).trim();
   /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
   readonly #options: LocalMemberOptions;
@@ -137,14 +138,13 @@ export class LocalMember {
       knownOf: (ended) => this.node.replica.knownOf(ended),
     });
     this.node.start();
-    const { bootId } = this;
-    this.ownFact = this.#createHostFact(bootId);
+    this.ownFact = this.#createHostFact();
     const authority = this.#authority();
     this.sessionWatch = new SessionWatch({ clock, isOver: (session) => this.#isOver(session) });
     this.logins = new Logins({
       // The directory is specific to this host, because several daemons may share a run directory.
       runDir: join(paths.run, store.identity.hostId.slice(0, 8)),
-      bootId,
+      bootId: this.bootId,
       clusterId: membership.clusterId,
       host: store.identity.hostId,
       roster: this.roster,
@@ -333,7 +333,7 @@ export class LocalMember {
     const { clusterId } = membership;
     const { identity, storage, stateDir } = store;
     const { config, limits } = scaledTimeouts();
-    const network = createNetwork({
+    const network = new PeerNetwork({
       seed: identity.seed,
       clusterId,
       listen,
@@ -369,12 +369,12 @@ export class LocalMember {
     return [node, network];
   }
 
-  #createHostFact(bootId: string): LocalHostFact {
+  #createHostFact(): LocalHostFact {
     const known = this.node.replica.journal.addresses();
     return new LocalHostFact({
       ...this.#options,
       node: this.node,
-      bootId,
+      bootId: this.bootId,
       lastAddress: lastAddressOf(this.node.self.node, known),
       peerPort: () => this.network.port(),
     });
@@ -487,10 +487,4 @@ export class LocalMember {
     const id = this.node.replica.roster.members().get(node)?.host;
     return id === undefined ? [] : natAddresses(this.node, { id, node });
   }
-}
-
-/** Reads the kernel's boot ID, which changes on every boot. */
-function readBootId(): string {
-  // Without a boot ID, as outside Linux, reboots go undetected and `trellis doctor` shows an empty one.
-  return readTextOrEmpty(bootIdPath(process.env)).trim();
 }

@@ -10,6 +10,7 @@ import type { PeerHint } from '../trust/join-wire.ts';
 import { endpointAddress, noTunnel, tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { NodeApi } from '../node-api.ts';
+import type { Joined } from '../trust/join-client.ts';
 
 const peerPortDefault = 7440;
 const addressesMax = 8;
@@ -85,13 +86,10 @@ export function dialAddresses(fact: HostFact, last: readonly string[]): readonly
 }
 
 /** Adds the address through which this host joined, because the admitting member may not know its own public address. */
-export async function hintsOf({
-  peer,
-  peers,
-}: {
-  readonly peer: string;
-  readonly peers: readonly PeerHint[];
-}): Promise<readonly PeerHint[]> {
+export async function hintsOf(
+  joined: Pick<Joined, 'peer' | 'peers'>,
+): Promise<readonly PeerHint[]> {
+  const { peer, peers } = joined;
   const [first, ...others] = peers;
   const found = await lookup(peer.replaceAll(/^\[|\]?:\d+$/g, '')).catch(() => null);
   if (first === undefined || found === null) return peers;

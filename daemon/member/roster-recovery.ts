@@ -17,7 +17,7 @@ import { Roster } from '../replication/access/roster.ts';
 import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
-import { createNetwork } from '../net/peer-network.ts';
+import { PeerNetwork } from '../net/peer-network.ts';
 import { readFact } from '../../crdt/facts/topic.ts';
 
 export interface RosterRecoveryOptions {
@@ -53,7 +53,7 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
   const self = store.identity.nodeId;
   const addresses = knownAddresses(options);
   const roster = new Roster(clusterId, systemCrypto);
-  const network = createNetwork({
+  const network = new PeerNetwork({
     seed: store.identity.seed,
     clusterId,
     listen: options.listen,

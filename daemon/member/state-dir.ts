@@ -4,6 +4,7 @@
  */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import type { SignedBytes } from '../../crdt/records.ts';
 import { AuditLog } from '../operations/audit/audit-log.ts';
 import type { AuditHead } from '../operations/audit/audit-line.ts';
@@ -58,13 +59,9 @@ export class StateDir {
   }
 
   async keepRecords(records: readonly SignedBytes[]): Promise<void> {
-    for (const signed of records) {
-      await new Promise<void>((resolve, reject) => {
-        this.#store.storage.append('roster', signed, (error) =>
-          error === undefined ? resolve() : reject(error),
-        );
-      });
-    }
+    const { storage } = this.#store;
+    const append = promisify(storage.append.bind(storage));
+    for (const signed of records) await append('roster', signed);
   }
 
   async close(): Promise<void> {

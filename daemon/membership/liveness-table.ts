@@ -286,7 +286,7 @@ export class LivenessTable {
     if (status === was) return;
     member.status = status;
     if (!isLive(member) && !member.isConnected) member.connectingUntilMs = null;
-    this.#options.log.info(statusEvents[status], { node: member.id, incarnation });
+    this.#options.log.info(`membership.${status}`, { node: member.id, incarnation });
     this.#options.onChange({ node: member.id, was, status, incarnation, isFirst });
   }
 
@@ -312,10 +312,3 @@ export function isUnknown(member: Member): boolean {
 function wasHeardSince(member: Member, sinceMs: number): boolean {
   return member.lastHeardMs !== null && member.lastHeardMs > sinceMs;
 }
-
-const statusEvents = {
-  alive: 'membership.alive',
-  suspect: 'membership.suspect',
-  dead: 'membership.dead',
-  left: 'membership.left',
-} as const satisfies Record<Liveness, string>;

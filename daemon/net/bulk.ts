@@ -11,6 +11,7 @@ import { ClusterError, reasonOf } from '../errors.ts';
 import type { Dialer } from './dialer.ts';
 import { abortConnection } from './abort-connection.ts';
 import { timeoutOr } from './timeout-signal.ts';
+import type { NetworkLimits } from './limits.ts';
 
 const dialWaitMs = 5_000;
 const natWaitMs = 1_000;
@@ -27,8 +28,7 @@ export interface BulkOptions {
   readonly lastSeen: (node: NodeId) => string;
   /** Returns the member's display name. */
   readonly nameOf: (node: NodeId) => string;
-  readonly streamsPerPeerMax: number;
-  readonly openTimeoutMs: number;
+  readonly limits: NetworkLimits;
 }
 
 export class Bulk {
@@ -53,7 +53,7 @@ export class Bulk {
     options: { readonly signal?: AbortSignal | undefined; readonly isSmall?: boolean } = {},
   ): Promise<Stream> {
     const { signal, isSmall = false } = options;
-    const both = timeoutOr(this.#options.openTimeoutMs, signal);
+    const both = timeoutOr(this.#options.limits.streamStepMs, signal);
     let connection: Connection | undefined;
     try {
       connection = await this.#connection(node, isSmall);
@@ -62,7 +62,7 @@ export class Bulk {
       both.throwIfAborted();
       const opening = connection.newStream(protocol, {
         signal: both,
-        maxOutboundStreams: this.#options.streamsPerPeerMax,
+        maxOutboundStreams: this.#options.limits.streamsPerPeerMax,
       });
       if (first === undefined) this.#firstStreams.set(connection, Promise.allSettled([opening]));
       return await opening;

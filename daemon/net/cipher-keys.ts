@@ -4,6 +4,7 @@
  * of the CPU time of a large transfer.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto';
+import { memoized } from '../../crdt/memoized.ts';
 
 type Cipher = (
   text: { readonly byteLength: number },
@@ -18,7 +19,7 @@ type Cipher = (
  * which needs the key as raw bytes.
  */
 const nativeBytesMin = 1_200;
-const keyObjects = new WeakMap<Uint8Array, KeyObject>();
+const keyObjectOf = memoized((key: Uint8Array) => createSecretKey(key));
 
 /**
  * Patches a Noise encrypter to use cached key objects, and returns it. The library does not export its native ciphers,
@@ -34,10 +35,4 @@ export function cacheCipherKeys<T extends object>(noise: T): T {
     };
   }
   return noise;
-}
-
-function keyObjectOf(key: Uint8Array): KeyObject {
-  const known = keyObjects.get(key) ?? createSecretKey(key);
-  keyObjects.set(key, known);
-  return known;
 }

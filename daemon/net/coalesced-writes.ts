@@ -14,12 +14,10 @@ export function noiseWithCoalescedWrites(): ReturnType<typeof noise> {
 }
 
 function wrap<T extends ConnectionEncrypter>(encrypter: T): T {
-  const secureInbound = encrypter.secureInbound.bind(encrypter);
-  const secureOutbound = encrypter.secureOutbound.bind(encrypter);
-  encrypter.secureInbound = (connection, options) =>
-    secureInbound(coalesceWrites(connection), options);
-  encrypter.secureOutbound = (connection, options) =>
-    secureOutbound(coalesceWrites(connection), options);
+  for (const direction of ['secureInbound', 'secureOutbound'] as const) {
+    const secure = encrypter[direction].bind(encrypter);
+    encrypter[direction] = (connection, options) => secure(coalesceWrites(connection), options);
+  }
   return encrypter;
 }
 

@@ -32,25 +32,13 @@ export class ConnectionAdmission {
   /** The number of new connections per address in the current second. */
   readonly #recent = new Map<string, number>();
   #recentSince = 0;
-  #knownHosts: ReadonlySet<string> = new Set();
-  #isOpen = false;
+  /** The known addresses of members, which get higher connection limits. */
+  knownHosts: ReadonlySet<string> = new Set();
+  /** All connections are rejected while this is false. */
+  isOpen = false;
 
   constructor(options: ConnectionAdmissionOptions) {
     this.#options = options;
-  }
-
-  /** Starts accepting connections. All connections are rejected until this is called. */
-  open(): void {
-    this.#isOpen = true;
-  }
-
-  close(): void {
-    this.#isOpen = false;
-  }
-
-  /** Sets the known addresses of members, which get higher connection limits. */
-  setKnownHosts(hosts: ReadonlySet<string>): void {
-    this.#knownHosts = hosts;
   }
 
   readonly gater: ConnectionGater = {
@@ -71,7 +59,7 @@ export class ConnectionAdmission {
   };
 
   #admit(connection: MultiaddrConnection): boolean {
-    if (!this.#isOpen) return false;
+    if (!this.isOpen) return false;
     const host = hostOf(connection.remoteAddr);
     if (this.#isOverLimit(host)) {
       this.#options.counters.connectionsLimited++;
@@ -87,7 +75,7 @@ export class ConnectionAdmission {
 
   #isOverLimit(host: string): boolean {
     const { limits } = this.#options;
-    const isKnown = this.#knownHosts.has(host);
+    const isKnown = this.knownHosts.has(host);
     if (this.#pending.size >= limits.unprovenMax) return true;
     if (!isKnown && (this.#unproven.get(host) ?? 0) >= limits.unprovenPerAddressMax) return true;
     const second = Math.floor(performance.now() / 1_000);

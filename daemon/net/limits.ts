@@ -2,8 +2,6 @@
 
 /** The initial counters. Each network counts in its own copy. */
 export const zeroCounters = {
-  framesSent: 0,
-  framesReceived: 0,
   bytesSent: 0,
   bytesReceived: 0,
   /** The number of frames dropped because a slow peer's queue was full. */

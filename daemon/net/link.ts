@@ -172,7 +172,6 @@ export class Link {
     this.#unansweredSinceMs = null;
     if (message[0] === kindPing) this.#queue(kindPong);
     if (message[0] !== kindFrame) return;
-    counters.framesReceived++;
     onFrame(node, message.subarray(1));
   }
 
@@ -211,7 +210,6 @@ export class Link {
       const frames = this.#outbox.take(batchBytesMax);
       try {
         await session.framed.send(frames, this.#options.limits.writeStallMs);
-        this.#options.counters.framesSent += frames.length;
         for (const frame of frames) this.#options.counters.bytesSent += frame.length;
       } catch (error) {
         this.#options.log.debug('net.write-failed', { node: this.#options.node, error });

@@ -28,6 +28,7 @@ import { defaultLimits, zeroCounters, type NetworkCounters, type NetworkLimits }
 import { respondsToTcp } from './tcp-probe.ts';
 import { Redial } from './redial.ts';
 import {
+  streamProtocols,
   Rpc,
   type CallHandler,
   type CallOptions,
@@ -85,11 +86,7 @@ export interface NetworkOptions {
   readonly limits?: Partial<NetworkLimits>;
 }
 
-/** Creates the peer network. No sockets are opened until `start` is called. */
-export function createNetwork(options: NetworkOptions): PeerNetwork {
-  return new PeerNetwork(options);
-}
-
+/** No sockets are opened until `start` is called. */
 export class PeerNetwork implements Network {
   readonly self: NodeId;
   /** Identifies this start of the daemon. */
@@ -152,8 +149,7 @@ export class PeerNetwork implements Network {
       controlConnection: (node) => this.#control(node),
       lastSeen: (node) => this.#lastSeen(node),
       nameOf: (node) => options.nameOf(node) ?? node.slice(0, 12),
-      streamsPerPeerMax: this.#limits.streamsPerPeerMax,
-      openTimeoutMs: this.#limits.streamStepMs,
+      limits: this.#limits,
     });
     const { blobBytesPerSecondMax, blobChunkBytes } = this.#limits;
     const pacer = new Pacer(blobBytesPerSecondMax, 2 * blobChunkBytes);
@@ -189,7 +185,7 @@ export class PeerNetwork implements Network {
       const details = { port, host: 'this host', owner: 'another process' };
       throw new ClusterError('PORT_TAKEN', details, error);
     }
-    this.#admission.open();
+    this.#admission.isOpen = true;
     this.#sweepTimer = setInterval(() => this.#sweep(), this.#limits.sweepMs).unref();
     this.#stopWatching = watchLocalAddresses(() => this.localAddressesChanged());
     this.rosterChanged();
@@ -200,7 +196,7 @@ export class PeerNetwork implements Network {
    * explicitly.
    */
   async stop(): Promise<void> {
-    this.#admission.close();
+    this.#admission.isOpen = false;
     this.#redial.stop();
     this.#stopWatching();
     clearInterval(this.#sweepTimer);
@@ -270,7 +266,7 @@ export class PeerNetwork implements Network {
       this.#redial.want(node);
       if (before !== undefined && before !== text) this.#redial.hurry(node);
     }
-    this.#admission.setKnownHosts(hosts);
+    this.#admission.knownHosts = hosts;
     this.#closeNonMembers();
   }
 
@@ -399,16 +395,12 @@ export class PeerNetwork implements Network {
     const protocols: [name: string, streamsMax: number, serve: Serve][] = [
       ['ctl', few, (node, stream, connection) => this.#accept(node, stream, connection)],
       ['rpc', many, (node, stream) => this.#rpc.serveCall(node, stream)],
-      ['stream', many, (node, stream) => this.#rpc.serveStream(node, stream, 'calls')],
-      ['copy', many, (node, stream) => this.#rpc.serveStream(node, stream, 'copies')],
-      ['keys', few, (node, stream) => this.#rpc.serveStream(node, stream, 'keys')],
-      ['secrets', many, (node, stream) => this.#rpc.serveStream(node, stream, 'secrets')],
-      ['boots', many, (node, stream) => this.#rpc.serveStream(node, stream, 'boots')],
-      ['logs', many, (node, stream) => this.#rpc.serveStream(node, stream, 'logs')],
-      ['volumes', many, (node, stream) => this.#rpc.serveStream(node, stream, 'volumes')],
-      ['facts', many, (node, stream) => this.#rpc.serveStream(node, stream, 'facts')],
       ['blob', many, (node, stream) => this.blobs.answer(node, stream)],
     ];
+    for (const purpose of Object.keys(streamProtocols) as StreamPurpose[]) {
+      const serve: Serve = (node, stream) => this.#rpc.serveStream(node, stream, purpose);
+      protocols.push([streamProtocols[purpose], purpose === 'keys' ? few : many, serve]);
+    }
     for (const [name, streamsMax, serve] of protocols) {
       const handle = (stream: Stream, connection: Connection): void => {
         const node = this.#memberOn(connection);

@@ -4,7 +4,7 @@
  */
 import { decode, encode } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
-import { asClusterError, ClusterError, errorTable, reasonOf } from '../errors.ts';
+import { invalid, asClusterError, ClusterError, errorTable, reasonOf } from '../errors.ts';
 import type { ErrorCode, ErrorDetails } from '../errors.ts';
 import type { Log } from '../ports.ts';
 import type { Bulk } from './bulk.ts';
@@ -17,7 +17,7 @@ const closeTimeoutMs = 5_000;
 /** A stream is considered lost if the receiving side accepts no data for this long. */
 const sendStallMs = 60_000;
 
-const streamProtocols = {
+export const streamProtocols = {
   calls: 'stream',
   copies: 'copy',
   keys: 'keys',
@@ -97,11 +97,8 @@ export class Rpc {
 
   async call(node: NodeId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const { bulk, protocol, frameBytesMax } = this.#options;
-    if (request.length > frameBytesMax) {
-      throw new ClusterError('INVALID', {
-        reason: `the request of ${request.length} bytes exceeds the limit of ${frameBytesMax}`,
-      });
-    }
+    if (request.length > frameBytesMax)
+      throw invalid(`the request of ${request.length} bytes exceeds the limit of ${frameBytesMax}`);
     const timeoutMs = options.timeoutMs ?? callTimeoutMs;
     const limit = AbortSignal.timeout(timeoutMs);
     const signal = options.signal === undefined ? limit : AbortSignal.any([limit, options.signal]);

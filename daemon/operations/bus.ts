@@ -393,17 +393,9 @@ function auditedOperator(call: Call, caller: Caller, answer: unknown): string | 
 
 /** Returns the permission that a call requires. The rules are documented at `Access` in operation.ts. */
 function requiredPermission(access: Access, via: Caller['via']): 'nothing' | Right {
-  switch (access) {
-    case 'public':
-      return 'nothing';
-    case 'viewer':
-      return via === 'socket' ? 'nothing' : 'viewer';
-    case 'local':
-      return via === 'socket' ? 'nothing' : 'operator';
-    case 'operator':
-    case 'admin':
-      return access;
-  }
+  if (access === 'operator' || access === 'admin') return access;
+  if (access === 'public' || via === 'socket') return 'nothing';
+  return access === 'local' ? 'operator' : 'viewer';
 }
 
 /** Throws USAGE for unknown parameters or INVALID for bad values, naming at most five fields. */

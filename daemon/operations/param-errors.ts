@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import { ClusterError } from '../errors.ts';
+import { count } from '../../crdt/listed.ts';
 
 type Issue = z.core.$ZodIssue;
 
@@ -51,9 +52,8 @@ export function formatIssue(issue: Issue, value: unknown): string {
 function formatLimit(origin: string, which: 'most' | 'least', limit: number): string {
   const isLength = origin === 'string' || origin === 'array' || origin === 'set';
   if (!isLength) return `must be at ${which} ${limit}`;
-  const what = origin === 'string' ? 'character' : 'entry';
-  const many = origin === 'string' ? 'characters' : 'entries';
-  return `must have at ${which} ${limit} ${limit === 1 ? what : many}`;
+  const size = origin === 'string' ? count(limit, 'character') : count(limit, 'entry', 'entries');
+  return `must have at ${which} ${size}`;
 }
 
 const shownCharsMax = 60;

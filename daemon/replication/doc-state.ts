@@ -75,11 +75,6 @@ export class DocState {
     }
   }
 
-  tell(hash: Hash): void {
-    const parked = this.parked.get(hash);
-    if (parked !== undefined) parked.isTold = true;
-  }
-
   unpark(hash: Hash): void {
     const parked = this.parked.get(hash);
     if (parked === undefined) return;

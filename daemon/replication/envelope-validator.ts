@@ -77,7 +77,7 @@ export class EnvelopeValidator {
     }
     const { kept, left } = partitionValid(ready, (one) => this.counts(one));
     const news = left.filter(({ hash }) => state.parked.get(hash)?.isTold === false);
-    for (const { hash } of news) state.tell(hash);
+    for (const { hash } of news) state.parked.get(hash)!.isTold = true;
     if (news.length > 0) this.#options.onVoid(news);
     const isChecked = levelOf(state.document.leaf('settings', levelPointer)) >= privilegesLevel;
     return isChecked ? withoutForbidden(state, kept, this.#options) : kept;

@@ -30,10 +30,7 @@ export class ParkedRecords {
    */
   add(hash: Hash, parked: Parked): void {
     this.drop(hash);
-    if (this.#parked.size >= parkedMax) {
-      const oldest = this.#parked.keys().next().value;
-      if (oldest !== undefined) this.drop(oldest);
-    }
+    if (this.#parked.size >= parkedMax) this.drop(this.#parked.keys().next().value!);
     this.#parked.set(hash, parked);
     const waiting = this.#waiting.get(parked.wait);
     if (waiting === undefined) this.#waiting.set(parked.wait, new Set([hash]));

@@ -5,7 +5,7 @@
  * concurrent edits. Each query covers one edit and is fast; callers with many queries should yield between them.
  */
 import { compareText } from '../../crdt/codec.ts';
-import { winningOp, type DecodedChange, type LeafRef } from '../../crdt/document/document.ts';
+import { winningOp, type LeafRef } from '../../crdt/document/document.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../crdt/document/leaves.ts';
 import type { DocName, EditHistoryReader, PastChange, PastEdit } from '../node-api.ts';
@@ -13,8 +13,7 @@ import type { Entry } from './chain-entry.ts';
 import type { Documents } from './documents.ts';
 import { operatorOf } from './history.ts';
 import type { Replica } from './replica.ts';
-
-type Op = DecodedChange['ops'][number];
+import { memoized } from '../../crdt/memoized.ts';
 
 type Known = Pick<Replica, 'documents' | 'roster'>;
 
@@ -115,14 +114,12 @@ function newestFirst(entries: readonly Entry[]): readonly Entry[] {
  * unknown. Decoded edits are cached, because consecutive lookups often hit the same edit.
  */
 function valuesIn(documents: Documents, doc: DocName): (id: string) => LeafValue | undefined {
-  const read = new Map<Entry, ReadonlyMap<string, Op>>();
+  const opsOf = memoized(
+    (entry: Entry) => new Map(documents.change(entry)?.ops.map((op) => [op.id, op])),
+  );
   return (id) => {
     const entry = documents.entryOfOp(doc, id);
-    if (entry === null) return undefined;
-    const ops =
-      read.get(entry) ?? new Map((documents.change(entry)?.ops ?? []).map((op) => [op.id, op]));
-    read.set(entry, ops);
-    return ops.get(id)?.value;
+    return entry === null ? undefined : opsOf(entry).get(id)?.value;
   };
 }
 

@@ -365,8 +365,7 @@ export class Replica {
       .filter((signed) => signed !== undefined);
     for (const signed of records) {
       this.journal.appendRoster(signed, (error) => {
-        if (error !== undefined)
-          this.#options.ports.log.warn('replication.roster-not-saved', { error: error.message });
+        warnOnFailure(this.#options.ports.log, 'replication.roster-not-saved')(error);
         if (signed === records.at(-1)) synced(error);
       });
     }

@@ -11,6 +11,7 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import { invariant } from '../errors.ts';
 import type { ChainHeads } from './chain-entry.ts';
 import type { FactVersion } from './facts.ts';
+import { isRecord } from '../../crdt/json.ts';
 
 export const wireVersion = 1;
 
@@ -96,9 +97,8 @@ export type Rejected = { readonly rejected: 'shape' | 'version' | 'cluster' | 't
 
 export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message | Rejected {
   const value = decodeFrame(frame);
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    return { rejected: 'shape' };
-  const { v, c, t } = value as Record<string, unknown>;
+  if (!isRecord(value)) return { rejected: 'shape' };
+  const { v, c, t } = value;
   if (typeof v !== 'number' || v < 1) return { rejected: 'version' };
   const cluster = unhex(clusterId);
   if (!(c instanceof Uint8Array) || cluster === null || !equalBytes(c, cluster))
@@ -106,9 +106,7 @@ export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message 
   const check =
     typeof t === 'string' && Object.hasOwn(shapes, t) ? shapes[t as Message['t']] : undefined;
   if (check === undefined) return { rejected: 'type' };
-  return check(value as Record<string, unknown>)
-    ? (value as unknown as Message)
-    : { rejected: 'shape' };
+  return check(value) ? (value as unknown as Message) : { rejected: 'shape' };
 }
 
 const shapes: Record<Message['t'], (value: Record<string, unknown>) => boolean> = {
@@ -143,12 +141,7 @@ function isStrings(value: unknown): boolean {
 }
 
 function isMapOf(value: unknown, check: (item: unknown) => boolean): boolean {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    !Array.isArray(value) &&
-    Object.values(value).every(check)
-  );
+  return isRecord(value) && Object.values(value).every(check);
 }
 
 function isPair(value: unknown): boolean {

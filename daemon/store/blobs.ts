@@ -4,11 +4,10 @@
  * downloads are kept in `blobs/parts/`.
  */
 import { createReadStream, mkdirSync, readdirSync, rmSync, statSync, utimesSync } from 'node:fs';
-import { open, rename, rm, statfs, type FileHandle } from 'node:fs/promises';
+import { open, rename, rm, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
-import { randomUUID } from 'node:crypto';
-import { hex, type Hash } from '../../crdt/ids.ts';
-import { startSha256 } from '../crypto.ts';
+import { createHash, randomUUID } from 'node:crypto';
+import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
 import {
@@ -19,6 +18,7 @@ import {
   writeAll,
   withFile,
 } from './durable.ts';
+import { diskSpaceAt } from '../../plugins/shared/disk-usage.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
 /** Free disk space is checked again each time this many bytes have been written. */
@@ -104,9 +104,9 @@ export class BlobStore {
 
   /** Checks stored data against its hash. Corrupt data is removed so that it can be fetched again. */
   async verify(hash: Hash): Promise<boolean> {
-    const sum = startSha256();
+    const sum = createHash('sha256');
     for await (const chunk of this.read(hash, 0)) sum.update(chunk);
-    if (hex(sum.digest()) === hash) return true;
+    if (sum.digest('hex') === hash) return true;
     this.#options.log.error('blobs.rotten', { hash });
     await this.discard(hash);
     return false;
@@ -121,7 +121,7 @@ export class BlobStore {
   ): Promise<{ hash: Hash; sizeBytes: number }> {
     const temporary = join(this.#temporaryDir, randomUUID());
     const chunks = bytes instanceof Uint8Array ? [bytes] : bytes;
-    const sum = startSha256();
+    const sum = createHash('sha256');
     let sizeBytes = 0;
     try {
       await withFile(temporary, 'wx', async (file) => {
@@ -133,7 +133,7 @@ export class BlobStore {
         }
         await file.datasync();
       });
-      const hash = hex(sum.digest()) as Hash;
+      const hash = sum.digest('hex') as Hash;
       await this.adopt(temporary, hash, sizeBytes);
       return { hash, sizeBytes };
     } catch (error) {
@@ -163,10 +163,8 @@ export class BlobStore {
     let removed = 0;
     let freedBytes = 0;
     for (const [hash, sizeBytes] of this.#sizes) {
-      const path = this.#file(hash);
-      if (isReferenced(hash) || isYounger(path, graceMs)) continue;
-      this.#sizes.delete(hash);
-      await rm(path, { force: true });
+      if (isReferenced(hash) || isYounger(this.#file(hash), graceMs)) continue;
+      await this.discard(hash);
       removed++;
       freedBytes += sizeBytes;
     }
@@ -196,7 +194,7 @@ export class BlobStore {
         Math.floor((doneBytes + moreBytes) / floorCheckBytes);
     if (!isDue) return;
     const { dir, diskFloorBytes } = this.#options;
-    const free = await (this.#options.freeBytes?.() ?? freeBytesOf(dir));
+    const free = (await this.#options.freeBytes?.()) ?? (await diskSpaceAt(dir)).freeBytes;
     if (free - moreBytes >= diskFloorBytes) return;
     const reason = `only ${free} bytes are free, and at least ${diskFloorBytes} must remain free`;
     throw new ClusterError('DISK_FULL', { dir, reason });
@@ -245,7 +243,7 @@ export class BlobPart {
   readonly #hash: Hash;
   readonly #store: BlobStore;
   readonly #file: FileHandle;
-  #sum = startSha256();
+  #sum = createHash('sha256');
   #size = 0;
 
   private constructor(path: string, hash: Hash, store: BlobStore, file: FileHandle) {
@@ -291,8 +289,8 @@ export class BlobPart {
    * bytes and returns false.
    */
   async finish(): Promise<boolean> {
-    if (hex(this.#sum.digest()) !== this.#hash) {
-      this.#sum = startSha256();
+    if (this.#sum.digest('hex') !== this.#hash) {
+      this.#sum = createHash('sha256');
       await this.reset();
       return false;
     }
@@ -301,7 +299,7 @@ export class BlobPart {
       await this.#store.adopt(this.#path, this.#hash, this.#size);
       return true;
     } catch (error) {
-      this.#sum = startSha256();
+      this.#sum = createHash('sha256');
       await this.reset();
       throw this.#store.diskError(error);
     }
@@ -310,7 +308,7 @@ export class BlobPart {
   /** Discards the downloaded bytes and restarts from offset 0. */
   async reset(): Promise<void> {
     await this.#file.truncate(0);
-    this.#sum = startSha256();
+    this.#sum = createHash('sha256');
     this.#size = 0;
   }
 
@@ -319,11 +317,6 @@ export class BlobPart {
     await this.#file.close();
     if (!isWanted) await rm(this.#path, { force: true });
   }
-}
-
-async function freeBytesOf(dir: string): Promise<number> {
-  const { bavail, bsize } = await statfs(dir);
-  return bavail * bsize;
 }
 
 function isYounger(path: string, ageMs: number): boolean {

@@ -11,7 +11,7 @@ import {
   renameSync,
   rmSync,
   unlinkSync,
-  writeSync,
+  writeFileSync,
   readFileSync,
 } from 'node:fs';
 import { open, rename, rm, type FileHandle } from 'node:fs/promises';
@@ -32,7 +32,7 @@ export function writeFileDurablySync(
 ): void {
   try {
     withFileSync(temporary, flags, (fd) => {
-      writeAllSync(fd, bytes);
+      writeFileSync(fd, bytes);
       fsyncSync(fd);
     });
     renameSync(temporary, path);
@@ -57,7 +57,7 @@ export function assertWritable(dir: string): void {
 export function overwriteSync(path: string, text: string): void {
   const bytes = Buffer.from(text);
   withFileSync(path, 'r+', (fd) => {
-    writeAllSync(fd, bytes);
+    writeFileSync(fd, bytes);
     ftruncateSync(fd, bytes.length);
   });
 }
@@ -171,11 +171,6 @@ export function readIfExists(path: string): Buffer | null {
 
 export function isNotFound(error: unknown): boolean {
   return error instanceof Error && 'code' in error && error.code === 'ENOENT';
-}
-
-export function writeAllSync(fd: number, bytes: Uint8Array): void {
-  let done = 0;
-  while (done < bytes.length) done += writeSync(fd, bytes, done);
 }
 
 /** Writes all bytes at `position`, or at the file's current position if that is null. */

@@ -5,7 +5,7 @@
  * that program exits. If the program is missing, the PID and its start time from /proc are used instead.
  */
 import { spawnSync } from 'node:child_process';
-import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import { privateFileMode } from './durable.ts';
@@ -46,14 +46,9 @@ function tryLock(fd: number, owner: string): boolean {
 
 /**
  * Returns a process's start time in clock ticks since boot, which distinguishes it from a later process with the same
- * PID.
+ * PID. Returns null if the process does not exist.
  */
 function startTimeOf(pid: number): string | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
-  } catch {
-    // The process does not exist, so its lock is stale.
-    return null;
-  }
+  const stat = readTextOrEmpty(`/proc/${pid}/stat`);
+  return stat.slice(stat.lastIndexOf(')') + 2).split(' ')[19] ?? null;
 }

@@ -1,5 +1,5 @@
 /** Cluster and session IDs are hashes of public keys, so they need no central assignment and cannot be impersonated. */
-import { hex, type ClusterId, type HostId, type NodeId, type SessionId } from '../../crdt/ids.ts';
+import { hex, type ClusterId, type HostId, type SessionId } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
 import { systemRandom } from '../random.ts';
 
@@ -9,10 +9,6 @@ export function clusterIdOf(authorityKey: Uint8Array): ClusterId {
 
 export function sessionIdOf(sessionKey: Uint8Array): SessionId {
   return hex(systemCrypto.sha256(sessionKey)).slice(0, 32) as SessionId;
-}
-
-export function nodeIdOf(hostKey: Uint8Array): NodeId {
-  return hex(hostKey) as NodeId;
 }
 
 export function randomHostId(): HostId {

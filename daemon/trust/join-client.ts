@@ -15,7 +15,7 @@ import { knownLevel } from '../../crdt/levels.ts';
 import { consentBytes, openAs, signedBytes } from '../../crdt/records.ts';
 import type { MemberRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
-import { ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
+import { invalid, ClusterError, errorTable, reasonOf, type ErrorCode } from '../errors.ts';
 import { version } from '../version.ts';
 import { openAuthority } from './authority.ts';
 import { clusterDomain } from './certificates.ts';
@@ -270,10 +270,7 @@ function parseResponse(status: number, answer: Buffer): unknown {
 
 function peerUrl(peer: string, path: string): URL {
   const url = URL.parse(`https://${peer}${path}`);
-  if (url === null || url.pathname !== path || url.username !== '') {
-    throw new ClusterError('INVALID', {
-      reason: `invalid peer ${JSON.stringify(peer)}: expected address:port`,
-    });
-  }
+  if (url === null || url.pathname !== path || url.username !== '')
+    throw invalid(`invalid peer ${JSON.stringify(peer)}: expected address:port`);
   return url;
 }

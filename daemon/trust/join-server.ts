@@ -15,7 +15,7 @@ import {
   type SignedBytes,
 } from '../../crdt/records.ts';
 import { addressGroup } from '../address-group.ts';
-import { asClusterError, ClusterError, invariant } from '../errors.ts';
+import { invalid, asClusterError, ClusterError, invariant } from '../errors.ts';
 import type { Clock, KeyPair, Log } from '../ports.ts';
 import { acceptIntroduction, type IntroduceAnswer } from './introduce.ts';
 import { randomHostId } from './identity.ts';
@@ -381,7 +381,5 @@ function parse<T>(schema: z.ZodType<T>, body: unknown): T {
   const parsed = schema.safeParse(body);
   if (parsed.success) return parsed.data;
   const issue = parsed.error.issues[0];
-  throw new ClusterError('INVALID', {
-    reason: `${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`,
-  });
+  throw invalid(`${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`);
 }

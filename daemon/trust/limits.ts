@@ -39,9 +39,7 @@ export class TokenBuckets {
     bucket.tokens = Math.max(-this.#size.burst, bucket.tokens - 1);
     this.#buckets.delete(key);
     this.#buckets.set(key, bucket);
-    if (this.#buckets.size <= addressesMax) return;
-    const oldest = this.#buckets.keys().next();
-    if (oldest.done !== true) this.#buckets.delete(oldest.value);
+    if (this.#buckets.size > addressesMax) this.#buckets.delete(this.#buckets.keys().next().value!);
   }
 
   give(key: string, nowMs: number): void {

@@ -7,6 +7,7 @@
  * memory-hard.
  */
 import * as nodeCrypto from 'node:crypto';
+import { promisify } from 'node:util';
 import { equalBytes } from '../../crdt/codec.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 import { seal, type OperatorRecord, type SignedBytes } from '../../crdt/records.ts';
@@ -279,20 +280,15 @@ export async function argon2id(
   work: Cost,
 ): Promise<Uint8Array> {
   if (typeof nodeCrypto.argon2 !== 'function') return argon2idWasm(password, salt, work);
-  return new Promise((resolve, reject) => {
-    nodeCrypto.argon2(
-      'argon2id',
-      {
-        message: password,
-        nonce: salt,
-        parallelism: work.parallelism,
-        tagLength: 32,
-        memory: work.memoryKib,
-        passes: work.iterations,
-      },
-      (error, key) => (error === null ? resolve(new Uint8Array(key)) : reject(error)),
-    );
+  const key = await promisify(nodeCrypto.argon2)('argon2id', {
+    message: password,
+    nonce: salt,
+    parallelism: work.parallelism,
+    tagLength: 32,
+    memory: work.memoryKib,
+    passes: work.iterations,
   });
+  return new Uint8Array(key);
 }
 
 /** Exported so that a test can compare the WebAssembly and native implementations. */

@@ -6,6 +6,7 @@ import { hex, type NodeId, type SessionId } from '../../crdt/ids.ts';
 import { open, type RecordKind, type SignedBytes } from '../../crdt/records.ts';
 import { sessionIdOf } from './identity.ts';
 import type { RosterAccess } from './roster-access.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 /**
  * The maximum length of the chain of admitting hosts that is sent as proof of membership. A member that missed more
@@ -116,17 +117,10 @@ export interface Summary {
 }
 
 /** A cache of parsed membership records, so that each join does not have to parse them all again. */
-const known = new WeakMap<SignedBytes, Summary>();
+const summaryOf = memoized(summarize);
 
 function summaries(roster: RosterAccess): readonly Summary[] {
-  const all: Summary[] = [];
-  for (const signed of roster.records().values()) {
-    const summary = known.get(signed) ?? summarize(signed);
-    if (summary === null) continue;
-    known.set(signed, summary);
-    all.push(summary);
-  }
-  return all;
+  return [...roster.records().values()].flatMap((signed) => summaryOf(signed) ?? []);
 }
 
 export function summarize(signed: SignedBytes): Summary | null {

@@ -87,7 +87,6 @@ export function rosterView(
     },
     sessions: () => roster.sessions(),
     records: () => roster.records(),
-    add: (signed) => ports.add(signed),
-    knownOf: (ended) => ports.knownOf(ended),
+    ...ports,
   };
 }

@@ -17,7 +17,7 @@ import { certifyLeaseKey } from '../../daemon/lease/wire/certificate.ts';
 import { silentLog as log } from '../../daemon/logger.ts';
 import { idleScale } from '../../daemon/idle-scale.ts';
 import { defaultLimits } from '../../daemon/net/limits.ts';
-import { createNetwork } from '../../daemon/net/peer-network.ts';
+import { PeerNetwork } from '../../daemon/net/peer-network.ts';
 import { systemRandom as random } from '../../daemon/random.ts';
 import { eventually, measureFor } from '../await.ts';
 
@@ -40,7 +40,7 @@ async function listen({ seed, keys, host, port }: Member, peers: readonly Member
   // A peer knows only the measured host, but must behave as if it knew all.
   const missingScale = scale / idleScale(peers.length);
   let roster: NodeId[] = [];
-  const network = createNetwork({
+  const network = new PeerNetwork({
     seed,
     clusterId,
     log,

@@ -17,7 +17,7 @@ import { systemRandom } from '../../daemon/random.ts';
 import { encodeMessage } from '../../daemon/replication/wire.ts';
 import { createInvite } from '../../daemon/trust/invites.ts';
 import { sessionIdOf } from '../../daemon/trust/identity.ts';
-import { createNetwork } from '../../daemon/net/peer-network.ts';
+import { PeerNetwork } from '../../daemon/net/peer-network.ts';
 
 export interface StolenKeys {
   readonly clusterId: string;
@@ -137,7 +137,7 @@ const records = [
   admission(),
 ];
 
-const network = createNetwork({
+const network = new PeerNetwork({
   seed,
   clusterId,
   listen: ['/ip4/0.0.0.0/tcp/0'],

@@ -11,7 +11,7 @@ import type { ClusterId, NodeId } from '../../crdt/ids.ts';
 import { defaultConfig } from '../../daemon/config.ts';
 import { silentLog } from '../../daemon/logger.ts';
 import { systemRandom } from '../../daemon/random.ts';
-import { createNetwork } from '../../daemon/net/peer-network.ts';
+import { PeerNetwork } from '../../daemon/net/peer-network.ts';
 
 export interface Attack {
   readonly attack: 'garbage' | 'flood' | 'tls' | 'libp2p';
@@ -99,7 +99,7 @@ function send(socket: Socket, attack: Attack): void {
 async function connectAsNonMember(attack: Attack): Promise<AttackResult> {
   const seed = attack.seed === undefined ? systemRandom.bytes(32) : unhex(attack.seed);
   const node = attack.node as NodeId;
-  const network = createNetwork({
+  const network = new PeerNetwork({
     seed: seed ?? new Uint8Array(32),
     clusterId: attack.clusterId as ClusterId,
     listen: ['/ip4/0.0.0.0/tcp/0'],

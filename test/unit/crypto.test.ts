@@ -1,7 +1,7 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../daemon/clock.ts';
-import { startSha256, systemCrypto } from '../../daemon/crypto.ts';
+import { systemCrypto } from '../../daemon/crypto.ts';
 import { systemRandom } from '../../daemon/random.ts';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
@@ -23,13 +23,6 @@ test('verify accepts only the signed bytes and never throws', () => {
   expect(systemCrypto.verify(new Uint8Array(32), bytes('hello'), signature)).toBe(false);
   expect(systemCrypto.verify(new Uint8Array(3), bytes('hello'), signature)).toBe(false);
   expect(systemCrypto.verify(publicKey, bytes('hello'), new Uint8Array(64))).toBe(false);
-});
-
-test('incremental SHA-256 matches one-shot SHA-256', () => {
-  const sum = startSha256();
-  sum.update(bytes('ab'));
-  sum.update(bytes('c'));
-  expect(sum.digest()).toEqual(systemCrypto.sha256(bytes('abc')));
 });
 
 test('a timer never fires early or after it is canceled', async () => {

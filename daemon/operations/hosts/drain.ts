@@ -80,7 +80,7 @@ async function drain(context: OperationContext, given: DrainGiven): Promise<Drai
   const node = nodeOf(context, given);
   const host = findHost(node, given.host);
   if (!given.partly) {
-    assertNothingBound(node, host, '--partly');
+    assertNothingBound(node, host);
     const copies = await soleCopies(copySources(context), host, { willHandOver: true });
     const served = copies.filter(({ isServedToOthers }) => isServedToOthers);
     refuseSoleCopies(host, served, `trellis host drain ${host.name} --partly`);

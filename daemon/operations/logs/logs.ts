@@ -9,7 +9,7 @@ import { asClusterError, ClusterError, reasonOf, invalid } from '../../errors.ts
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { nodeOf, removedError } from '../member-access.ts';
+import { nodeOf, refuseRemoved } from '../member-access.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
@@ -116,8 +116,7 @@ function findInstances(
   if (found.length > 0) return found;
   const [service = ''] = given.services;
   findService(node, service);
-  const removed = removedError(node);
-  if (removed !== null) throw removed;
+  refuseRemoved(node);
   const why = given.instance === undefined ? whyNoneRuns(context, service) : null;
   if (why !== null) throw new ClusterError('CONFLICT', why);
   throw notFound(

@@ -98,14 +98,10 @@ export function replicationAdvice(storage: Pick<Storage, 'name'> | null): string
   return `to make the data movable, replicate ${name} with \`driver: sync\` and \`exclusive: true\`, or set \`shared: true\` if all hosts mount the same directory`;
 }
 
-/**
- * Throws CONFLICT if a service cannot leave the host because its only copy of the data is there. `partly` names the
- * flag to suggest for moving just the other services.
- */
+/** Throws CONFLICT if a service cannot leave the host because its only copy of the data is there. */
 export function assertNothingBound(
   node: NodeApi,
   host: { readonly id: HostId; readonly name: string },
-  partly: string,
 ): void {
   const work = boundWorkOn(node, host.id);
   const [first] = work;
@@ -115,7 +111,7 @@ export function assertNothingBound(
   const stop = services.map((name) => `\`trellis service stop ${name}\``).join(', ');
   throw new ClusterError('CONFLICT', {
     reason: `the data of ${stays.join(' and of ')} exists only on ${host.name}`,
-    todo: `stop it while ${host.name} is offline (${stop}), or leave it there with ${partly}; ${replicationAdvice(first.storage)}`,
+    todo: `stop it while ${host.name} is offline (${stop}), or leave it there with --partly; ${replicationAdvice(first.storage)}`,
     services,
   });
 }

@@ -3,7 +3,7 @@
  * when they are adopted.
  */
 import { encode } from '../../../crdt/codec.ts';
-import { hex, type Hash } from '../../../crdt/ids.ts';
+import type { Hash } from '../../../crdt/ids.ts';
 import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { seal, type SignedBytes, type PlanRecord } from '../../../crdt/records.ts';
 import { ClusterError } from '../../errors.ts';
@@ -29,11 +29,11 @@ export class PlanStore {
 
   /** Loads an environment's saved plan at startup. */
   readBack(env: string): void {
-    const { journal, plans } = this.#parts;
+    const { journal, plans, roster } = this.#parts;
     const plan = journal.plan(env);
     if (plan === null) return;
     const blobs = [plan.planBytes, plan.inputBytes].map(
-      (bytes) => [this.#hashOf(bytes), bytes] as const,
+      (bytes) => [roster.hashOf(bytes), bytes] as const,
     );
     plans.accept(plan.signed, new Map(blobs), true);
     this.#saved.set(env, plans.current(env)?.hash ?? ('' as Hash));
@@ -57,7 +57,7 @@ export class PlanStore {
     },
     done: (result: { readonly pointerHash: Hash } | ClusterError) => void,
   ): void {
-    const { options, plans, journal, sync } = this.#parts;
+    const { options, plans, roster, journal, sync } = this.#parts;
     const tooOld = checkHostLevel({ env, needs: plans.needs(env), knows: options.level });
     if (tooOld !== null) return done(tooOld);
     const planBytes = encode(proposal.plan);
@@ -69,7 +69,7 @@ export class PlanStore {
     if (sessionRecords === null) return done(rosterFull());
     const decided = decidedHash(proposal.inputs, options.ports.crypto);
     const { planEpoch = 0 } = proposal;
-    const [blob, inputBlob] = [this.#hashOf(planBytes), this.#hashOf(inputBytes)];
+    const [blob, inputBlob] = [roster.hashOf(planBytes), roster.hashOf(inputBytes)];
     const signed = this.#seal(session, env, { blob, inputBlob, decided, planEpoch });
     const blobs = [[blob, planBytes] as const, [inputBlob, inputBytes] as const];
     const outcome = plans.accept(signed, new Map(blobs));
@@ -149,9 +149,5 @@ export class PlanStore {
     const { log } = options.ports;
     journal.writePlan(stored, warnOnFailure(log, 'replication.plan-not-saved', { env }));
     options.onChange('plan');
-  }
-
-  #hashOf(bytes: Uint8Array): Hash {
-    return hex(this.#parts.options.ports.crypto.sha256(bytes)) as Hash;
   }
 }

@@ -5,7 +5,7 @@ import { defaultConfig } from '../../../daemon/config.ts';
 import type { Config } from '../../../daemon/config.ts';
 import { keyPairFromSeed } from '../../../daemon/crypto.ts';
 import { silentLog } from '../../../daemon/logger.ts';
-import { createNetwork, type PeerNetwork } from '../../../daemon/net/peer-network.ts';
+import { PeerNetwork } from '../../../daemon/net/peer-network.ts';
 import { systemRandom } from '../../../daemon/random.ts';
 import { eventually } from '../../await.ts';
 import type { NetworkLimits } from '../../../daemon/net/limits.ts';
@@ -47,7 +47,7 @@ export class TestCluster {
     const seed = options.seed ?? systemRandom.bytes(32);
     const id = hex(keyPairFromSeed(seed).publicKey) as NodeId;
     if (options.isStranger !== true) this.roster.add(id);
-    const network = createNetwork({
+    const network = new PeerNetwork({
       seed,
       clusterId: options.clusterId ?? clusterA,
       listen: [`/ip4/${options.address ?? '127.0.0.1'}/tcp/${options.port ?? 0}`],

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { join as joinPath } from 'node:path';
 import { afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { hex } from '../../../crdt/ids.ts';
+import { type NodeId, hex } from '../../../crdt/ids.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { consentBytes, open, openAs, seal } from '../../../crdt/records.ts';
 import type { ClusterError } from '../../../daemon/errors.ts';
@@ -11,7 +11,6 @@ import type { Clock } from '../../../daemon/ports.ts';
 import { ApiCertificate } from '../../../daemon/trust/api-certificate.ts';
 import { memberCertificateLifeMs, renewBeforeMs } from '../../../daemon/trust/certificates.ts';
 import { proofOfCode } from '../../../daemon/trust/invites.ts';
-import { nodeIdOf } from '../../../daemon/trust/identity.ts';
 import { acceptIntroduction, introduce } from '../../../daemon/trust/introduce.ts';
 import { readIssuingKey, writeIssuingKey } from '../../../daemon/trust/issuing-key.ts';
 import { join, postToPeer } from '../../../daemon/trust/join-client.ts';
@@ -411,7 +410,7 @@ describe('introductions', () => {
     const away = { ...cluster, roster: rosterOf(founding.clusterId, founding.records) };
     const host = newHost();
     const joined = await joining(cluster.invite().code, { name: 'late' }, host);
-    const self = nodeIdOf(host.keys.publicKey);
+    const self = hex(host.keys.publicKey) as NodeId;
     const newcomer = rosterOf(founding.clusterId, []);
     for (const record of joined.records) newcomer.add(record);
     const chain = proofOf(newcomer, self);
@@ -447,7 +446,7 @@ describe('introductions', () => {
     const { founding, roster } = cluster;
     const host = newHost();
     const joined = await joining(cluster.invite().code, { name: 'gone' }, host);
-    const self = nodeIdOf(host.keys.publicKey);
+    const self = hex(host.keys.publicKey) as NodeId;
     const off = rosterOf(founding.clusterId, []);
     for (const record of joined.records) off.add(record);
     roster.add(removal('member', self));
@@ -461,7 +460,7 @@ describe('introductions', () => {
     const later = await joining(cluster.invite().code, { name: 'child' }, child);
     const theirs = rosterOf(founding.clusterId, []);
     for (const record of later.records) theirs.add(record);
-    const known = { roster: theirs, self: nodeIdOf(child.keys.publicKey), peer };
+    const known = { roster: theirs, self: hex(child.keys.publicKey) as NodeId, peer };
     expect(await introduce({ ...known, caPem: founding.caPem })).toEqual([]);
   });
 });
