@@ -17,7 +17,8 @@ import { defineConfig } from 'vitest/config';
  */
 const isNamed = (word: string): boolean => process.argv.some((argument) => argument.includes(word));
 
-const native = { experimental: { viteModuleRunner: false } };
+// No test mocks a module, so Vitest need not rewrite the files that it loads.
+const native = { experimental: { viteModuleRunner: false, nodeLoader: false } };
 
 // These timeouts only guard against hangs, because the machine may be busy. Tests set their own deadlines.
 const single = { ...native, testTimeout: 90_000, hookTimeout: 90_000 };

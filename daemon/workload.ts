@@ -96,7 +96,7 @@ export class Workload {
   constructor(options: WorkloadOptions) {
     const { member, store, clock, log, blobs, leases } = options;
     this.#options = options;
-    this.#timers = new Timers(clock);
+    this.#timers = new Timers(clock, member.damaged.blockedTasks);
     this.load = new LoadHistory({
       stateDir: store.stateDir,
       running: () =>
@@ -127,6 +127,7 @@ export class Workload {
       clock,
       log,
       blobs,
+      blockedTasks: member.damaged.blockedTasks,
       secrets: this.find(secretSource)!,
       allowedPaths: () => linkTargets(member.node.envView()),
       stateDir: (plugin) => store.pluginDir(plugin),

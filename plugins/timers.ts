@@ -1,4 +1,5 @@
 /** Waiting, timeouts and periodic work on an injected clock, so that tests can run them in virtual time. */
+import { isCode } from './shared/system-calls.ts';
 
 interface Timer {
   cancel(): void;
@@ -30,9 +31,12 @@ export class Timers {
   readonly #clock: TimerClock;
   readonly #scheduled = new Set<Timer>();
   readonly #stopping = new AbortController();
+  readonly #blocked: Map<object, unknown> | undefined;
 
-  constructor(clock: TimerClock) {
+  /** With `blocked`, a periodic task survives a refused state file. The map holds its error until a run succeeds. */
+  constructor(clock: TimerClock, blocked?: Map<object, unknown>) {
     this.#clock = clock;
+    this.#blocked = blocked;
   }
 
   /** Aborted when the owner stops. */
@@ -65,24 +69,39 @@ export class Timers {
   every(ms: number, act: () => void, firstMs = ms): () => void {
     const fire = (): void => {
       cancel = this.after(ms, fire);
-      act();
+      try {
+        act();
+        this.#blocked?.delete(act);
+      } catch (error) {
+        this.#block(act, error);
+      }
     };
     let cancel = this.after(firstMs, fire);
     return () => cancel();
   }
 
-  /** Like `every`, but waits `ms` after each step has ended, so that steps never overlap. A step must not reject. */
+  /** Like `every`, but waits `ms` after each step has ended, so that steps never overlap. */
   loop(ms: number, step: (stopped: AbortSignal) => Promise<unknown>, firstMs = ms): () => void {
     let isCanceled = false;
     const fire = (): void =>
-      void step(this.stopped).then(() => {
-        if (!isCanceled) cancel = this.after(ms, fire);
-      });
+      void step(this.stopped)
+        .then(
+          () => this.#blocked?.delete(step),
+          (error: unknown) => this.#block(step, error),
+        )
+        .then(() => {
+          if (!isCanceled) cancel = this.after(ms, fire);
+        });
     let cancel = this.after(firstMs, fire);
     return () => {
       isCanceled = true;
       cancel();
     };
+  }
+
+  #block(task: object, error: unknown): void {
+    if (this.#blocked === undefined || !isCode(error, 'STATE_DAMAGED')) throw error;
+    this.#blocked.set(task, error);
   }
 
   /** Resolves after `ms`, or as soon as the signal is aborted. */

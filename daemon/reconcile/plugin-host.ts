@@ -23,6 +23,7 @@ export interface PluginHostOptions extends Omit<
   'stateDir' | 'requestReconcile' | 'timers'
 > {
   readonly clock: Clock;
+  readonly blockedTasks?: Map<object, unknown>;
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
   /** Called when a plugin finishes starting after `start` has already returned. */
@@ -132,7 +133,7 @@ export class PluginHost {
 
   #context(plugin: string): PluginContext {
     const { clock, log } = this.#options;
-    const timers = new Timers(clock);
+    const timers = new Timers(clock, this.#options.blockedTasks);
     this.#pluginTimers.set(plugin, timers);
     const tagged =
       (level: 'debug' | 'info' | 'warn' | 'error') =>

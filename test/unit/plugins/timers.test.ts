@@ -1,6 +1,12 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { z } from 'zod';
 import { expect, test } from 'vitest';
 import { backoff, Timers } from '../../../plugins/timers.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
+import { defineState, StateFile } from '../../../plugins/shared/state.ts';
+import { DamagedFiles } from '../../../daemon/health/alerts/damaged-files.ts';
 
 function setUp() {
   const clock = new ManualClock();
@@ -72,3 +78,28 @@ test('poll returns the first result, even 0, or null after the timeout', async (
 test('backoff doubles up to its limit', () => {
   expect([1, 2, 3, 5_000].map((failures) => backoff(failures, 5, 30))).toEqual([5, 10, 20, 30]);
 });
+
+test.each(['every', 'loop'] as const)(
+  'a task of `%s` reports a refused state file until it is repaired',
+  async (kind) => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), 'trellis-timers-'));
+    const state = defineState({
+      name: 'n.json',
+      shape: z.int(),
+      empty: 0,
+      ifDamaged: { refuse: 'restore it' },
+    });
+    const file = new StateFile(state, { stateDir: dir.path });
+    writeFileSync(file.path, '');
+    const { clock, calls } = setUp();
+    const damaged = new DamagedFiles();
+    const timers = new Timers(clock, damaged.blockedTasks);
+    if (kind === 'every') timers.every(10, () => calls.push(file.now));
+    else timers.loop(10, async () => calls.push(file.now));
+    await clock.advance(10);
+    expect(damaged.faults()).toMatchObject([{ subject: file.path, todo: 'restore it' }]);
+    writeFileSync(file.path, '7');
+    await clock.advance(10);
+    expect([calls, damaged.faults()]).toEqual([[7], []]);
+  },
+);

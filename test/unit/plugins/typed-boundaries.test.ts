@@ -11,6 +11,9 @@ import {
 } from '../../../daemon/operations/call.ts';
 import type { HostRow } from '../../../daemon/operations/hosts/host-answers.ts';
 import type { NodeApi } from '../../../daemon/node-api.ts';
+import { command, section, typed } from '../../../daemon/cli/command.ts';
+import { reads } from '../../../daemon/cli/flags.ts';
+import type { ParamsOf } from '../../../daemon/operations/handle.ts';
 
 const topic = defineFact(
   'example',
@@ -40,4 +43,17 @@ test('a fact is typed and parsed by its shape', () => {
   publish(topic, { id: 1, ports: [] });
   // @ts-expect-error: not a defined topic
   publish('example', {});
+});
+
+test('a command without flags has only its own parameters', () => {
+  const commands = section('looking', {
+    'team ls': command({
+      summary: '',
+      ...reads,
+      positionals: [{ name: 'PREFIX', param: 'prefix' }],
+      answer: typed<null>(),
+    }),
+  });
+  expect(commands['team ls'].call).toBe('team/ls');
+  expectTypeOf<keyof ParamsOf<(typeof commands)['team ls']>>().toEqualTypeOf<'prefix' | 'env'>();
 });

@@ -345,7 +345,7 @@ describe("a storage recreated at the path of another storage's primary", () => {
 });
 
 test('removes quarantined replicas only if the primary started with all of their data', async () => {
-  const { asides } = new Layout(path, 'x');
+  const { quarantined } = new Layout(path, 'x');
   const names = [
     'copy-aaaaaaaa-1-4',
     'copy-aaaaaaaa-1-6',
@@ -354,10 +354,10 @@ test('removes quarantined replicas only if the primary started with all of their
   ];
   for (const name of [...names, 'copy-aaaaaaaa', 'copy-1-4', 'before-1']) {
     put(join(work, 'some'), name);
-    await asides.add(join(work, 'some'), name);
+    await quarantined.add(join(work, 'some'), name);
   }
   const inherited = [{ storage: 'aaaaaaaa00000000', epoch: 1, version: 5 }];
-  expect(await asides.dropInherited(inherited)).toEqual(['aside-copy-aaaaaaaa-1-4']);
+  expect(await quarantined.dropInherited(inherited)).toEqual(['aside-copy-aaaaaaaa-1-4']);
   expect(readdirSync(work)).toHaveLength(6);
 });
 
