@@ -2,7 +2,7 @@
  * Records in `machine.json` which machine the state directory belongs to. The daemon and the guard both check it before
  * they use their keys, because a copy of a voter's disk would otherwise vote a second time.
  */
-import { existsSync, renameSync, rmSync } from 'node:fs';
+import { copyFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { reasonOf } from '../errors.ts';
@@ -70,7 +70,7 @@ export function recordMachine(stateDir: string, log: Log): void {
   try {
     if (before === null && existsSync(join(stateDir, fileName))) {
       log.warn('machine.record-damaged', { file: fileName });
-      renameSync(join(stateDir, fileName), join(stateDir, damagedMachineFile));
+      copyFileSync(join(stateDir, fileName), join(stateDir, damagedMachineFile));
     }
     if (before === null || isOtherMachine(before)) updateMachine(stateDir, now);
     else if (before.isImage !== true)
