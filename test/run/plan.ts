@@ -19,7 +19,7 @@ const quickDir = 'test/e2e/quick';
 const standalone = [`${quickDir}/readme-tour.test.ts`];
 
 /** Files of the `unit` project share a process, up to this number. Results are stored after each batch. */
-const batchFilesMax = 60;
+const batchFilesMax = 125;
 
 /** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
 const assumedSeconds = {

@@ -66,6 +66,7 @@ export class FakeNode implements NodeApi {
   readonly homeEnv = 'prod';
   readonly self: { readonly node: NodeId; readonly host: HostId };
   readonly doc = new TrellisDocument(null);
+  #cached: { key: string; view: EnvView } | undefined;
   readonly hostList: Mutable<HostView>[];
   readonly formerList: RemovedHost[] = [];
   readonly factList = new Map<string, FactEntry>();
@@ -234,7 +235,9 @@ export class FakeNode implements NodeApi {
   }
 
   envView(): EnvView {
-    return buildEnvView(this.env, this.doc);
+    const key = `${this.env} ${this.doc.heads().join()}`;
+    if (this.#cached?.key !== key) this.#cached = { key, view: buildEnvView(this.env, this.doc) };
+    return this.#cached.view;
   }
 
   allHosts({ hosts }: Pick<EnvView, 'hosts'> = this.envView()): readonly HostView[] {
