@@ -69,9 +69,7 @@ export function command<
   const Name extends string = never,
 >(
   spec: CommandSpec<Answer, Flags, Positionals> & { readonly call?: Name },
-): CommandSpec<Answer, NoInfer<Flags>, NoInfer<Positionals>> & {
-  readonly callType?: Typed<NoInfer<Name>>;
-} {
+): CommandSpec<Answer, Flags, Positionals> & { readonly callType?: Typed<NoInfer<Name>> } {
   return spec;
 }
 

@@ -18,6 +18,8 @@ type NameOf<Arg> = Arg extends { only: 'cli' }
     : Arg extends { name: infer Name }
       ? CamelCase<Name> & string
       : never;
+/** An omitted list of flags or positionals is inferred with any string as a name. */
+type Literal<Name> = string extends Name ? never : Name;
 type ItemOf<Arg> = Arg extends { choices: readonly (infer Choice)[] } ? Choice : string;
 type ValueOf<Arg> = Arg extends { kind: 'strings' } | { isMany: true } | { isRest: true }
   ? ItemOf<Arg>[]
@@ -45,7 +47,7 @@ export type ParamsOf<Spec, More extends Shape = Record<never, never>> = Spec ext
   readonly positionals?: readonly (infer OnePositional)[];
 }
   ? {
-      readonly [Arg in OneFlag | OnePositional as Exclude<NameOf<Arg>, keyof More>]:
+      readonly [Arg in OneFlag | OnePositional as Exclude<Literal<NameOf<Arg>>, keyof More>]:
         | ValueOf<Arg>
         | Missing<Arg>;
     } & { readonly [Name in keyof More]: z.output<More[Name]> } & {
