@@ -27,6 +27,18 @@ fail() {
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
+# Prints the mount points below these directories. Even `rm --one-file-system` deletes the files of a bind mount.
+mounts_below() {
+  for top; do
+    awk -v top="$(readlink -f "$top" || echo "$top")/" 'index($2, top) == 1 { printf " %s", $2 }' /proc/mounts
+  done
+}
+
+refuse_mounts() {
+  mounts=$(mounts_below "$@")
+  [ -z "$mounts" ] || fail 3 "nothing was deleted, because the files of other file systems would be lost too; first run: umount$mounts"
+}
+
 # ---- rollback ----------------------------------------------------------------------------------------------------
 
 undo_steps=
@@ -48,6 +60,8 @@ roll_back() {
 }
 
 begin() {
+  # All users must be able to run the CLI. Private files get their mode explicitly.
+  umask 022
   work=$(mktemp -d)
   trap 'roll_back $?' EXIT
   trap 'exit 129' HUP

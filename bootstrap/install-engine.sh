@@ -162,7 +162,7 @@ remove_engine() {
   # shellcheck disable=SC2086
   remove_packages $1
   [ "${had_engine_config-0}" = 1 ] || rm -f /etc/docker/daemon.json
-  [ "${had_docker_data-0}" = 1 ] || rm -rf /var/lib/docker /var/lib/containerd
+  [ "${had_docker_data-0}" = 1 ] || [ -n "$(mounts_below /var/lib/docker/volumes)" ] || rm -rf /var/lib/docker /var/lib/containerd
   rmdir /etc/docker 2>/dev/null
   ip link delete docker0 2>/dev/null
   for table in nat filter; do

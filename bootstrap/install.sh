@@ -145,7 +145,7 @@ leave_cluster() {
   effect='stops all services on this host and deletes its state'
   if daemon_answers; then
     can_leave=1
-    # The dry run names the data that only this host has.
+    say 'first, a dry run checks for data that only this host has'
     "$link" leave --dry-run $force >&2 || refuse_unless_forced 'this host cannot leave its cluster; see the error above'
   else
     can_leave=0
@@ -192,6 +192,7 @@ uninstall_host() {
   done
   need_root
   refuse_package
+  refuse_mounts "$state" "$etc" "$prefix"
   packages=$(cat "$prefix/engine-packages" 2>/dev/null) || packages=
   program_packages=$(cat "$prefix/program-packages" 2>/dev/null | tr '\n' ' ') || program_packages=
   [ ! -e "$state/cluster.json" ] || leave_cluster

@@ -42,6 +42,7 @@ import { withHostServices } from '../plugins/host-services/plugin.ts';
 import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
 import { Timers } from '../plugins/timers.ts';
+import { isCode } from '../plugins/shared/system-calls.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -198,8 +199,7 @@ export class Workload {
       config: defaultConfig,
       view: () => this.#view(),
       isExpected: ({ code, item }) =>
-        (code === 'ENGINE_UNREACHABLE' || item === 'engine-rules') &&
-        member.node.hosts().some((host) => host.id === member.node.self.host && isWitness(host)),
+        (code === 'ENGINE_UNREACHABLE' || item === 'engine-rules') && this.#isWitness(),
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
     });
@@ -316,7 +316,15 @@ export class Workload {
     await this.#stopBackgroundWork();
     for (const { background } of this.#parts) background?.purge?.();
     // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.
-    return this.#host.purge(this.#timers.timeout(purgeMsMax));
+    return this.#host.purge(
+      this.#timers.timeout(purgeMsMax),
+      (error) => isCode(error, 'ENGINE_UNREACHABLE') && this.#isWitness(),
+    );
+  }
+
+  #isWitness(): boolean {
+    const { node } = this.#options.member;
+    return node.hosts().some((host) => host.id === node.self.host && isWitness(host));
   }
 
   async #stopBackgroundWork(): Promise<void> {

@@ -75,6 +75,7 @@ case $1 in
     [ ! -d /run/systemd/system ] || systemctl --system daemon-reload >/dev/null || true
     ;;
   purge)
+    [ -d "$prefix" ] || refuse_mounts "$state" "$etc"
     refuse_data_loss
     # A step that fails must not prevent the others, or leave the package half purged.
     purge || true

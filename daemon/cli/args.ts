@@ -9,9 +9,8 @@ import { durationMs } from '../../crdt/durations.ts';
 import { ClusterError } from '../errors.ts';
 import { dockerEquivalent } from './docker-equivalents.ts';
 import type { Params } from './client.ts';
-import type { Command, Flag, Positional } from './spec.ts';
 import { suggest, suggestCommand } from './suggest.ts';
-import { globalFlags } from './flags.ts';
+import { type Command, type Flag, type Positional, globalFlags } from './spec.ts';
 
 export interface Parsed {
   readonly command: Command;

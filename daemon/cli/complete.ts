@@ -6,11 +6,10 @@ import { findCommand, findFlag, subcommands } from './args.ts';
 import type { Client } from './client.ts';
 import { readContexts } from './contexts/saved.ts';
 import { plainText } from './plain-text.ts';
-import type { Command, Completer, Flag, Positional } from './spec.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import type { CallName } from '../operations/call.ts';
-import { globalFlags } from './flags.ts';
+import { type Command, type Completer, type Flag, type Positional, globalFlags } from './spec.ts';
 
 /** Timeout for fetching names from the daemon. It is short because the shell blocks on every Tab press. */
 const namesTimeoutMs = 500;

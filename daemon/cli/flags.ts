@@ -34,30 +34,6 @@ export const stringsFlag = valueFlag('strings');
 export const integerFlag = valueFlag('integer');
 export const durationFlag = valueFlag('duration');
 
-/** Flags that every command accepts, before or after the command name. */
-export const globalFlags: readonly Flag[] = [
-  booleanFlag('json', 'Print the result as a single JSON value'),
-  booleanFlag('yes', 'Skip confirmation prompts', { short: 'y' }),
-  stringFlag('env', 'ENV', "Environment to use (default: this host's environment)", {
-    complete: 'env',
-  }),
-  stringFlag(
-    'confirm-env',
-    'ENV',
-    'With --yes, confirm an edit that the previous environment has not tested',
-  ),
-  stringFlag(
-    'context',
-    'NAME',
-    'Cluster to connect to (default: TRELLIS_CONTEXT, or the default context)',
-    { complete: 'context' },
-  ),
-  stringFlag('socket', 'PATH', "Path of the daemon's unix socket (default: TRELLIS_SOCKET)", {
-    complete: 'file',
-  }),
-  booleanFlag('help', 'Show help for the command', { short: 'h' }),
-];
-
 export const waitMsMax = 3_600_000;
 export const waitMsDefault = 120_000;
 

@@ -1,9 +1,14 @@
 /** Generates help text from the command table. */
 import { findCommand, subcommands } from './args.ts';
-import type { Command, Flag, Positional, Section } from './spec.ts';
-import { sections } from './spec.ts';
+import {
+  type Command,
+  type Flag,
+  type Positional,
+  type Section,
+  sections,
+  globalFlags,
+} from './spec.ts';
 import type { Style } from './terminal.ts';
-import { globalFlags } from './flags.ts';
 
 const sectionTitles: Readonly<Record<Section, string>> = {
   cluster: 'Cluster and access',

@@ -193,3 +193,37 @@ export const sections = [
   'tools',
 ] as const;
 export type Section = (typeof sections)[number];
+
+/** Flags that every command accepts, before or after the command name. */
+export const globalFlags: readonly Flag[] = [
+  { name: 'json', kind: 'boolean', summary: 'Print the result as a single JSON value' },
+  { name: 'yes', short: 'y', kind: 'boolean', summary: 'Skip confirmation prompts' },
+  {
+    name: 'env',
+    kind: 'string',
+    value: 'ENV',
+    complete: 'env',
+    summary: "Environment to use (default: this host's environment)",
+  },
+  {
+    name: 'confirm-env',
+    kind: 'string',
+    value: 'ENV',
+    summary: 'With --yes, confirm an edit that the previous environment has not tested',
+  },
+  {
+    name: 'context',
+    kind: 'string',
+    value: 'NAME',
+    complete: 'context',
+    summary: 'Cluster to connect to (default: TRELLIS_CONTEXT, or the default context)',
+  },
+  {
+    name: 'socket',
+    kind: 'string',
+    value: 'PATH',
+    summary: "Path of the daemon's unix socket (default: TRELLIS_SOCKET)",
+    complete: 'file',
+  },
+  { name: 'help', short: 'h', kind: 'boolean', summary: 'Show help for the command' },
+];

@@ -115,7 +115,10 @@ export class PluginHost {
    * Removes everything that the plugins manage on this host, in reverse start order. Returns a message for each plugin
    * whose cleanup failed or that never started.
    */
-  async purge(signal: AbortSignal): Promise<readonly string[]> {
+  async purge(
+    signal: AbortSignal,
+    isExpected?: (error: unknown) => boolean,
+  ): Promise<readonly string[]> {
     this.#timers.stop();
     const left = [...this.disabled].map(
       ([name, reason]) => `${name}: the plugin has not started (${reason})`,
@@ -125,7 +128,7 @@ export class PluginHost {
       try {
         await running.purge(signal);
       } catch (error) {
-        left.push(`${name}: ${reasonOf(error)}`);
+        if (isExpected?.(error) !== true) left.push(`${name}: ${reasonOf(error)}`);
       }
     }
     return left;

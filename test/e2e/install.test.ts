@@ -71,7 +71,7 @@ const paste = (host: LocalHost, line: string) =>
 describe('machines without Trellis', { timeout: 240_000 }, () => {
   test('install.sh sets up the first host from a bundle file', async () => {
     await bed.host(0).mustExec('echo trellis:x:4321: >>/etc/group');
-    const command = ['sh', `${repoDir}/bootstrap/install.sh`, '--bundle', bundle, '--name', 'shop'];
+    const command = `umask 077; sh ${repoDir}/bootstrap/install.sh --bundle ${bundle} --name shop`;
     const { code, stderr } = await bed.host(0).exec(command, { timeoutMs: 180_000 });
     expect({ code, stderr }).toMatchObject({ code: 0 });
     await eventually(async () => (await states(bed.host(0))).join() === 'h1 ready', {
@@ -134,6 +134,12 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     expect((await states(bed.host(1))).sort()).toEqual(['h1 ready', 'h2 ready']);
   });
 
+  test('any user can run the CLI, although root installed it with a strict umask', async () => {
+    const asNobody =
+      'setpriv --reuid 65534 --regid 65534 --clear-groups /usr/local/bin/trellis --version';
+    expect(await bed.host(0).exec(asNobody)).toMatchObject({ code: 0 });
+  });
+
   test('install.sh explains how to install over a running daemon, and rejects a file that is not a bundle', async () => {
     const install = (host: LocalHost, file: string) =>
       host.exec(['sh', `${repoDir}/bootstrap/install.sh`, '--bundle', file]);
@@ -188,6 +194,21 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     await eventually(async () => (await states(bed.host(3))).includes('h4 ready'), {
       withinMs: 30_000,
     });
+  });
+
+  test('uninstalling refuses to delete the files of a mount below the state directory', async () => {
+    const host = bed.host(3);
+    await host.mustExec(
+      'mkdir /root/keep /var/lib/trellis/mnt; echo x >/root/keep/f; mount --bind /root/keep /var/lib/trellis/mnt',
+    );
+    const { code, stderr } = await host.exec(
+      'sh /usr/local/lib/trellis/install.sh uninstall --force',
+    );
+    expect({ code, stderr }).toMatchObject({
+      code: 3,
+      stderr: expect.stringContaining('umount /var/lib/trellis/mnt'),
+    });
+    expect(await host.mustExec('umount /var/lib/trellis/mnt; cat /root/keep/f')).toBe('x\n');
   });
 
   test('uninstalling leaves nothing behind', async () => {

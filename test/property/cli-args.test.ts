@@ -6,7 +6,7 @@ import { suggest } from '../../daemon/cli/suggest.ts';
 import { commands } from '../../daemon/cli/table.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { editDistance } from '../../crdt/text.ts';
-import { globalFlags } from '../../daemon/cli/flags.ts';
+import { globalFlags } from '../../daemon/cli/spec.ts';
 
 const known = [
   ...commands.flatMap((command) => command.words),

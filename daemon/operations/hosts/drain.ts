@@ -33,6 +33,9 @@ import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { reportStep } from '../progress.ts';
+import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
+import { eligibleCandidates } from '../../plan/leases/candidates.ts';
+import { leaseSubjects } from '../../plan/leases/leases.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
@@ -81,6 +84,7 @@ async function drain(context: OperationContext, given: DrainGiven): Promise<Drai
   const host = findHost(node, given.host);
   if (!given.partly) {
     assertNothingBound(node, host);
+    refuseWitnessTargets(node, host);
     const copies = await soleCopies(copySources(context), host, { willHandOver: true });
     const served = copies.filter(({ isServedToOthers }) => isServedToOthers);
     refuseSoleCopies(host, served, `trellis host drain ${host.name} --partly`);
@@ -96,6 +100,24 @@ async function drain(context: OperationContext, given: DrainGiven): Promise<Drai
     ...answer,
     left: await untilNothingMoves(context, host, given.timeoutMs ?? waitMsDefault),
   };
+}
+
+/** The plan counts a witness that has roles as a candidate, but its guard takes no lease, so the drain would never end. */
+function refuseWitnessTargets(node: NodeApi, host: HostView): void {
+  const inputs = node.planInputs();
+  const leaving = leavingServices(node, host);
+  for (const subject of leaseSubjects(inputs).values()) {
+    const service = subject.services.find(({ name }) => leaving.has(name));
+    if (service === undefined) continue;
+    const ids = new Set(eligibleCandidates(subject, inputs, emptyDynamics, Infinity));
+    const targets = inputs.hosts.filter(({ id }) => id !== host.id && ids.has(id));
+    const [first] = targets;
+    if (first !== undefined && targets.every(({ meta }) => meta['witness'] === 'true'))
+      refuse(
+        `${service.name} cannot move, because every other host that could run it is a witness`,
+        `run \`trellis host set ${first.name} witness=\` first`,
+      );
+  }
 }
 
 function termsOf(

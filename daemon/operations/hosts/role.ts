@@ -132,7 +132,7 @@ async function change(
     );
   for (const { name } of hosts.filter((host) => isAdd && isWitness(host)))
     warnings.push(
-      `${name} is a witness: to make it a regular host, install Docker on it and run \`trellis host set ${name} witness=\``,
+      `${name} is a witness, but with a role it gets replicas, images and secrets: to make it a regular host, install Docker on it and run \`trellis host set ${name} witness=\``,
     );
   if (missing.length > 0)
     warnings.push(

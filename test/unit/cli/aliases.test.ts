@@ -4,7 +4,7 @@ import { completionAtCursor } from '../../../daemon/cli/complete.ts';
 import { commandHelp, allCommands } from '../../../daemon/cli/help.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { makeStyle } from '../../../daemon/cli/terminal.ts';
-import { globalFlags } from '../../../daemon/cli/flags.ts';
+import { globalFlags } from '../../../daemon/cli/spec.ts';
 
 const plain = makeStyle(false);
 const parse = (line: string) => parseArgs(commands, line.split(' '));

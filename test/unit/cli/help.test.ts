@@ -6,7 +6,7 @@ import { commands } from '../../../daemon/cli/table.ts';
 import { isColored, makeStyle } from '../../../daemon/cli/terminal.ts';
 import { editSecret } from '../../../daemon/cli/prompts.ts';
 import { completionScript } from '../../../daemon/cli/handlers/completion.ts';
-import { globalFlags } from '../../../daemon/cli/flags.ts';
+import { globalFlags } from '../../../daemon/cli/spec.ts';
 
 const plain = makeStyle(false);
 
