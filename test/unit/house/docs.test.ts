@@ -6,7 +6,6 @@ import { errorDocsFile, renderErrorDocs } from '../../../bootstrap/error-docs.ts
 import { commands } from '../../../daemon/cli/table.ts';
 import packageJson from '../../../package.json' with { type: 'json' };
 import { filesOf, root } from './repository.ts';
-import { globalFlags } from '../../../daemon/cli/spec.ts';
 
 const documents = filesOf('**/*.md');
 
