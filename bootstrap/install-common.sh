@@ -30,7 +30,7 @@ have() { command -v "$1" >/dev/null 2>&1; }
 # Prints the mount points below these directories. Even `rm --one-file-system` deletes the files of a bind mount.
 mounts_below() {
   for top; do
-    awk -v top="$(readlink -f "$top" || echo "$top")/" 'index($2, top) == 1 { printf " %s", $2 }' /proc/mounts
+    awk -v top="$(readlink -f "$top" || echo "$top")/" 'index($2, top) == 1 { gsub(/\\040/, " ", $2); printf " \047%s\047", $2 }' /proc/mounts
   done
 }
 

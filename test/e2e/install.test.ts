@@ -206,7 +206,7 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     );
     expect({ code, stderr }).toMatchObject({
       code: 3,
-      stderr: expect.stringContaining('umount /var/lib/trellis/mnt'),
+      stderr: expect.stringContaining("umount '/var/lib/trellis/mnt'"),
     });
     expect(await host.mustExec('umount /var/lib/trellis/mnt; cat /root/keep/f')).toBe('x\n');
   });
