@@ -25,6 +25,8 @@ const indexSchema = z.object({
   /** A hash of the keys for which the file is encrypted. */
   recipients: z.string(),
   bytes: z.number(),
+  /** The file's checksum, which release 0.2.0 does not write. */
+  sha256: z.string().optional(),
 });
 
 type Index = Parsed<typeof indexSchema>;
@@ -54,6 +56,7 @@ export class VaultFiles {
     for (const file of filesIn(place.stateDir).filter((one) => one.endsWith('.age'))) {
       const name = basename(file, '.age');
       this.#files.set(name, readState({ ...indexState, name: `${name}.json` }, place));
+      this.#read(name, () => null);
     }
   }
 
@@ -82,6 +85,7 @@ export class VaultFiles {
         versions: batch.map(({ id }) => id),
         recipients,
         bytes: data.length,
+        sha256: hash('sha256', data),
       });
     }
   }
@@ -95,14 +99,22 @@ export class VaultFiles {
     );
     if (locked.length === 0) return [];
     const { headerOf } = await import('./age.ts');
-    return locked.flatMap(([name]) => {
-      try {
-        return { name, header: headerOf(readFileSync(this.#path(name, 'age'))) };
-      } catch (error) {
-        if (!transientCodes.has((error as NodeJS.ErrnoException).code ?? '')) this.#abandon(name);
-        return [];
-      }
-    });
+    return locked.flatMap(
+      ([name]) => this.#read(name, (file) => ({ name, header: headerOf(file) })) ?? [],
+    );
+  }
+
+  /** Reads and verifies a file. Returns null if that fails, and reports the file if it is damaged. */
+  #read<T>(name: string, parse: (file: Buffer) => T): T | null {
+    try {
+      const file = readFileSync(this.#path(name, 'age'));
+      const sha256 = this.#files.get(name)?.sha256;
+      if (sha256 === undefined || sha256 === hash('sha256', file)) return parse(file);
+    } catch (error) {
+      if (transientCodes.has((error as NodeJS.ErrnoException).code ?? '')) return null;
+    }
+    this.#abandon(name);
+    return null;
   }
 
   /** Decrypts a file with the key that a login derived from its header. Rejects if the key is wrong or the file is damaged. */

@@ -2,6 +2,7 @@
 import {
   mkdirSync,
   mkdtempDisposableSync,
+  readFileSync,
   rmSync,
   statSync,
   truncateSync,
@@ -39,6 +40,14 @@ test.each(damages)('a vault index that is %s is reported', (_, damage) => {
 
 test.each<(typeof damages)[number]>([
   ['cut in its header', (path) => truncateSync(path, 40)],
+  [
+    'altered',
+    (path) =>
+      writeFileSync(
+        path,
+        readFileSync(path).map((byte, at, all) => (at === all.length - 1 ? byte ^ 1 : byte)),
+      ),
+  ],
   ['cut in its content', (path) => truncateSync(path, statSync(path).size - 1)],
   [
     'unreadable',
@@ -67,6 +76,7 @@ test.each<(typeof damages)[number]>([
     opened.push(...(await files.open(name, await fileKeyOf(header, seed))).map(({ id }) => id));
   }
   expect([opened, [...files.versions()], place.reported]).toEqual([[kept!.id], [kept!.id], [path]]);
+  expect([...new VaultFiles(place, () => []).versions()]).toEqual([kept!.id]);
 });
 
 test('the files of earlier releases are not taken for damaged', () => {
