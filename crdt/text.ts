@@ -1,10 +1,5 @@
 /** Helpers for text. This file has no imports, because the CLI loads it at startup. */
 
-/** Formats a time for a message: '2026-01-31 12:00:00 UTC'. */
-export function utcSecond(wallMs: number): string {
-  return `${new Date(wallMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
-}
-
 /**
  * Computes the Damerau-Levenshtein distance (optimal string alignment), in which swapping adjacent characters is one
  * edit.

@@ -9,7 +9,7 @@ import type { ReleaseStatus } from './protocol/rules.ts';
 import { bootStatuses, drainsDisabledHosts, type BootStatus } from './status.ts';
 import { rebootText, withheldText } from './wording.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { utcSecond } from '../../crdt/text.ts';
+import { utcSecond } from '../shared/timestamps.ts';
 
 /** How long the reboot of a host without volatile secrets is reported. */
 const reportedMs = 3_600_000;

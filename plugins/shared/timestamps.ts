@@ -30,3 +30,8 @@ export function timestampFromSeconds(text: string): string {
 function withFraction(wallMs: number, fraction: string): string {
   return `${new Date(wallMs).toISOString().slice(0, 19)}.${fraction.padEnd(9, '0')}Z`;
 }
+
+/** Formats a time for a message: '2026-01-31 12:00:00 UTC'. */
+export function utcSecond(wallMs: number): string {
+  return `${new Date(wallMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`;
+}
