@@ -98,7 +98,7 @@ test('clears all form input on logout, including the copy in memory', async () =
   await file.fill('services:\n  web: { environment: { PASSWORD: hunter2 } }\n');
   await page.getByRole('link', { name: 'sessions and preferences' }).click();
   await page.getByRole('button', { name: 'Log out' }).click();
-  await page.getByLabel('Operator').fill('anna');
+  await page.getByRole('textbox', { name: 'Operator' }).fill('anna');
   await page.getByLabel('Passphrase').fill(passphrase);
   await page.getByRole('button', { name: 'Log in' }).click();
   await page.getByRole('link', { name: 'Add service' }).first().click();
