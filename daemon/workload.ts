@@ -199,7 +199,7 @@ export class Workload {
       config: defaultConfig,
       view: () => this.#view(),
       isExpected: ({ code, item }) =>
-        (code === 'ENGINE_UNREACHABLE' || item === 'engine-rules') && this.#isWitness(),
+        (code === 'ENGINE_UNREACHABLE' || item === 'engine-rules') && this.isWitness(),
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
     });
@@ -312,17 +312,17 @@ export class Workload {
   }
 
   /** Removes everything that Trellis manages on this host, and returns what could not be removed. */
-  async purge(): Promise<readonly string[]> {
+  async purge(wasWitness: boolean): Promise<readonly string[]> {
     await this.#stopBackgroundWork();
     for (const { background } of this.#parts) background?.purge?.();
     // Ignore the caller's abort signal: the host has already left the cluster, so the cleanup cannot be undone halfway.
     return this.#host.purge(
       this.#timers.timeout(purgeMsMax),
-      (error) => isCode(error, 'ENGINE_UNREACHABLE') && this.#isWitness(),
+      (error) => isCode(error, 'ENGINE_UNREACHABLE') && wasWitness,
     );
   }
 
-  #isWitness(): boolean {
+  isWitness(): boolean {
     const { node } = this.#options.member;
     return node.hosts().some((host) => host.id === node.self.host && isWitness(host));
   }

@@ -204,13 +204,14 @@ export class MemberLifecycle {
     control.progress('notifying the other hosts');
     const lost = lossRecord(soleCopies, this.#options.settings.clock.wallMs());
     const name = this.member.ownFact.hostName();
+    const wasWitness = this.workload.isWitness();
     const toldPeers = await this.member.depart(reason, lost);
     if (others.length > 0 && toldPeers === 0)
       control.progress(
         `warning: no other host was reached; run \`trellis host remove ${name}\` on one of them`,
       );
     control.progress('removing Trellis resources from this host');
-    const left = await this.workload.purge();
+    const left = await this.workload.purge(wasWitness);
     for (const what of left) control.progress(`could not remove ${what}`);
     try {
       this.member.logins.logout(null);

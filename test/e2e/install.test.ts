@@ -185,6 +185,16 @@ describe('machines without Trellis', { timeout: 240_000 }, () => {
     expect((await host.exec('pgrep -f [d]aemon.mjs')).stdout).toBe('');
   });
 
+  test('a witness joins and leaves without a container engine', async () => {
+    const host = bed.host(2);
+    await host.stopEngine();
+    const { command } = await invite(bed.host(0), '--witness');
+    expect(await paste(host, command)).toMatchObject({ code: 0 });
+    const { code, stdout, stderr } = await paste(host, 'trellis leave --yes');
+    expect({ code, stderr }).toMatchObject({ code: 0 });
+    expect(stdout + stderr).not.toContain('could not remove');
+  });
+
   test('a third host joins through the second after the first is powered off', async () => {
     const { command } = await invite(bed.host(0));
     expect(command).toContain(`${bed.host(1).ip}:8443`);
