@@ -490,9 +490,9 @@ export class ManagedStorage {
     if (inherited.length === 0) return;
     const { log } = this.#context;
     try {
-      const asides = await this.#layout.quarantined.dropInherited(inherited);
-      if (asides.length === 0) return;
-      log.info('storage.copies-inherited', { storage: this.desired.name, asides });
+      const dropped = await this.#layout.quarantined.dropInherited(inherited);
+      if (dropped.length === 0) return;
+      log.info('storage.copies-inherited', { storage: this.desired.name, asides: dropped });
       this.#context.requestReconcile('deleted replicas left over from a removed storage');
     } catch (error) {
       log.warn('storage.copies-not-dropped', {

@@ -388,15 +388,15 @@ test('keeps every quarantined directory, even if their names would collide', asy
     put(path, content);
     await layout.demote(state({ role: 'active', epoch }), false);
   }
-  const asides = await layout.quarantined.list();
-  expect(asides.map(({ name }) => name).toSorted()).toEqual([
+  const entries = await layout.quarantined.list();
+  expect(entries.map(({ name }) => name).toSorted()).toEqual([
     'aside-1',
     'aside-2',
     'aside-3',
     'aside-3.2',
   ]);
   expect(
-    asides.map((quarantined) => readFileSync(join(quarantined.path, 'row'), 'utf8')).toSorted(),
+    entries.map((quarantined) => readFileSync(join(quarantined.path, 'row'), 'utf8')).toSorted(),
   ).toEqual(['another of the third', 'one', 'three', 'two']);
   expect(await layout.quarantined.remove('aside-2')).toBe(true);
   expect(await layout.quarantined.remove('../db')).toBe(false);
