@@ -8,6 +8,7 @@ import { allSeries, logLevels, type LogSeries } from '../service.ts';
 import { decodeLine, isForAdmins, timeMsMax, type StoredLine } from '../store/line.ts';
 import type { LogStore } from '../store/store.ts';
 import { idAt, trimPage, type Filter, type Page, type ReadRequest } from './protocol.ts';
+import { hourlyPrefix } from '../store/hourly-extract.ts';
 
 /** Who is reading. `host` is another host of the environment, without an operator's signature. */
 export type Reader = 'host' | 'viewer' | 'operator' | 'admin';
@@ -64,6 +65,7 @@ export class Scanner {
     if (log === undefined) return page;
     // A value may have become a secret after its line was stored.
     const matcher = new Matcher(filter, reader, log === this.#store.own ? this.#masker() : null);
+    const isHourly = filter.sources?.every((one) => one.startsWith(hourlyPrefix)) === true;
     const wanted = ids && new Set(ids);
     const segments = readable[reader]
       .filter((series) => filter.series.includes(series))
@@ -78,7 +80,8 @@ export class Scanner {
       if (end <= page.next) break;
       if (this.#clock.monotonicMs() > untilMs && end < filter.before) page.next = end;
       else {
-        const data = await log[series].read(id).catch(() => void page.damaged.push(name));
+        const reading = isHourly ? log[series].readHourly(id) : log[series].read(id);
+        const data = await reading.catch(() => void page.damaged.push(name));
         page.lines.push(...matcher.find(data?.toString() ?? '', series, id));
       }
       trimPage(page, filter.limit);

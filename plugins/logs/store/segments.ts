@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { constants as zlib, zstdCompress, zstdDecompress } from 'node:zlib';
 import { writeFileAtomic } from '../../shared/atomic-file.ts';
 import { timeMsMax } from './line.ts';
+import { extractSuffix, hourlyLines, readExtract, writeExtract } from './hourly-extract.ts';
 
 export interface Segment {
   /** The time of creation and a random number, so that a restored disk never reuses an ID. */
@@ -46,13 +47,16 @@ export class Segments {
   async load(dir: string): Promise<void> {
     this.#dir = dir;
     this.#byId.clear();
+    const names = existsSync(dir) ? readdirSync(dir).toSorted() : [];
     // A closed file sorts before the open one that it replaces.
-    for (const name of existsSync(dir) ? readdirSync(dir).toSorted() : []) {
+    for (const name of names) {
       const { size, mtimeMs } = statSync(join(dir, name));
       const segment = segmentNamed(name, size, mtimeMs);
       if (name.endsWith('.tmp') || this.#byId.has(segment.id)) await rm(join(dir, name));
       else if (segment.id !== '') this.#byId.set(segment.id, segment);
     }
+    for (const name of names.filter((one) => one.endsWith(extractSuffix)))
+      if (!this.#byId.has(name.slice(0, -extractSuffix.length))) await rm(join(dir, name));
   }
 
   /** Oldest first. */
@@ -94,6 +98,8 @@ export class Segments {
     const params = { [zlib.ZSTD_c_checksumFlag]: 1 };
     const options = { params, pledgedSrcSize: data.length };
     await this.putClosed(name, await promisify(zstdCompress)(data, options));
+    const hourly = hourlyLines(data);
+    if (hourly.length > 0) await writeExtract(this.#extractOf(segment.id), hourly);
   }
 
   async putClosed(name: string, compressed: Uint8Array): Promise<void> {
@@ -107,6 +113,20 @@ export class Segments {
   async remove({ id, name }: Segment): Promise<void> {
     this.#byId.delete(id);
     await rm(join(this.#dir, name), { force: true });
+    await rm(this.#extractOf(id), { force: true });
+  }
+
+  #extractOf(id: string): string {
+    return join(this.#dir, `${id}${extractSuffix}`);
+  }
+
+  /** Like `read`, but may leave out everything except the hourly usage records. */
+  async readHourly(id: string): Promise<Buffer> {
+    const isClosed = this.get(id)?.isOpen === false;
+    const cached = isClosed ? await readExtract(this.#extractOf(id)) : null;
+    const lines = cached ?? hourlyLines(await this.read(id));
+    if (isClosed && cached === null) await writeExtract(this.#extractOf(id), lines);
+    return lines;
   }
 
   /** Returns a segment's file as it is stored. */

@@ -25,6 +25,46 @@ async function writeDays(rig: LogRig, days: number): Promise<void> {
 
 afterAll(() => rmSync(root, { recursive: true }));
 
+describe('hourly usage records', () => {
+  const sources = ['metrics/1h/service/shop'];
+
+  async function threeDays() {
+    const rig = await open();
+    for (const text of numbers(0, 3)) {
+      rig.nowMs += dayMs + 1;
+      for (const source of [...sources, 'metrics/5m/service/shop', 'metrics/1h/service/blog'])
+        rig.intake.append('records', { source, text });
+      await rig.store.flush();
+    }
+    const { id, name } = rig.store.own.records.all()[0]!;
+    const dir = join(rig.store.dir, 'self/records');
+    return { rig, segment: join(dir, name), extract: join(dir, `${id}.hourly.zst`) };
+  }
+
+  test('are read without the closed files that contain them', async () => {
+    const { rig, segment } = await threeDays();
+    truncateSync(segment, 5);
+    expect(await rig.texts({ sources, limit: 1 })).toEqual(numbers(0, 3));
+  });
+
+  test.each([0, 20, null])('survive a cache file that is cut to %s bytes', async (bytes) => {
+    const { rig, segment, extract } = await threeDays();
+    if (bytes === null) rmSync(extract);
+    else truncateSync(extract, bytes);
+    expect(await rig.texts({ sources })).toEqual(numbers(0, 3));
+    truncateSync(segment, 5);
+    expect(await rig.texts({ sources })).toEqual(numbers(0, 3));
+  });
+
+  test('expire with their file', async () => {
+    const { rig, extract } = await threeDays();
+    expect(existsSync(extract)).toBe(true);
+    rig.nowMs += 40 * dayMs;
+    await rig.store.expire();
+    expect(existsSync(extract)).toBe(false);
+  });
+});
+
 describe('the stored log', () => {
   test('pages through files and lines of the same time without repeating or skipping one', async () => {
     const rig = await open();
