@@ -53,6 +53,16 @@ function memberMetrics({ member, blobs }: MemberLifecycle): Metric[] {
     },
     ...networkMetrics(network.counters()),
     counter(
+      'trellis_plan_evaluations_total',
+      'Evaluations of failover, rollouts and automatic planning.',
+      node.planningCounts.evaluations,
+    ),
+    counter(
+      'trellis_renders_total',
+      "Computations of this host's desired state.",
+      node.planningCounts.renders,
+    ),
+    counter(
       'trellis_envelopes_rejected_total',
       'Configuration changes rejected as invalid.',
       node.replica.documents.rejected,

@@ -327,7 +327,7 @@ export interface NodeApi {
 
   /**
    * Registers a listener that is called, at most once per tick, when any of the node's state may have changed. Returns
-   * a function that unsubscribes it.
+   * a function that unsubscribes it. `isOnlyReports` is true if only events, usage or audit hashes have arrived.
    */
-  onChange(handle: () => void): () => void;
+  onChange(handle: (isOnlyReports?: boolean) => void): () => void;
 }

@@ -59,10 +59,7 @@ export interface NodeOptions {
   onDead?(node: NodeId): void;
 }
 
-/**
- * Host status and the state derived from it are re-evaluated this often, so that expiry times and failover
- * delays take effect. A large cluster multiplies the interval by `idleScale`.
- */
+/** How often expiry times are checked. A large cluster multiplies the interval by `idleScale`. */
 const housekeepingMs = 1_000;
 
 export class TrellisNode extends EnvNode implements NodeApi {
@@ -81,6 +78,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
   readonly #ticks: TickScheduler;
   readonly #options: NodeOptions;
   #housekeepingAtMs = 0;
+  /** The last desired state, until anything changes. `key` has the inputs whose changes are not announced. */
+  #rendered: { readonly key: string; readonly view: DesiredView | null } | null = null;
 
   constructor(options: NodeOptions) {
     super();
@@ -225,12 +224,17 @@ export class TrellisNode extends EnvNode implements NodeApi {
 
   /** Notifies the node that the state of the leases has changed, so that it recomputes what should run. */
   leasesChanged(): void {
-    this.#ticks.changed();
+    this.#changed();
   }
 
   /** Returns the desired state for this host's plugins, or null if no plan has been committed yet. */
   desiredView(advertise: string): DesiredView | null {
-    return this.planning.view(advertise, this.#nowMs());
+    const key = [advertise, this.planning.counts.evaluations, ...this.leases.held()].join();
+    if (this.#rendered?.key === key) return this.#rendered.view;
+    const view = this.planning.view(advertise, this.#nowMs());
+    // A departing instance is kept only for a limited time.
+    this.#rendered = view?.keep.length ? null : { key, view };
+    return view;
   }
 
   /** Records that a damaged state file was repaired earlier during startup, so that it is reported to operators. */
@@ -255,6 +259,10 @@ export class TrellisNode extends EnvNode implements NodeApi {
 
   mayWrite(session: SessionId, doc: DocName): boolean {
     return this.replica.mayWrite(session, doc);
+  }
+
+  get planningCounts(): Planning['counts'] {
+    return this.planning.counts;
   }
 
   /** Tracks which hosts have volume data for which instances. */
@@ -310,7 +318,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     if (this.#ticks.isStopped) return;
     this.membership.onConnection(peer, isConnected, this.#nowMs());
     this.replica.sync.onPeer(peer, isConnected);
-    this.#ticks.changed();
+    this.#changed();
     this.#ticks.reschedule();
   }
 
@@ -319,6 +327,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     touched: ReadonlySet<Container> | undefined,
     doc: DocName | undefined,
   ): void {
+    if (what === 'reports') return this.#ticks.changed(true);
     if (what === 'roster') {
       this.#hostList.rosterChanged();
       this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
@@ -326,7 +335,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     }
     if (doc !== undefined) this.#hostList.documentChanged(doc, touched ?? null);
     this.#hostList.changed();
-    this.#ticks.changed();
+    this.#changed();
     this.#ticks.reschedule();
   }
 
@@ -346,6 +355,11 @@ export class TrellisNode extends EnvNode implements NodeApi {
         details: { peer: host.name },
       });
     }
+    this.#changed();
+  }
+
+  #changed(): void {
+    this.#rendered = null;
     this.#ticks.changed();
   }
 
@@ -357,13 +371,15 @@ export class TrellisNode extends EnvNode implements NodeApi {
     // Probes and gossip are frequent, and an evaluation reads the status of every host.
     if (nowMs < Math.min(this.#housekeepingAtMs, this.planning.nextDeadlineMs())) return;
     if (nowMs >= this.#housekeepingAtMs) {
-      this.#housekeepingAtMs =
-        nowMs + housekeepingMs * idleScale(this.replica.roster.members().size);
+      const intervalMs = housekeepingMs * idleScale(this.replica.roster.members().size);
+      // Other periodic work is also due on the second; see `Timers.aligned`.
+      this.#housekeepingAtMs = nowMs + intervalMs - (nowMs % housekeepingMs);
+      this.planning.kept.save();
       this.replica.facts.forget(nowMs, (node) => this.replica.roster.members().has(node));
       if (this.replica.facts.isHeartbeatDue(nowMs))
         this.publishFact(heartbeatTopic, Math.round(nowMs));
     }
-    if (this.planning.evaluate(nowMs)) this.#ticks.changed();
+    if (this.planning.isDue(nowMs) && this.planning.evaluate(nowMs)) this.#changed();
   }
 
   #nextDeadlineMs(): number {

@@ -20,11 +20,12 @@ export interface TickSchedulerOptions {
 
 export class TickScheduler {
   readonly #options: TickSchedulerOptions;
-  readonly #listeners = new Set<() => void>();
+  readonly #listeners = new Set<(isOnlyReports: boolean) => void>();
   #timer: Timer | null = null;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #notifyTimer: Timer | null = null;
   #notifiedMs = Number.NEGATIVE_INFINITY;
+  #isOnlyReports = true;
   #isStopped = false;
 
   constructor(options: TickSchedulerOptions) {
@@ -56,21 +57,24 @@ export class TickScheduler {
   }
 
   /** Marks the state as changed. Listeners are notified asynchronously, once for all changes made until then. */
-  changed(): void {
+  changed(isOnlyReports = false): void {
+    this.#isOnlyReports &&= isOnlyReports;
     if (this.#notifyTimer !== null || this.#isStopped) return;
     const { clock, settle, batchMs } = this.#options;
     const delayMs = Math.max(0, this.#notifiedMs + batchMs() - clock.monotonicMs());
     this.#notifyTimer = clock.setTimer(delayMs, () => {
       this.#notifyTimer = null;
       this.#notifiedMs = clock.monotonicMs();
-      settle(this.#notifiedMs);
-      for (const listener of this.#listeners) listener();
+      const wasOnlyReports = this.#isOnlyReports;
+      this.#isOnlyReports = true;
+      if (!wasOnlyReports) settle(this.#notifiedMs);
+      for (const listener of this.#listeners) listener(wasOnlyReports);
       this.reschedule();
     });
   }
 
   /** Registers a change listener and returns a function that unsubscribes it. */
-  onChange(handle: () => void): () => void {
+  onChange(handle: (isOnlyReports: boolean) => void): () => void {
     this.#listeners.add(handle);
     return () => this.#listeners.delete(handle);
   }

@@ -43,6 +43,7 @@ import { linkTargets } from '../crdt/levels.ts';
 import { isWitness } from '../crdt/witness-hosts.ts';
 import { Timers } from '../plugins/timers.ts';
 import { isCode } from '../plugins/shared/system-calls.ts';
+import { memoized } from '../crdt/memoized.ts';
 
 export interface WorkloadOptions extends Omit<
   HostContext,
@@ -64,6 +65,11 @@ const changeDebounceMs = 20;
 const changeRestFactor = 8;
 const changeRestMsMax = 400;
 
+const noView = {};
+const serialized = memoized((view: Partial<DesiredView>) =>
+  Object.fromEntries(Object.entries(view).map(([field, value]) => [field, JSON.stringify(value)])),
+);
+
 export class Workload {
   /** Whether the plugins have started and can be queried. */
   isStarted = false;
@@ -84,8 +90,10 @@ export class Workload {
   readonly disks: DataDisks;
   /** The serialized locations of this host's storage after the last reconcile, used to detect changes. */
   #storageLocations: string | undefined = undefined;
-  /** The serialized fields of this host's most recent desired state, used to detect changes. */
-  #fields = new Map<string, string>();
+  /** The plan and the desired state at the end of the last batch of changes. */
+  #batched: { readonly plan?: string | undefined; readonly view: DesiredView | null } = {
+    view: null,
+  };
   /** The desired states that plugins have received during the current batch. A later change may have undone them. */
   readonly #interimViews = new Set<DesiredView>();
   /**
@@ -166,7 +174,10 @@ export class Workload {
       this.#services.set(key, service);
     const intervalScale = (): number => idleScale(context.member.node.allHosts().length);
     return [
-      { plugin: inventoryPlugin({ stateDir: context.store.stateDir, intervalScale }) },
+      {
+        plugin: inventoryPlugin({ stateDir: context.store.stateDir, intervalScale }),
+        ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker === true),
       {
         plugin: withHostServices(
@@ -203,7 +214,9 @@ export class Workload {
       planKey: () => member.node.committedPlan()?.pointerHash ?? null,
       onOutcome: (plugin, outcome) => this.#onOutcome(plugin, outcome),
     });
-    this.#stopListening = member.node.onChange(() => this.#onClusterChange());
+    this.#stopListening = member.node.onChange(
+      (isOnlyReports) => isOnlyReports || this.#onClusterChange(),
+    );
     this.#attachLeases();
     this.#reconciler.request();
     this.#copies.start();
@@ -276,21 +289,16 @@ export class Workload {
     const { member } = this.#options;
     const view = member.node.desiredView(member.ownFact.advertise());
     const plan = member.node.committedPlan()?.pointerHash;
-    const before = this.#fields;
-    const now = new Map(
-      Object.entries({ ...view, plan }).map(([field, value]) => [field, JSON.stringify(value)]),
+    const changed = [this.#batched.view, ...this.#interimViews].flatMap((earlier) =>
+      (Object.keys({ ...earlier, ...view }) as (keyof DesiredView)[]).filter(
+        (field) => serialized(earlier ?? noView)[field] !== serialized(view ?? noView)[field],
+      ),
     );
-    this.#fields = now;
-    const changed = [...new Set([...before.keys(), ...now.keys()])].filter(
-      (field) => before.get(field) !== now.get(field),
-    );
-    for (const interim of this.#interimViews)
-      if (interim !== view)
-        for (const field of Object.keys({ ...interim, ...view }) as (keyof DesiredView)[])
-          if (JSON.stringify(interim[field]) !== now.get(field)) changed.push(field);
+    const isNewPlan = plan !== this.#batched.plan;
+    this.#batched = { plan, view };
     this.#interimViews.clear();
     const affected = this.#parts
-      .filter((part) => changed.some((field) => this.#reads(part, field as keyof DesiredView)))
+      .filter((part) => isNewPlan || changed.some((field) => this.#reads(part, field)))
       .map(({ plugin }) => plugin.name);
     this.#reconciler?.requestSome((name) => affected.includes(name));
   }

@@ -18,6 +18,13 @@ export interface Polling {
   readonly signal?: AbortSignal | undefined;
 }
 
+export interface Deadline {
+  readonly signal: AbortSignal;
+  readonly isExpired: boolean;
+  /** Frees the timer. The signal is no longer aborted after this. */
+  end(): void;
+}
+
 /** Returns the delay before the next attempt: `minMs` after the first failure, doubling up to `maxMs`. */
 export function backoff(failures: number, minMs: number, maxMs: number): number {
   return Math.min(maxMs, minMs * 2 ** Math.max(0, failures - 1));
@@ -65,10 +72,19 @@ export class Timers {
     };
   }
 
+  /**
+   * Adjusts the delay of periodic work by at most half, and by at most half a second, so that different tasks become due
+   * together. Waking up costs an idle process more than most of them do.
+   */
+  aligned(ms: number): number {
+    const [stepMs, nowMs] = [Math.min(ms, 1_000), this.#clock.monotonicMs()];
+    return ms === 0 ? 0 : Math.round((nowMs + ms) / stepMs) * stepMs - nowMs;
+  }
+
   /** Calls `act` at a fixed interval, and returns a function that stops the calls. */
   every(ms: number, act: () => void, firstMs = ms): () => void {
     const fire = (): void => {
-      cancel = this.after(ms, fire);
+      cancel = this.after(this.aligned(ms), fire);
       try {
         act();
         this.#blocked?.delete(act);
@@ -80,7 +96,7 @@ export class Timers {
     return () => cancel();
   }
 
-  /** Like `every`, but waits `ms` after each step has ended, so that steps never overlap. */
+  /** Like `every`, but waits about `ms` after each step has ended, so that steps never overlap. */
   loop(ms: number, step: (stopped: AbortSignal) => Promise<unknown>, firstMs = ms): () => void {
     let isCanceled = false;
     const fire = (): void =>
@@ -90,7 +106,7 @@ export class Timers {
           (error: unknown) => this.#block(step, error),
         )
         .then(() => {
-          if (!isCanceled) cancel = this.after(ms, fire);
+          if (!isCanceled) cancel = this.after(this.aligned(ms), fire);
         });
     let cancel = this.after(firstMs, fire);
     return () => {
@@ -126,11 +142,27 @@ export class Timers {
 
   /** Returns a signal that is aborted with a TimeoutError after `ms`, or earlier if `signal` is. */
   timeout(ms: number, signal?: AbortSignal): AbortSignal {
+    return this.deadline(ms, [signal]).signal;
+  }
+
+  /** Like `timeout`, but can be ended early, which frequent calls should do. */
+  deadline(ms: number, signals: readonly (AbortSignal | undefined)[]): Deadline {
     const limit = new AbortController();
-    const expire = (): void =>
+    const follow = (): void => limit.abort(signals.find((one) => one?.aborted)?.reason);
+    const timer = this.#clock.setTimer(ms, () => {
+      deadline.isExpired = true;
+      deadline.end();
       limit.abort(new DOMException('The operation was aborted due to timeout', 'TimeoutError'));
-    this.#clock.setTimer(ms, expire).unref?.();
-    return signal === undefined ? limit.signal : AbortSignal.any([limit.signal, signal]);
+    });
+    const end = (): void => {
+      timer.cancel();
+      for (const one of signals) one?.removeEventListener('abort', follow);
+    };
+    const deadline = { signal: limit.signal, isExpired: false, end };
+    timer.unref?.();
+    for (const one of signals) one?.addEventListener('abort', follow);
+    if (signals.some((one) => one?.aborted)) follow();
+    return deadline;
   }
 
   /** Waits at most `ms` for `work`, and otherwise returns or throws what `late` does. The work is not canceled. */

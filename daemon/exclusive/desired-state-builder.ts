@@ -72,7 +72,7 @@ export class DesiredStateBuilder {
    * no input changes.
    */
   get isWaiting(): boolean {
-    const parts = [this.#catchUp, this.#primaryWait, this.#standbys];
+    const parts = [this.#catchUp, this.#primaryWait, this.#standbys, this.#firstPlacement];
     return parts.some(({ isWaiting }) => isWaiting) || !this.#hasScanned;
   }
 

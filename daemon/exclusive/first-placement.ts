@@ -58,6 +58,8 @@ interface Wait {
 
 export class FirstPlacement {
   #waits: ReadonlyMap<LeaseName, Wait> = new Map();
+  /** Whether any lease is left to another host. That wait can time out, so the caller must check again later. */
+  isWaiting = false;
 
   /** Returns the leases that this host leaves to a preferred host for now, each with a reason for display. */
   refusals(
@@ -95,6 +97,7 @@ export class FirstPlacement {
         refusals.set(lease, `${name} is the preferred host and is preparing to start it`);
     }
     this.#waits = waits;
+    this.isWaiting = refusals.size > 0;
     return refusals;
   }
 }

@@ -45,6 +45,7 @@ import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
 import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-leases.ts';
 import { rootVolumeFile } from '../paths.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** How this daemon's guard process is run. */
 export interface GuardOptions {
@@ -96,7 +97,6 @@ export class Leases implements PlanningLeases {
   #runtime: ContainerRuntime | null = null;
   #refreshTimer: Timer | null = null;
   #refreshDelayMs = refreshDelayMsMin;
-  #tickTimer: Timer | null = null;
   #stopListening: () => void = () => {};
   #isStopped = false;
   #wasStartable = '';
@@ -236,7 +236,8 @@ export class Leases implements PlanningLeases {
     ensureLeaseIdentity(this.#start.stateDir, { clusterId, host: self.host, hostKeys }, random);
     this.#desiredState.start();
     const unsubscribe = [
-      member.node.onChange(() => this.refresh()),
+      new Timers(this.#options.clock).every(tickMs, () => this.#tick()),
+      member.node.onChange((isOnlyReports) => isOnlyReports || this.refresh()),
       this.link.onChange(() => this.#onStatus()),
     ];
     this.#stopListening = () => unsubscribe.forEach((stop) => stop());
@@ -244,7 +245,6 @@ export class Leases implements PlanningLeases {
     this.#probes.start();
     this.jobs.start();
     this.runner.start();
-    this.#tick();
   }
 
   /**
@@ -330,12 +330,18 @@ export class Leases implements PlanningLeases {
   }
 
   #tick(): void {
-    this.#tickTimer = this.#options.clock.setTimer(tickMs, () => {
-      const isHolding = (this.link.status()?.leases ?? []).some(isHeld);
-      const parts = [this.#ownFact, this.#starts, this.#desiredState];
-      if (isHolding || parts.some(({ isWaiting }) => isWaiting)) this.refresh();
-      this.#tick();
-    });
+    const { node } = this.#options.member;
+    // The planner's lease has no workload, so only a move or the replacement of a voter can become due.
+    const mayBeDue = (this.link.status()?.leases ?? [])
+      .filter(isHeld)
+      .some(
+        ({ name, mayAcquire }) =>
+          name !== plannerLeaseOf(node.env) ||
+          !mayAcquire ||
+          node.hosts().some(({ liveness }) => liveness === 'dead'),
+      );
+    const parts = [this.#ownFact, this.#starts, this.#desiredState];
+    if (mayBeDue || parts.some(({ isWaiting }) => isWaiting)) this.refresh();
   }
 
   #onStatus(): void {
@@ -471,7 +477,7 @@ export class Leases implements PlanningLeases {
     this.holds.stop();
     this.#probes.stop();
     this.workload.stop();
-    for (const timer of [this.#refreshTimer, this.#tickTimer]) timer?.cancel();
+    this.#refreshTimer?.cancel();
   }
 
   #others(): readonly HostView[] {

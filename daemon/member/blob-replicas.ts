@@ -13,9 +13,10 @@ import type { Blobs } from '../../plugins/api.ts';
 import { referencedBlobs } from '../../plugins/docker/images/manifest.ts';
 import type { NodeApi } from '../node-api.ts';
 import { previousVersionsOf } from '../plan/rollout/rollout-records.ts';
-import type { Clock, Log, Timer } from '../ports.ts';
+import type { Clock, Log } from '../ports.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { isWitness } from '../../crdt/witness-hosts.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 export const blobReplicasMin = 2;
 /** Hosts with this role, usually at another site, keep a copy of everything for disaster recovery. */
@@ -25,7 +26,7 @@ const scanIntervalMs = 15_000;
  * How often to check for a new deployment plan, whose images then need to be replicated. Until that happens, a new
  * image may exist on only one host.
  */
-const planPollMs = 1_500;
+const planPollMs = 1_000;
 
 /**
  * Returns the hashes of the image manifests and service files that a deployment plan needs. Previous versions are
@@ -98,32 +99,28 @@ export interface BlobReplicasOptions {
 
 export class BlobReplicas {
   readonly #options: BlobReplicasOptions;
-  readonly #stopping = new AbortController();
-  #timer: Timer | null = null;
+  readonly #timers: Timers;
   #scannedMs = Number.NEGATIVE_INFINITY;
   #scannedPlan: string | undefined = undefined;
 
   constructor(options: BlobReplicasOptions) {
     this.#options = options;
+    this.#timers = new Timers(options.clock);
   }
 
   start(): void {
     const { clock, node } = this.#options;
-    this.#timer = clock.setTimer(planPollMs, () => {
+    this.#timers.loop(planPollMs, async () => {
       const plan = node.committedPlan()?.pointerHash;
       const nowMs = clock.monotonicMs();
-      if (plan === this.#scannedPlan && nowMs - this.#scannedMs < scanIntervalMs)
-        return this.start();
+      if (plan === this.#scannedPlan && nowMs - this.#scannedMs < scanIntervalMs) return;
       [this.#scannedPlan, this.#scannedMs] = [plan, nowMs];
-      void this.look().finally(() => {
-        if (!this.#stopping.signal.aborted) this.start();
-      });
+      await this.look();
     });
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#stopping.abort();
+    this.#timers.stop();
   }
 
   /**
@@ -139,9 +136,9 @@ export class BlobReplicas {
     for (const blob of neededBlobs(inputs)) {
       if (!keepsAll && !replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
       try {
-        await ensureBlob(blobs, blob, this.#stopping.signal);
+        await ensureBlob(blobs, blob, this.#timers.stopped);
       } catch (error) {
-        if (this.#stopping.signal.aborted) return;
+        if (this.#timers.stopped.aborted) return;
         log.info('blobs.no-copy-yet', { blob, reason: String(error) });
       }
     }

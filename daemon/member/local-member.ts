@@ -197,7 +197,7 @@ export class LocalMember {
     this.#timers.every(checkIntervalMs, () => this.#revokeStaleKeys());
     this.#timers.every(checkIntervalMs, () => this.auditHeads.look());
     this.ownFact.publish();
-    this.node.onChange(() => this.#onNodeChange());
+    this.node.onChange((isOnlyReports) => isOnlyReports || this.#onNodeChange());
     this.#stopWatching = watchLocalAddresses(() => {
       this.ownFact.publish();
       this.network.rosterChanged();

@@ -47,6 +47,7 @@ import { abortConnection } from './abort-connection.ts';
 import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 import type { Config } from '../config.ts';
 import type { Log, Network, Random } from '../ports.ts';
+import { skipProtocolRecords } from './peer-store.ts';
 
 /**
  * The largest receive window of a stream. The read buffer is twice this size, so that it cannot overflow and abort the
@@ -176,6 +177,7 @@ export class PeerNetwork implements Network {
     invariant(this.#libp2p === null, 'the network must be started only once');
     const libp2p = await this.#createLibp2p();
     this.#libp2p = libp2p;
+    skipProtocolRecords(libp2p);
     await this.#register(libp2p);
     try {
       await libp2p.start();

@@ -39,6 +39,11 @@ import { planHooks } from '../../plugins/generated/plan.ts';
 import { declaredListeners } from './listeners.ts';
 import { desiredTunnel, hostPaths } from './host-paths.ts';
 import { withHostAddresses } from './files/member-lists.ts';
+import { memoized } from '../../crdt/memoized.ts';
+
+const hasWindows = memoized((services: PlanInputs['services']) =>
+  services.some(({ window }) => window !== undefined),
+);
 
 export class Planning {
   readonly #options: PlanningOptions;
@@ -58,6 +63,9 @@ export class Planning {
   #evaluatedPlaces: readonly Placement[] | null = null;
   #failoverDueMs = Number.POSITIVE_INFINITY;
   readonly #departures = new Departures();
+  #wasTimeDependent = true;
+  /** How often each pass has run, for metrics and tests. */
+  readonly counts = { evaluations: 0, renders: 0 };
 
   /**
    * When planning a hypothetical state, pass the daemon's real rollout tracker as `watcher`. A new tracker has observed
@@ -83,8 +91,34 @@ export class Planning {
     return Math.min(this.#failoverDueMs, this.#automatic.dueMs, this.#rolling.dueMs);
   }
 
+  /** Whether `evaluate` may have a new result although nothing has changed. */
+  isDue(nowMs: number): boolean {
+    // The result of the gateway's ping must be ready when the other host falls silent.
+    if (this.hosts.members().length === 2 && this.#options.committed() !== null)
+      this.#options.hasGateway();
+    return this.#wasTimeDependent || this.#isTimeDependent() || nowMs >= this.nextDeadlineMs();
+  }
+
+  /** Rejected plans, silent hosts and maintenance windows have effects without an event or a deadline. */
+  #isTimeDependent(): boolean {
+    const members = this.hosts.members();
+    const services = this.#options.committed()?.inputs.services;
+    return (
+      this.#options.isOut() ||
+      this.#options.isRefusing() ||
+      this.#options.isMergePending() ||
+      this.#options.isBehind() ||
+      members.some(({ liveness }) => liveness !== 'alive') ||
+      (members.length > 1 && !this.#options.hasLivePeer()) ||
+      this.#options.envView().window !== undefined ||
+      (services !== undefined && hasWindows(services))
+    );
+  }
+
   /** Reevaluates the plan, failover and rollouts. Returns true if what this host must run has changed. */
   evaluate(nowMs: number): boolean {
+    this.counts.evaluations++;
+    this.#wasTimeDependent = this.#isTimeDependent();
     return this.hosts.during(() => this.#evaluate(nowMs));
   }
 
@@ -343,6 +377,7 @@ export class Planning {
    * anything on the host.
    */
   view(advertise: string, nowMs: number): DesiredView | null {
+    this.counts.renders++;
     return this.hosts.during(() => this.#view(advertise, nowMs));
   }
 

@@ -26,6 +26,8 @@ export const eventsTopic: Topic<readonly EventEntry[]> = defineFact('events', li
 
 /** The minimum interval between event publications. */
 const flushMs = 500;
+/** Each publication repeats all events, so a stream of informational ones is published less often. */
+const infoIntervalMs = 3_000;
 
 export interface EventLogOptions {
   readonly keptMax: number;
@@ -42,6 +44,8 @@ export class EventLog {
   #own: readonly EventEntry[] = [];
   #seq: number;
   #timer: Timer | null = null;
+  #dueMs = Infinity;
+  #publishedMs = -Infinity;
   #isStopped = false;
 
   constructor(options: EventLogOptions) {
@@ -58,9 +62,14 @@ export class EventLog {
     // The stored log recognizes events by `eventSeverity`.
     const values = { text: event.text, eventSeverity: event.severity };
     log[event.severity === 'info' ? 'info' : 'warn'](event.kind, values);
-    if (this.#timer !== null || this.#isStopped) return;
-    this.#timer = clock.setTimer(flushMs, () => {
-      this.#timer = null;
+    const nowMs = clock.monotonicMs();
+    const restMs = event.severity === 'info' ? this.#publishedMs + infoIntervalMs - nowMs : 0;
+    const delayMs = Math.max(flushMs, restMs);
+    if (nowMs + delayMs >= this.#dueMs || this.#isStopped) return;
+    this.#dueMs = nowMs + delayMs;
+    this.#timer?.cancel();
+    this.#timer = clock.setTimer(delayMs, () => {
+      [this.#dueMs, this.#publishedMs] = [Infinity, clock.monotonicMs()];
       publish(eventsTopic, this.#own);
     });
   }

@@ -12,7 +12,7 @@ import type { DocName } from '../node-api.ts';
 import { describeExcluded } from './access/admissions.ts';
 import { countOf, type Entry } from './chain-entry.ts';
 import { Documents } from './documents.ts';
-import { Facts } from './facts.ts';
+import { type StoredFact, Facts } from './facts.ts';
 import { Journal, warnOnFailure, type SavedDocument } from './journal.ts';
 import { PlanStore } from './plans/plan-store.ts';
 import { knownOf, type RevocationSubject } from './access/revocation-scope.ts';
@@ -57,6 +57,7 @@ export class Replica {
   readonly #snapshots: Snapshots;
   /** The hosts excluded from the cluster for which an alarm has already been raised. */
   #quarantined: ReadonlySet<NodeId> = new Set();
+  #savedAddresses = '';
   #hasUnsavedAddresses = false;
   #addressesDueMs = 0;
 
@@ -231,7 +232,7 @@ export class Replica {
       return;
     }
     this.sync.spread({ f: [fact] }, this.#nowMs(), null);
-    this.#options.onChange('facts');
+    this.#options.onChange(changeByFacts([fact]));
     if (topic === 'host') this.#saveAddresses();
   }
 
@@ -263,7 +264,7 @@ export class Replica {
     });
     // Notify listeners of host changes first, because plans are validated against the known hosts.
     if (added.length > 0) this.#onRoster();
-    if (facts.length > 0) this.#options.onChange('facts');
+    if (facts.length > 0) this.#options.onChange(changeByFacts(facts));
     const isNews = added.length > 0 || this.#fresh.length > 0;
     const isHostNews = facts.some(({ record }) => record.topic === 'host');
     if (isHostNews) this.#saveAddresses();
@@ -377,11 +378,18 @@ export class Replica {
     this.#hasUnsavedAddresses = this.sync.isLarge && this.#nowMs() < this.#addressesDueMs;
     if (this.#hasUnsavedAddresses) return;
     this.#addressesDueMs = this.#nowMs() + this.#options.config.syncIntervalMs;
-    const signed = this.facts
-      .all(hostTopic, this.#nowMs())
-      .flatMap(({ owner }) => this.facts.stored(owner, 'host')?.signed ?? []);
-    const { log } = this.#options.ports;
-    this.journal.writeAddresses(signed, warnOnFailure(log, 'replication.addresses-not-saved'));
+    const facts = this.facts.all(hostTopic, this.#nowMs());
+    // A host's progress changes several times in every deployment, and is of no use after a restart.
+    const text = JSON.stringify(
+      facts.map(({ value, run }) => ({ ...value, run, plan: 0, isBusy: 0 })),
+    );
+    if (text === this.#savedAddresses) return;
+    this.#savedAddresses = text;
+    const signed = facts.flatMap(({ owner }) => this.facts.stored(owner, 'host')?.signed ?? []);
+    this.journal.writeAddresses(signed, (error) => {
+      if (error !== undefined) this.#savedAddresses = '';
+      warnOnFailure(this.#options.ports.log, 'replication.addresses-not-saved')(error);
+    });
   }
 
   /**
@@ -398,4 +406,11 @@ export class Replica {
   #nowMs(): number {
     return this.#options.ports.clock.monotonicMs();
   }
+}
+
+/** Topics that are only shown to users, and have no effect on what any host runs. */
+const reportTopics = new Set(['events', 'audit', 'heartbeat', 'usage']);
+
+function changeByFacts(facts: readonly StoredFact[]): 'facts' | 'reports' {
+  return facts.every(({ record }) => reportTopics.has(record.topic)) ? 'reports' : 'facts';
 }

@@ -32,6 +32,8 @@ import { idleScale } from '../idle-scale.ts';
  * would only add traffic.
  */
 const askIntervalMs = 100;
+/** How long a request for a part of a plan is not repeated, because its answer is probably on the way. */
+const wantIntervalMs = 250;
 /**
  * The maximum size of the records in one message to a peer, which the receiver applies in a single step. Larger sets of
  * records are split across several messages.
@@ -74,6 +76,7 @@ export class Sync {
   /** The document hashes that each peer last reported. They show which peers have received an edit, without polling. */
   readonly #summaries = new Map<NodeId, { docs: SummaryMessage['d']; atMs: number }>();
   readonly #askedMs = new Map<NodeId, number>();
+  readonly #wantedMs = new Map<string, number>();
   #sortedPeers: readonly NodeId[] | null = null;
   #nextRoundMs = 0;
   #rounds = 0;
@@ -99,7 +102,7 @@ export class Sync {
       // A comparison that finds a difference lists the status records of every host.
       const isDue = ++this.#rounds % Math.floor(idleScale(peers.length)) === 0;
       if (peer !== undefined && isDue) this.#compareWith(peer);
-      this.#askForPlanBlobs(peers);
+      this.#askForPlanBlobs(peers, nowMs);
       const jitter = 0.75 + 0.5 * this.#options.random.next();
       this.#nextRoundMs = nowMs + this.#options.config.syncIntervalMs * jitter;
     }
@@ -163,7 +166,9 @@ export class Sync {
         // Ask for more only if this batch contained new records. Otherwise the peer would resend the same records in an
         // endless loop; the next periodic sync is soon enough.
         if (message.more === true && hasNews(news)) this.#send(from, this.summary());
-        this.#askForPlanBlobs([from]);
+        // A peer that announces a plan has it, even if it did not when it was last asked.
+        if (message.p?.length) this.#wantedMs.clear();
+        this.#askForPlanBlobs([from], nowMs);
         return;
       }
       case 'sum':
@@ -180,7 +185,7 @@ export class Sync {
       }
       case 'part': {
         const outcome = this.#options.plans.takePart(message.h, message.o, message.n, message.b);
-        if (outcome === 'waiting-for-blobs') this.#askForPlanBlobs([from]);
+        if (outcome === 'waiting-for-blobs') this.#askForPlanBlobs([from], nowMs);
         if (outcome === 'adopted' || outcome === 'refused') this.#options.take(from, { t: 'push' });
         return;
       }
@@ -291,10 +296,15 @@ export class Sync {
     });
   }
 
-  #askForPlanBlobs(peers: readonly NodeId[]): void {
+  #askForPlanBlobs(peers: readonly NodeId[], nowMs: number): void {
+    for (const [key, atMs] of this.#wantedMs)
+      if (nowMs - atMs >= wantIntervalMs) this.#wantedMs.delete(key);
     for (const want of this.#options.plans.wanted()) {
       const peer = peers[Math.floor(this.#options.random.next() * peers.length)];
-      if (peer !== undefined) this.#send(peer, { t: 'want', h: want.hash, o: want.offset });
+      const key = `${peer} ${want.hash} ${want.offset}`;
+      if (peer === undefined || this.#wantedMs.has(key)) continue;
+      this.#wantedMs.set(key, nowMs);
+      this.#send(peer, { t: 'want', h: want.hash, o: want.offset });
     }
   }
 

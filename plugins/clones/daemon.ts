@@ -16,6 +16,7 @@ export default definePlugin({
     return {
       services: { [witnessKey]: witness },
       background: witness,
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: backgroundPlugin(clonesTopic),
     };
   },

@@ -65,6 +65,7 @@ export default definePlugin({
     return {
       services: { [clusterBackupsKey]: backups },
       background: backups,
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: backgroundPlugin(clusterBackupTopic),
     };
   },

@@ -20,6 +20,7 @@ export default definePlugin({
       host.requestReconcile((plugin) => plugin !== firewallName),
     );
     return {
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: firewallPlugin(firewallPorts(host.member, () => host.find(dockerKey))),
       wrap: (running, { plugin, opens }) => {
         if (plugin.name === firewallName) return first.firewall(running);

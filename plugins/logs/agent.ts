@@ -43,6 +43,8 @@ import type { StatePlace } from '../api.ts';
 export const pluginName = 'logs';
 const pollMs = 500;
 const flushMs = 1_000;
+/** A deployment logs all the time, and each batch is synced and sent to two other hosts. */
+const routineFlushMs = 5_000;
 const expireMs = 60_000;
 /** The record of a boot is repeated, so that it outlasts the retention of records. */
 const bootRecordMs = 14 * 86_400_000;
@@ -60,6 +62,7 @@ export class LogAgent implements Logs {
   readonly #queued = new Trigger();
   readonly #flushed = new Trigger();
   readonly #masker = () => this.#context.find(secretSource)?.masker() ?? null;
+  #hasRoutineLines = false;
   #boot: Boot;
   #stopFollowing: (() => void) | undefined;
   #containers: ContainerCollector | null = null;
@@ -89,7 +92,7 @@ export class LogAgent implements Logs {
       clock,
       log,
       masker: this.#masker,
-      onQueued: () => this.#queued.fire(),
+      onQueued: (isRoutine) => (isRoutine ? (this.#hasRoutineLines = true) : this.#queued.fire()),
     });
     this.scanner = new Scanner(this.#store, clock, this.#masker);
   }
@@ -120,6 +123,7 @@ export class LogAgent implements Logs {
     };
     update();
     timers.every(flushMs, update);
+    timers.every(routineFlushMs, () => this.#hasRoutineLines && this.#queued.fire());
     timers.every(expireMs, () => this.#queued.fire());
     this.#stopFollowing = log.follow?.((event) => this.#onDaemonEvent(event));
   }
@@ -247,6 +251,7 @@ export class LogAgent implements Logs {
         this.#boot = { ...this.#boot, recordedMs: 0 };
       }
       this.#intake.reportGaps();
+      this.#hasRoutineLines = false;
       const seen = this.#queued.count;
       await this.#store.flush();
       this.#flushed.fire();
@@ -272,8 +277,9 @@ export class LogAgent implements Logs {
   }
 
   async #collect(collector: ContainerCollector, signal: AbortSignal): Promise<void> {
+    const { timers } = this.#context;
     let isReported = false;
-    for (; !signal.aborted; await this.#context.timers.pause(pollMs, signal)) {
+    for (; !signal.aborted; await timers.pause(timers.aligned(pollMs), signal)) {
       const files = this.#context.find(dockerKey)?.logFiles() ?? null;
       if (files === null) continue;
       if ('hiddenDir' in files) {

@@ -8,6 +8,7 @@ export default definePlugin({
   host: (context) => {
     const agent = new MetricsAgent(context);
     return {
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: backgroundPlugin('metrics'),
       services: { [metricsKey]: agent },
       background: agent,

@@ -115,6 +115,10 @@ function usageOf(
 ): { readonly mean: number; readonly peak: number } | null {
   const records = step.filter(({ usage }) => usage?.[name] !== undefined);
   if (records.length === 0) return null;
+  if (records.length === 1) {
+    const [mean, peak] = records[0]!.usage![name]!;
+    return { mean, peak };
+  }
   const spanMs =
     Math.max(...records.map(({ from, ms }) => from + ms)) -
     Math.min(...records.map(({ from }) => from));

@@ -41,6 +41,7 @@ export default definePlugin({
       },
     });
     return {
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: backgroundPlugin(notificationsTopic, {
         start: () => (stored = file.now),
         stop: () => saved,

@@ -91,7 +91,7 @@ export class Sender {
 
   #schedule(delayMs: number): void {
     const { clock, log, timers } = this.#ports;
-    timers.after(delayMs, () => {
+    timers.after(timers.aligned(delayMs), () => {
       const startMs = clock.monotonicMs();
       try {
         this.#tick();

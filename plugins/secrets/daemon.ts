@@ -20,6 +20,7 @@ export default definePlugin({
     return {
       startsBeforeDocker: true,
       services: { [secretSource]: store.source, [secretStoreKey]: store },
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       plugin: backgroundPlugin(secretsTopic, store),
     };
   },

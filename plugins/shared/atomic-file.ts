@@ -2,7 +2,7 @@
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
 import { orNull } from './system-calls.ts';
 
 /** Reads a text file, or returns null if it does not exist. */
@@ -17,13 +17,18 @@ export async function writeIfChanged(path: string, text: string, mode: number): 
   return true;
 }
 
+/** Creates a private directory if it is missing. Checking first is much cheaper than a call on another thread. */
+export async function ensureDirectory(path: string): Promise<void> {
+  if (!existsSync(path)) await mkdir(path, { recursive: true, mode: 0o700 });
+}
+
 /** Like `writeDurably`, but creates the directory if it is missing. */
 export async function writeFileAtomic(
   path: string,
   text: string | Uint8Array,
   mode = 0o600,
 ): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await ensureDirectory(dirname(path));
   await writeDurably(path, text, mode);
 }
 
@@ -64,7 +69,7 @@ export async function writeDurably(
  * temporary file has a fixed name.
  */
 export async function replaceFile(path: string, text: string): Promise<void> {
-  await mkdir(dirname(path), { recursive: true, mode: 0o700 });
+  await ensureDirectory(dirname(path));
   const temp = `${path}.tmp`;
   try {
     await writeFile(temp, text, { mode: 0o600 });

@@ -15,8 +15,8 @@ import type { EventEntry, MemberInfo } from '../../daemon/node-api.ts';
 import { resolvePaths } from '../../daemon/paths.ts';
 import { buildHostViews, effectiveRoles } from '../../daemon/replication/host-views.ts';
 import type { MemberEntry } from '../../daemon/replication/access/admissions.ts';
-import { ManualClock } from './reconcile/manual-clock.ts';
 import { readFact } from '../../crdt/facts/topic.ts';
+import { ManualClock } from './reconcile/manual-clock.ts';
 
 const silent = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 const [self, peer, outsider] = ['a', 'b', 'c'].map((digit) => digit.repeat(64)) as [
@@ -39,13 +39,36 @@ describe('events', () => {
       keptMax: 3,
       incarnation,
       self: { node: self, host: 'of a' as HostId },
-      clock: { wallMs: () => times.shift(), setTimer: () => ({}) } as unknown as Clock,
+      clock: {
+        wallMs: () => times.shift(),
+        monotonicMs: () => 0,
+        setTimer: () => ({}),
+      } as unknown as Clock,
       log: silent,
       publish: () => {},
     });
     while (times.length > 0) events.emit(event);
     return events;
   };
+
+  test('are published less often while informational ones keep coming, but warnings are not delayed', async () => {
+    const [clock, publishedMs] = [new ManualClock(), [] as number[]];
+    const publish = () => void publishedMs.push(clock.nowMs);
+    const own = { node: self, host: 'of a' as HostId };
+    const events = new EventLog({
+      keptMax: 3,
+      incarnation: 1,
+      self: own,
+      clock,
+      log: silent,
+      publish,
+    });
+    for (const severity of ['info', 'info', 'info', 'info', 'info', 'warn'] as const) {
+      events.emit({ ...event, severity });
+      await clock.advance(1_000);
+    }
+    expect(publishedMs).toEqual([500, 3_500, 5_500]);
+  });
 
   test('are limited to the newest ones, and their sequence numbers keep increasing across restarts', () => {
     const events = logOf(7, [0.4, 1.4, 2.4, 3.4, 4.4]);

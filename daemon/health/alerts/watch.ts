@@ -1,5 +1,5 @@
 /**
- * Checks for alert conditions every second, emits an event when an alert is raised or cleared, and publishes this
+ * Checks for alert conditions, emits an event when an alert is raised or cleared, and publishes this
  * host's active alerts so that any host can list them all.
  */
 import type { HostId } from '../../../crdt/ids.ts';
@@ -20,7 +20,7 @@ import { knownRuns, failuresIn, type KnownRuns } from '../../jobs/runs.ts';
 import { alertSnapshot, type AlertSnapshot } from './snapshot.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { watchedServices } from './service-problems.ts';
-import type { Clock, Timer } from '../../ports.ts';
+import type { Clock } from '../../ports.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { worldOf, holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import { ServiceAlerts } from './service-alerts.ts';
@@ -29,10 +29,13 @@ import { extraInstances } from '../services/service-rows.ts';
 import { backgroundWork } from '../checks.ts';
 import { failoverRisks } from '../failover-risks.ts';
 import { slowDeadlineMs } from './service-progress.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 const checkIntervalMs = 1_000;
-const busyIntervalMs = 3_000;
+const restMsMax = 2_500;
 const slowIntervalMs = 5_000;
+/** While all is well and nothing changes, only the passing of time can cause an alert, such as an overdue backup. */
+const quietIntervalMs = 15_000;
 /** Several hosts raise the alert of a service, so that it outlasts the failure or restart of one. */
 const reportersMax = 3;
 
@@ -55,8 +58,9 @@ export class AlertWatch {
   #slow: readonly Problem[] = [];
   #slowDueMs = 0;
   #hasChanged = true;
-  #stopListening = (): void => {};
-  #timer: Timer | null = null;
+  #stops: (() => void)[] = [];
+  #quietUntilMs = 0;
+  #restUntilMs = 0;
   #published = '';
 
   constructor(options: AlertWatchOptions) {
@@ -65,30 +69,33 @@ export class AlertWatch {
   }
 
   start(): void {
-    this.#stopListening();
-    this.#stopListening = this.#options.node.onChange(() => (this.#hasChanged = true));
-    this.#schedule();
+    const { node, leases, clock } = this.#options;
+    this.stop();
+    this.#stops = [
+      node.onChange((isOnlyReports) => {
+        this.#hasChanged ||= !isOnlyReports;
+        this.#quietUntilMs = 0;
+      }),
+      leases.onChange(() => (this.#quietUntilMs = 0)),
+      new Timers(clock).every(checkIntervalMs, () => this.#tick()),
+    ];
   }
 
-  #schedule(delayMs = checkIntervalMs): void {
+  #tick(): void {
     const { clock } = this.#options;
-    this.#timer ??= clock.setTimer(delayMs, () => {
-      this.#timer = null;
-      const beganMs = clock.monotonicMs();
-      this.look();
-      // Many starting services make the check slow just when the host is busiest.
-      const restMs = 50 * (clock.monotonicMs() - beganMs);
-      this.#schedule(Math.min(busyIntervalMs, Math.max(checkIntervalMs, restMs)));
-    });
+    const beganMs = clock.monotonicMs();
+    if (beganMs < this.#restUntilMs) return;
+    if (beganMs < this.#quietUntilMs && this.#options.faults().length === 0) return;
+    this.look();
+    // Many starting services make the check slow just when the host is busiest.
+    this.#restUntilMs = beganMs + Math.min(restMsMax, 200 * (clock.monotonicMs() - beganMs));
   }
 
   stop(): void {
-    this.#stopListening();
-    this.#timer?.cancel();
-    this.#timer = null;
+    for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Checks for alerts once. The timer calls this every second. */
+  /** Checks for alerts once. */
   look(): void {
     const { node, leases, clock, version } = this.#options;
     const wallMs = clock.wallMs();
@@ -117,6 +124,13 @@ export class AlertWatch {
       { nowMs, wallMs },
       resolvedAlertIds(snapshot),
     );
+    const isQuiet =
+      upMs > quietIntervalMs &&
+      found.length + this.#problems.length + this.#tracker.current().length === 0 &&
+      seen.hosts.every(
+        ({ liveness, isConnected }) => liveness === 'left' || (liveness === 'alive' && isConnected),
+      );
+    this.#quietUntilMs = isQuiet ? nowMs + quietIntervalMs : 0;
     this.#publish();
     for (const one of raised) this.#emitEvent(snapshot, one, 'raised');
     for (const one of cleared) this.#emitEvent(snapshot, one, 'cleared');

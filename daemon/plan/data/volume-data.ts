@@ -122,7 +122,11 @@ export class VolumeData {
       const lines = [...now].map(([host, data]) => [host, data.slice(0, volumesMax)]);
       this.#text = JSON.stringify({ v: 1, hosts: lines });
     }
-    // Write even if nothing changed, because an earlier write may have failed.
+    this.save();
+  }
+
+  /** Call this regularly, because an earlier write may have failed. */
+  save(): void {
     if (this.#text !== null) this.#file?.keep(this.#text);
   }
 

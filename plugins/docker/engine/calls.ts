@@ -6,6 +6,7 @@ import { maskState } from '../logs/masking.ts';
 import type { ContainerInfo } from 'dockerode';
 import type { Observed } from '../containers/diff.ts';
 import { label } from '../labels.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 type Inspection = Docker.ContainerInspectInfo;
 export type CallOptions = Parameters<Engine['call']>[2];
@@ -67,10 +68,19 @@ export async function discardContainer(
   await unlessMissing(engine.call(`remove ${id}`, remove, options));
 }
 
+const imageInspections = memoized(
+  (_engine: Engine) => new Map<string, Promise<Docker.ImageInspectInfo>>(),
+);
+
+/** Calls in the same turn of the event loop share a request, as when many containers of one image are created. */
 export function inspectImage(engine: Engine, reference: string): Promise<Docker.ImageInspectInfo> {
-  return engine.call(`inspect image ${reference}`, () =>
-    engine.docker.getImage(reference).inspect(),
-  );
+  const started = imageInspections(engine);
+  const inspection =
+    started.get(reference) ??
+    engine.call(`inspect image ${reference}`, () => engine.docker.getImage(reference).inspect());
+  started.set(reference, inspection);
+  process.nextTick(() => started.delete(reference));
+  return inspection;
 }
 
 export function listImages(engine: Engine): Promise<Docker.ImageInfo[]> {

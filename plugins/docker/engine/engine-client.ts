@@ -28,7 +28,9 @@ export class EngineClient {
     const buildRequest = modem.buildRequest.bind(modem);
     modem.buildRequest = (options, ...rest) => {
       const path = this.#versioned(withoutBodyFields(options.path));
-      buildRequest({ ...options, path, maxRedirects: 0 } as { path: string }, ...rest);
+      // The client formats every request for an unused debug log, which would take longer than sending it.
+      const terse = { [inspect.custom]: () => path };
+      buildRequest({ ...options, ...terse, path, maxRedirects: 0 } as { path: string }, ...rest);
     };
   }
 
@@ -110,30 +112,20 @@ function olderApi(reported: string, known: string): string | null {
 }
 
 function clientOf(endpoint: string): Docker {
-  // Disable keep-alive: after an engine restart, a reused connection fails with an error that looks like a rejected
-  // request.
-  const plain = { agent: new TerseAgent({ keepAlive: false }), protocol: 'http' } as const;
+  // Only a Unix socket is reused, because it closes as soon as its engine stops. A TCP connection may fail unnoticed.
+  const plain = (keepAlive: boolean) =>
+    ({ agent: new Agent({ keepAlive, maxFreeSockets: 8 }), protocol: 'http' }) as const;
   const url = endpoint.includes('://') ? endpoint : `tcp://${endpoint}`;
   // Pass an empty host, or dockerode would use the host in DOCKER_HOST instead of the socket.
   if (url.startsWith('unix://')) {
     const socketPath = url.slice('unix://'.length);
-    return new Docker({ socketPath, host: '', ...plain });
+    return new Docker({ socketPath, host: '', ...plain(true) });
   }
   // For TLS connections, dockerode reads DOCKER_CERT_PATH itself.
   const { hostname, port, protocol } = new URL(url);
   const isTls = protocol === 'https:' || process.env['DOCKER_TLS_VERIFY'] === '1';
   if (isTls) return new Docker({ host: hostname, port: Number(port || 2376), protocol: 'https' });
-  return new Docker({ host: hostname, port: Number(port || 2375), ...plain });
-}
-
-/**
- * An HTTP agent that is cheap to inspect. The Docker client formats every request for an unused debug log, and
- * formatting a normal agent with its sockets took two thirds of the daemon's CPU time while containers were starting.
- */
-class TerseAgent extends Agent {
-  [inspect.custom](): string {
-    return 'Agent';
-  }
+  return new Docker({ host: hostname, port: Number(port || 2375), ...plain(false) });
 }
 
 export interface Product {

@@ -20,9 +20,9 @@ import {
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { maskError } from '../logs/masking.ts';
-import { backoff, type Timers } from '../../timers.ts';
+import { backoff, type Timers, type Deadline } from '../../timers.ts';
 import { splitLines } from '../logs/output-lines.ts';
-import { Readable } from 'node:stream';
+import { Readable, Stream } from 'node:stream';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
@@ -136,13 +136,15 @@ export class Engine {
     options: { timeoutMs?: number; signal?: AbortSignal | undefined; mayBlock?: boolean } = {},
   ): Promise<T> {
     const { timeoutMs = this.#config.callTimeoutMs, mayBlock = false } = options;
-    const limit = this.timers.timeout(timeoutMs);
-    const signal = AbortSignal.any([limit, this.#stopping.signal, options.signal ?? limit]);
+    const limit = this.timers.deadline(timeoutMs, [this.#stopping.signal, options.signal]);
     try {
-      const result = await orAbort(call(signal), signal);
+      const result = await orAbort(call(limit.signal), limit.signal);
+      // The signal must still be able to end a stream.
+      if (!(result instanceof Stream)) limit.end();
       if (this.#state !== 'ok') this.#setState('ok', '');
       return result;
     } catch (error) {
+      limit.end();
       throw this.#classifyError(what, error, { limit, timeoutMs, mayBlock });
     }
   }
@@ -167,8 +169,8 @@ export class Engine {
   /** Pings the engine now and returns its state. Never rejects. */
   async ping(): Promise<EngineState> {
     const timeoutMs = this.#config.pingTimeoutMs;
-    const limit = this.timers.timeout(timeoutMs);
-    const signal = AbortSignal.any([limit, this.#stopping.signal]);
+    const limit = this.timers.deadline(timeoutMs, [this.#stopping.signal]);
+    const { signal } = limit;
     try {
       await orAbort(this.#client.ping(signal), signal);
       // A version request makes the engine spawn two processes, so only send one if the engine may have been replaced.
@@ -180,17 +182,18 @@ export class Engine {
       if (!this.#stopping.signal.aborted)
         this.#classifyError('respond to a ping', error, { limit, timeoutMs, mayBlock: false });
     }
+    limit.end();
     return this.#state;
   }
 
   #classifyError(
     what: string,
     error: unknown,
-    { limit, timeoutMs, mayBlock }: { limit: AbortSignal; timeoutMs: number; mayBlock: boolean },
+    { limit, timeoutMs, mayBlock }: { limit: Deadline; timeoutMs: number; mayBlock: boolean },
   ): PluginError {
     if (error instanceof PluginError) return error;
     maskError(error, this.masker());
-    if (limit.aborted) {
+    if (limit.isExpired) {
       const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
       // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
       if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#setState('hung', reason);

@@ -4,11 +4,7 @@
  *
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
-import {
-  type InstanceFact,
-  type InstancesFact,
-  instancesTopic,
-} from '../../../crdt/facts/instances-fact.ts';
+import { type InstanceFact, type InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { Containers } from '../containers/containers.ts';
 import { ContainerSpecs } from '../containers/container-specs.ts';
@@ -22,12 +18,9 @@ import { SeenContainers } from '../containers/seen-containers.ts';
 import { HealthTargets } from './health-targets.ts';
 import { queryContainers } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
+import { StatusPublisher } from './publisher.ts';
 
-/**
- * The delay before a status change is published, multiplied by the number of containers being worked on. Every update
- * makes all hosts recompute their service names and forwarding rules, so updates are batched when many containers
- * start.
- */
+/** The delay before the status is rebuilt after a change, multiplied by the number of containers being worked on. */
 const publishDelayMs = 20;
 const publishDelayMsMax = 500;
 /**
@@ -51,6 +44,7 @@ export class Observer {
   readonly #parts: Parts;
   readonly #seen: SeenContainers;
   readonly #health: HealthTargets;
+  readonly #publisher: StatusPublisher;
   readonly #specs = new ContainerSpecs();
   #view: DesiredView | null = null;
   #fact: InstancesFact = { engine: { state: 'absent' }, instances: [] };
@@ -65,6 +59,7 @@ export class Observer {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.#seen = new SeenContainers(parts);
+    this.#publisher = new StatusPublisher(parts.context);
     const specs = this.#specs;
     this.#health = new HealthTargets({ ...parts, seen: this.#seen, specs });
   }
@@ -262,11 +257,10 @@ export class Observer {
       ...(volumes === null ? {} : { volumes }),
     };
     const text = JSON.stringify(this.#fact);
-    if (text === this.#published) return;
+    const isNew = text !== this.#published;
     this.#published = text;
-    this.#parts.containers.exclusive.factChanged();
-    const { context } = this.#parts;
-    context.publish(instancesTopic, { ...this.#fact, atMs: context.clock.wallMs() });
+    if (isNew) this.#parts.containers.exclusive.factChanged();
+    this.#publisher.update(isNew ? this.#fact : null, this.#parts.containers.busyCount);
   }
 
   /**

@@ -101,7 +101,7 @@ export class Volumes {
       const tookMs = clock.monotonicMs() - startedMs;
       this.watchData(onChange, Math.max(dataScanMsMin, tookMs * dataScanFactor));
     };
-    timers.after(pauseMs, () => void scan());
+    timers.after(timers.aligned(pauseMs), () => void scan());
   }
 
   async #hasNewData(): Promise<boolean> {

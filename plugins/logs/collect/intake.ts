@@ -13,8 +13,8 @@ export interface IntakeOptions {
   readonly clock: Clock;
   readonly log: Log;
   masker(): Masker | null;
-  /** Called when there is something to flush. */
-  onQueued(): void;
+  /** Called when there is something to flush. `isRoutine` is set for the daemon's own informational lines. */
+  onQueued(isRoutine?: boolean): void;
 }
 
 const linesPerSecond = { source: 1_000, group: 5_000 };
@@ -83,7 +83,8 @@ export class Intake {
     const cost = Math.max(lines.length, text.length / charsPerLine);
     this.#charge(`${series} ${sender}`, cost / linesPerSecond.source);
     this.#charge(groupOf(series, sender), cost / linesPerSecond.group);
-    this.#options.onQueued();
+    const isOwn = sender === 'trellis' || sender.startsWith('event/');
+    this.#options.onQueued(isOwn && written.every(({ level }) => level === 'info'));
     for (const listener of this.listeners) {
       try {
         for (const line of written) listener(line);

@@ -77,6 +77,7 @@ export function idAt(atMs: number): string {
 
 /** Leaves room in a message between hosts. */
 const pageBytesMax = 3 << 20;
+const otherFieldsBytesMax = 400;
 
 /** Keeps the newest lines that fit in a page. Lines before `next` are dropped, because others may lie between them. */
 export function trimPage<Line extends Page['lines'][number]>(
@@ -86,6 +87,12 @@ export function trimPage<Line extends Page['lines'][number]>(
   const lines = page.lines
     .filter(({ id }) => id >= page.next)
     .toSorted((a, b) => (a.id < b.id ? 1 : -1));
+  // Measuring is slow, and most pages would fit even if every character had to be escaped.
+  const worstBytes = lines.reduce(
+    (sum, one) => sum + otherFieldsBytesMax + 6 * (one.text.length + one.source.length),
+    0,
+  );
+  if (lines.length <= limit && worstBytes <= pageBytesMax) return void (page.lines = lines);
   let bytes = 0;
   const end = lines.findIndex((line, index) => {
     bytes += sizeOf(line);

@@ -26,7 +26,7 @@ export function hourlyLines(data: Buffer): Buffer {
 /** Returns null if the file is missing or damaged. */
 export async function readExtract(path: string): Promise<Buffer | null> {
   try {
-    const data = zstdDecompressSync(await readFile(path));
+    const data = zstdDecompressSync(await readFile(path), { chunkSize: 96 << 10 });
     return data.subarray(-endMark.length).equals(endMark) ? data : null;
   } catch {
     return null;

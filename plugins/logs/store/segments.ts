@@ -3,11 +3,11 @@
  * `ID.FIRST.LAST.BYTES.jsonl.zst`, so that searches and retention need only the names.
  */
 import { constants, existsSync, readdirSync, statSync } from 'node:fs';
-import { mkdir, open, readFile, rm } from 'node:fs/promises';
+import { open, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { constants as zlib, zstdCompress, zstdDecompress } from 'node:zlib';
-import { writeFileAtomic } from '../../shared/atomic-file.ts';
+import { ensureDirectory, writeFileAtomic } from '../../shared/atomic-file.ts';
 import { timeMsMax } from './line.ts';
 import { extractSuffix, hourlyLines, readExtract, writeExtract } from './hourly-extract.ts';
 
@@ -70,7 +70,7 @@ export class Segments {
 
   async append(id: string, data: Uint8Array, nowMs: number, isDurable: boolean): Promise<void> {
     const [name, offset] = [`${id}.jsonl`, this.get(id)?.bytes ?? 0];
-    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
+    await ensureDirectory(this.#dir);
     await using file = await open(
       join(this.#dir, name),
       constants.O_WRONLY | constants.O_CREAT,

@@ -1,11 +1,12 @@
 /** The logs on this host: its own, and its copies of other hosts' logs. Each is a directory named after its host's ID. */
-import { mkdir, readdir, rm } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
 import { allSeries, type LogSeries } from '../service.ts';
 import { diskFull, segmentBytesMax, segmentNamed, Segments, segmentsMax } from './segments.ts';
 import { SeriesWriter } from './writer.ts';
+import { ensureDirectory } from '../../shared/atomic-file.ts';
 
 export interface Retention {
   readonly keepMs: number;
@@ -66,7 +67,7 @@ export class LogStore {
   open(dir: string): Promise<void> {
     return this.#changes.run('', async () => {
       const [{ self }, previous] = [this.#options, this.dir];
-      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await ensureDirectory(dir);
       this.logs.clear();
       this.logs.set(self, this.own);
       for (const series of allSeries) await this.writers[series].load(join(dir, self, series));
@@ -150,7 +151,7 @@ export class LogStore {
 
   /** On a nearly full disk, deletes the oldest files, copies first. Records and the newest lines stay. */
   async #makeRoom(): Promise<void> {
-    await mkdir(this.dir, { recursive: true, mode: 0o700 });
+    await ensureDirectory(this.dir);
     const { isInMemory } = this.#options.retention();
     let free = this.#options.freeBytes(this.dir);
     if (free >= evictBelowBytes) return;

@@ -36,17 +36,17 @@ export async function closeConnections(
     host,
     ...(number === null ? [] : ['--orig-port-dst', number, '--reply-port-src', port]),
   ];
-  for (const address of addresses) {
-    const which = ['-p', 'tcp', '--orig-dst', address, ...end];
-    const { isMissing, stdout } = await runTool('conntrack', ['-L', ...which], { signal });
-    if (isMissing) return false;
-    if (stdout === '') continue;
+  const { isMissing, stdout } = await runTool('conntrack', ['-L', '-p', 'tcp', ...end], { signal });
+  if (isMissing) return false;
+  const byAddress = Map.groupBy(stdout.split('\n'), (line) => /\bdst=([\d.]+)/.exec(line)?.[1]);
+  for (const [address = '', lines] of byAddress) {
+    if (!addresses.includes(address)) continue;
     // Close the sockets before deleting the conntrack entries, because an interrupted run needs those entries to find
     // the clients again.
-    await closeClientSockets(clientsIn(stdout), signal);
+    await closeClientSockets(clientsIn(lines.join('\n')), signal);
     signal.throwIfAborted();
     // Ignore exit code 1, which means that there was no such connection.
-    await runTool('conntrack', ['-D', ...which], { signal });
+    await runTool('conntrack', ['-D', '-p', 'tcp', '--orig-dst', address, ...end], { signal });
   }
   return true;
 }

@@ -4,7 +4,7 @@ import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { isIpv4, isLinkLocal } from './usable-routes.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { readNetwork } from '../../../crdt/addresses/networks.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { readTextOrEmpty, orNull } from '../../shared/system-calls.ts';
 
 export interface Interface {
   readonly name: string;
@@ -101,8 +101,7 @@ export async function setHairpin(
     const ports = (await orNull(readdir(dir))) ?? [];
     for (const port of ports) {
       const file = `${dir}/${port}/hairpin_mode`;
-      const mode = await orNull(readFile(file, 'utf8'));
-      if (mode?.trim() !== '0') continue;
+      if (readTextOrEmpty(file).trim() !== '0') continue;
       const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
       // The command fails if the container has stopped in the meantime and its port is gone.
       const byCommand = async () =>

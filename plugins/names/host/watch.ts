@@ -2,12 +2,12 @@
  * Polls every few seconds for changes that produce no event: a firewall reload that removed Trellis or Docker rules,
  * Docker restoring its rules, a port being released, or the host's DNS servers changing.
  */
-import { readFile } from 'node:fs/promises';
 import { hasEngineJump } from './engine-rules.ts';
 import { chainsOf } from './rules.ts';
 import { runTool } from '../../shared/tools.ts';
 import type { PluginContext } from '../../api.ts';
 import type { FixedPorts } from './fixed-ports.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 const pollMs = 3_000;
 /**
@@ -43,12 +43,13 @@ export function watchHost(context: PluginContext, iptables: string, fixed: Fixed
         );
       hadJump.set(table, hasJump);
     }
-    const resolver = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
+    const resolver = readTextOrEmpty('/etc/resolv.conf');
     if (lastResolver !== null && lastResolver !== resolver)
       context.requestReconcile("the host's DNS servers changed");
     lastResolver = resolver;
     const restMs = Math.max(pollMs, (clock.monotonicMs() - startMs) / shareMax);
-    timers.after(Math.min(pollMsMax, restMs), () => void poll(table === 'nat' ? 'filter' : 'nat'));
+    const delayMs = timers.aligned(Math.min(pollMsMax, restMs));
+    timers.after(delayMs, () => void poll(table === 'nat' ? 'filter' : 'nat'));
   }
 
   timers.after(pollMs, () => void poll('nat'));

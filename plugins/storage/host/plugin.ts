@@ -135,7 +135,7 @@ class Storage implements RunningStorage {
       await this.#firstReconcile;
       await serve(from, stream);
     });
-    timers.after(pollIntervalMs, () => void this.#round());
+    timers.loop(pollIntervalMs, () => this.#round());
     // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
     timers.every(publishEveryMs, () => {
       this.#publish();
@@ -251,9 +251,12 @@ class Storage implements RunningStorage {
   ): Promise<ReadonlyMap<string, ManagedStorage>> {
     const former = new Map<string, ManagedStorage>();
     // Notice deleted files before their storage is recreated, and report kept files before their storage is dropped.
-    await this.#scanLeftovers();
+    const isSame =
+      wanted.size === this.#managed.size &&
+      [...wanted].every(([id, { path }]) => this.#managed.get(id)?.desired.path === path);
+    if (!isSame) await this.#scanLeftovers();
     await this.#paths.look([...wanted.values()]);
-    await this.#scanLeftovers();
+    if (!isSame) await this.#scanLeftovers();
     for (const [id, managed] of this.#managed) {
       const desired = wanted.get(id);
       if (desired !== undefined && managed.isOf(desired, this.#paths.pathOf(id))) continue;
@@ -528,17 +531,15 @@ class Storage implements RunningStorage {
 
   /** Starts a poll of every storage, and checks the paths. */
   async #round(): Promise<void> {
-    const startedMs = this.#context.clock.monotonicMs();
     for (const [id, managed] of this.#managed) void this.#poll(id, managed);
     try {
-      if (!this.#isReconciling) await this.#serialized(() => this.#paths.scanLeftovers());
+      if (!this.#isReconciling && this.#paths.isLeftoverScanDue())
+        await this.#serialized(() => this.#paths.scanLeftovers());
       if (await this.#paths.isRepaired([...this.#desired.values()]))
         this.#context.requestReconcile('a storage path is usable again');
     } catch (error) {
       this.#context.log.warn('storage.paths-not-checked', { reason: reasonOf(error) });
     }
-    const tookMs = this.#context.clock.monotonicMs() - startedMs;
-    this.#context.timers.after(Math.max(0, pollIntervalMs - tookMs), () => void this.#round());
   }
 
   async #poll(id: string, managed: ManagedStorage): Promise<void> {

@@ -33,6 +33,8 @@ import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storag
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { relative } from 'node:path';
 
+const leftoverRestMsMax = 5_000;
+
 interface PathCheck {
   /** The path, with symbolic links resolved if possible. */
   readonly path: string;
@@ -52,6 +54,7 @@ interface PathCheck {
 export type FilesRow = Pick<StorageFactRow, 'use' | 'hasFiles' | 'diskProblem'>;
 
 export class StoragePaths {
+  #leftoversScannedMs = -Infinity;
   readonly registry: PathRegistry;
   /** The newest quarantined data, as of the last `scanQuarantine`. */
   asides: readonly ReportedQuarantine[] = [];
@@ -315,7 +318,14 @@ export class StoragePaths {
     return spare;
   }
 
+  /** The more removed storage a host keeps, the less often it checks whether someone has deleted those files. */
+  isLeftoverScanDue(): boolean {
+    const restMs = Math.min(leftoverRestMsMax, 1_000 * (this.registry.former.length - 1));
+    return this.#context.clock.monotonicMs() >= this.#leftoversScannedMs + restMs;
+  }
+
   async scanLeftovers(): Promise<void> {
+    this.#leftoversScannedMs = this.#context.clock.monotonicMs();
     this.leftovers = await findLeftovers(this.registry.former.slice(0, keptDataMax));
   }
 

@@ -31,9 +31,13 @@ export class Kernel {
   /** Called whenever a machine boots or a partition heals, so that stalled connections continue. */
   readonly onConnectivity = new Set<() => void>();
   readonly print: ((line: string) => void) | null;
+  /** The work that all daemons have done. */
+  readonly counts = { messages: 0, programs: 0, engineCalls: 0 };
   wallOffsetMs = wallStartMs;
   /** The daemons' timers fire at multiples of this. */
   timerStepMs = 200;
+  /** Concurrent starts of containers on one machine finish this far apart. */
+  startSpacingMs = 0;
   /** The machines that are cut off from all others. */
   isolated: ReadonlySet<Machine> = new Set();
   #nextPid = 100;

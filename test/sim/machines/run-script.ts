@@ -3,10 +3,12 @@ import { outputOf } from '../../explorer/operator.ts';
 import { hostActions } from '../../explorer/steps.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import type { Script, StepOutput } from './thread.ts';
+import { apiContexts } from './modules/api.ts';
 
 export function runScript(script: Script): Promise<readonly StepOutput[]> {
   Error.stackTraceLimit = 0;
   const cluster = new SimulatedCluster(script.hosts.length, null);
+  Object.assign(cluster.kernel, script.timing);
   return cluster.kernel.run(runSteps(cluster, script));
 }
 
@@ -22,10 +24,24 @@ async function runSteps(cluster: SimulatedCluster, script: Script): Promise<read
     const action = hostActions.find((one) => one === rest);
     let result = { code: 0, stdout: '', stderr: '' };
     if (host === 'wait') await cluster.wait(Number.parseFloat(rest) * 1_000);
+    else if (host === 'count') result.stdout = JSON.stringify(await countWork(cluster));
     else if (action !== undefined) await cluster.act(host, action);
     else result = await cluster.trellis(host, rest.split(' '), piped);
     piped = result.stdout;
     outputs.push({ step, code: result.code, text: outputOf(result) });
   }
   return outputs;
+}
+
+/** Returns the work that all hosts have done so far. */
+async function countWork({ kernel }: SimulatedCluster): Promise<Record<string, number>> {
+  const passes = { evaluations: 0, renders: 0 };
+  for (const machine of kernel.machines) {
+    await machine.process('daemon')?.sleep(0);
+    const metrics = apiContexts.get(machine)!.metrics();
+    const valueOf = (name: string) => metrics.find((one) => one.name === name)!.samples[0]!.value;
+    passes.evaluations += valueOf('trellis_plan_evaluations_total');
+    passes.renders += valueOf('trellis_renders_total');
+  }
+  return { ...kernel.counts, ...passes };
 }

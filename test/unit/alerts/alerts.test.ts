@@ -22,6 +22,7 @@ import { createChosenConfig, FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { alertsOfAll } from '../../../daemon/health/alerts/alert.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
 
 class PublishingNode extends FakeNode {
   /** Hosts that this daemon has not heard from since it started. */
@@ -360,6 +361,20 @@ describe('alert watcher', () => {
     new AlertWatch({ node, leases, clock, version: '0.1.0', faults: () => faults });
   const emittedEvents = (): Pick<EventEntry, 'kind' | 'severity'>[] =>
     node.eventList.map(({ kind, severity }) => ({ kind, severity }));
+
+  test('rests while all is well, and notices a fault of the host within a second', async () => {
+    const manual = new ManualClock();
+    let looks = 0;
+    node.returned = () => (looks++, []);
+    new AlertWatch({ node, leases, clock: manual, version: '0.1.0', faults: () => faults }).start();
+    await manual.advance(20_000);
+    looks = 0;
+    await manual.advance(60_000);
+    expect(looks).toBe(4);
+    faults = [{ subject: 'disk', text: 'the disk is full', todo: 'free up space' }];
+    await manual.advance(16_000);
+    expect(emittedEvents()).toMatchObject([{ kind: 'alert.host-fault' }]);
+  });
 
   test('reports a full storage disk within 20 s, with its path and host', () => {
     const full: DataDisk = {

@@ -7,6 +7,7 @@ import { backoff, Timers } from '../../../plugins/timers.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { defineState, StateFile } from '../../../plugins/shared/state.ts';
 import { DamagedFiles } from '../../../daemon/health/alerts/damaged-files.ts';
+import { getEventListeners } from 'node:events';
 
 function setUp() {
   const clock = new ManualClock();
@@ -103,3 +104,26 @@ test.each(['every', 'loop'] as const)(
     expect([calls, damaged.faults()]).toEqual([[7], []]);
   },
 );
+
+test('periodic tasks that start at different times become due together', async () => {
+  const { clock, timers, calls } = setUp();
+  timers.every(1_000, () => calls.push(clock.nowMs), 130);
+  timers.loop(2_000, async () => calls.push(clock.nowMs), 770);
+  await clock.advance(3_500);
+  expect(calls).toEqual([130, 770, 1_000, 2_000, 3_000, 3_000]);
+});
+
+test('a deadline tells its expiry from a cancellation, and leaves nothing behind once it has ended', async () => {
+  const { clock, timers } = setUp();
+  const caller = new AbortController();
+  const [ended, expired, canceled] = [10, 10, 50].map((ms) => timers.deadline(ms, [caller.signal]));
+  ended!.end();
+  await clock.advance(20);
+  caller.abort('canceled');
+  canceled!.end();
+  expect(ended!.signal.aborted).toBe(false);
+  expect([expired!.isExpired, expired!.signal.reason.name]).toEqual([true, 'TimeoutError']);
+  expect([canceled!.isExpired, canceled!.signal.reason]).toEqual([false, 'canceled']);
+  expect(clock.pending()).toEqual([]);
+  expect(getEventListeners(caller.signal, 'abort')).toEqual([]);
+});

@@ -18,7 +18,7 @@ test('reports files under an unused storage path until they are deleted', async 
   const file = join(directory, 'places.json');
   writeFileSync(file, JSON.stringify(places));
   const paths = new StoragePaths(
-    { stateDir: directory, reportDamage: () => {} } as never,
+    { stateDir: directory, clock: { monotonicMs: () => 0 }, reportDamage: () => {} } as never,
     {} as never,
   );
   await paths.scanLeftovers();

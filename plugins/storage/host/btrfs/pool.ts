@@ -7,7 +7,7 @@
  *
  * The image is fully allocated, because a write to a sparse image on a full disk causes an I/O error. It grows online.
  */
-import { mkdir, readFile, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
+import { mkdir, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { formatBytes } from '../../../shared/sizes.ts';
 import { defaultPoolDirectory } from '../../../storage-api.ts';
@@ -18,6 +18,7 @@ import { NoRoomError } from '../disk-space.ts';
 import { diskSpaceAt } from '../../../shared/disk-usage.ts';
 import { run, runScript } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
+import { readFileSync } from 'node:fs';
 
 const zfsType = 0x2fc12fc1;
 const mebibyte = 1 << 20;
@@ -150,12 +151,14 @@ export class Pool {
       if (blocks * 512 < size - growthBytesMin && (await statfs(this.#image)).type !== zfsType)
         await run(['fallocate', '-l', `${size}`, this.#image]);
       const space = await diskSpaceAt(this.mountPoint);
-      const freeBytes = space.freeBytes - (await this.#cachedBytes());
+      const freeBytes = space.freeBytes - this.#cachedBytes();
       const usedBytes = space.totalBytes - freeBytes;
       // Growing the image file takes time, so after a burst of writes, reserve space for several more bursts of the
       // same size.
       const burstBytes = 4 * Math.max(0, usedBytes - this.#usedBytes);
       this.#usedBytes = usedBytes;
+      if (freeBytes - extraBytes >= 0.8 * Math.max(headroomBytes, usedBytes / 4, burstBytes))
+        return;
       const disk = await diskSpaceAt(this.#directory);
       const least = Math.min(headroomBytes, disk.totalBytes * headroomShareMax);
       const wanted = Math.max(least, usedBytes / 4, burstBytes);
@@ -173,9 +176,9 @@ export class Pool {
    * Returns the size of written data that is still in the page cache, whose space btrfs still reports as free. Programs
    * can write gigabytes of such data per second.
    */
-  async #cachedBytes(): Promise<number> {
+  #cachedBytes(): number {
     if (this.#sysfs === null) return 0;
-    return Number(await readFile(join(this.#sysfs, 'allocation/data/bytes_may_use'), 'utf8'));
+    return Number(readFileSync(join(this.#sysfs, 'allocation/data/bytes_may_use'), 'utf8'));
   }
 
   async #create(): Promise<void> {

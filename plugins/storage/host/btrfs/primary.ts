@@ -126,7 +126,8 @@ export class SnapshotPrimary {
     this.#busyRounds++;
     this.#history.add(taken);
     this.#events.emit('change');
-    await this.#history.prune();
+    // A move waits for this snapshot with its services stopped.
+    if (this.#preparing === 0) await this.#history.prune();
     return taken;
   }
 

@@ -32,7 +32,13 @@ export class SnapshotSupport {
 
   async start(): Promise<void> {
     await this.check();
-    if (this.#mountProblem === null) this.#context.timers.loop(growIntervalMs, () => this.#tick());
+    if (this.#mountProblem === null) this.#schedule();
+  }
+
+  #schedule(): void {
+    const { timers } = this.#context;
+    const delayMs = timers.aligned(Pool.known().length > 0 ? growIntervalMs : 1_000);
+    timers.after(delayMs, () => void this.#tick().then(() => this.#schedule()));
   }
 
   async check(): Promise<void> {

@@ -13,9 +13,10 @@ import { noTimeoutMs, run } from './commands.ts';
 
 /**
  * Output is batched to this size, because `btrfs send` writes fragmented files in tiny pieces and each message has a
- * fixed cost on both hosts.
+ * fixed cost on both hosts. With one more piece it must stay below 128 KiB, from which malloc maps fresh pages for each
+ * copy.
  */
-const messageBytes = 192 << 10;
+const messageBytes = 60 << 10;
 
 /** A failure of the local `btrfs receive`, as opposed to the network or the sender. */
 export class ReceiveError extends Error {}

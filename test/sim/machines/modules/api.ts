@@ -7,10 +7,15 @@ import { introducePath } from '../../../../daemon/trust/introduce.ts';
 import { joinPath } from '../../../../daemon/trust/join-wire.ts';
 import { SimServer, type SimSocket } from '../socket.ts';
 import type { ResponsePart, SimRequest } from './http.ts';
+import { current } from '../kernel.ts';
 
 type Serve = (context: ApiContext, socket: SimSocket, request: SimRequest) => Promise<void>;
 
+/** The API of each machine's latest daemon. */
+export const apiContexts = new WeakMap<object, ApiContext>();
+
 export function createApi(context: ApiContext): Api {
+  apiContexts.set(current().machine, context);
   const serverOf = (serve: Serve): SimServer =>
     new SimServer((socket) =>
       socket.on('data', (request: SimRequest) => {
@@ -29,9 +34,7 @@ export function createApi(context: ApiContext): Api {
     setCertificate: () => undefined,
     closeHttps: async () => void servers.remote?.close(),
     close: async () => Object.values(servers).forEach((server) => server.close()),
-    counters: () => {
-      throw new Error('metrics are not simulated');
-    },
+    counters: () => ({}) as ReturnType<Api['counters']>,
   };
 }
 

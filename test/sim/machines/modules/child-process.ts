@@ -134,6 +134,7 @@ class Child extends EventEmitter {
 }
 
 export function spawn(program: string, args: readonly string[] = [], options: Options = {}): Child {
+  current().kernel.counts.programs++;
   return new Child(program, args, options);
 }
 

@@ -101,6 +101,8 @@ export default class Docker {
   readonly #process = current();
   readonly #engine = this.#process.machine.engine;
 
+  #busyUntilMs = 0;
+
   readonly modem = {
     buildRequest: (): void => undefined,
     dial: (_ping: unknown, done: (error: null, response: object) => void): void =>
@@ -154,7 +156,7 @@ export default class Docker {
     return {
       id,
       inspect: () => on(inspected),
-      start: () => on((container) => engine.start(container), changeMs),
+      start: () => on((container) => engine.start(container), changeMs + this.#queueStart()),
       stop: () => on((container) => engine.stop(container), changeMs),
       remove: () => on((container) => engine.remove(container)),
       logs: () => on(() => Buffer.alloc(0)),
@@ -229,6 +231,12 @@ export default class Docker {
     };
   }
 
+  #queueStart(): number {
+    const { nowMs, startSpacingMs } = this.#process.kernel;
+    this.#busyUntilMs = Math.max(nowMs, this.#busyUntilMs) + startSpacingMs;
+    return this.#busyUntilMs - nowMs;
+  }
+
   #list(all: ReadonlyMap<string, Named>, query: Query): Promise<Named[]> {
     return this.#call(() =>
       [...all.values()].filter((one) => hasLabels(one.Labels, filtersOf(query))),
@@ -247,6 +255,7 @@ export default class Docker {
   }
 
   async #call<T>(work: () => T, delayMs = callMs): Promise<T> {
+    this.#process.kernel.counts.engineCalls++;
     await new Promise<void>((resolve) => this.#process.after(delayMs, resolve));
     return work();
   }

@@ -33,6 +33,7 @@ class Stream {
 
   send(data: Uint8Array): boolean {
     if (this.status !== 'open' || this.#hasEnded) throw new Error('the stream is closed');
+    current().kernel.counts.messages++;
     return this.#socket.write({ kind: 'data', id: this.#id, data } satisfies Packet) || true;
   }
 
@@ -157,6 +158,7 @@ export async function createLibp2p(options: Options): Promise<object> {
     }),
   );
   return {
+    peerStore: { merge: async () => ({}) },
     handle: async (protocol: string, handler: never) => void handlers.set(protocol, handler),
     start: async () => void server.listen(port),
     stop: async () => void server.close(),
