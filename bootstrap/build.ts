@@ -157,6 +157,7 @@ export async function buildProgram(
     banner: { js: banner },
     plugins: [
       excludeBuildTools,
+      plainHttp,
       ...(name === 'daemon' ? [excludeCliHandlers] : []),
       stubModules(unused[name]),
       versionPlugin(release),
@@ -178,6 +179,21 @@ function toAscii(code: string): string {
     (one) => `\\u${one.charCodeAt(0).toString(16).padStart(4, '0')}`,
   );
 }
+
+/** Importing `node:http` as an ES module evaluates its `WebSocket` export, which loads a second HTTP client of 6 MB. */
+const plainHttp: Plugin = {
+  name: 'plain-http',
+  setup(setup) {
+    setup.onResolve({ filter: /^(node:)?http$/ }, ({ kind }) =>
+      kind === 'import-statement' ? { path: 'http', namespace: 'builtin' } : undefined,
+    );
+    setup.onLoad({ filter: /.*/, namespace: 'builtin' }, () => ({
+      contents: `const http = process.getBuiltinModule('http');
+        export default http;
+        export const { Agent, STATUS_CODES, createServer, get, request } = http;`,
+    }));
+  },
+};
 
 /** Keeps the CLI's handlers and prompts out of the daemon, which loads the command definitions but never runs them. */
 const excludeCliHandlers: Plugin = {

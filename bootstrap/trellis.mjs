@@ -21,7 +21,7 @@ const programs = isClone
 const small = ['--max-semi-space-size=1'];
 // Must match `guardNodeFlags` in the sources, where the flags are explained.
 const guardFlags =
-  '--heap-growing-percent=100 --v8-pool-size=1 --no-parallel-scavenge --no-maglev --max-lazy';
+  '--heap-growing-percent=100 --v8-pool-size=1 --no-parallel-scavenge --no-maglev --invocation-count-for-turbofan=30000 --max-lazy';
 const flagsOf = { daemon: small, guard: [...small, ...guardFlags.split(' ')], cli: [] };
 const name = ['daemon', 'guard'].includes(process.argv[2]) ? process.argv[2] : 'cli';
 const main = path.join(root, programs[name]);

@@ -22,20 +22,22 @@ if [ -z "${NODE_COMPILE_CACHE-}" ]; then
 fi
 # The installer runs a bundle once before moving it into place, so the cache must not depend on absolute paths.
 export NODE_COMPILE_CACHE_PORTABLE=1
-# Three settings reduce the idle daemon's memory: a small young generation, garbage collection before the heap doubles,
-# and a malloc with few arenas and a fixed trim threshold (by default, glibc stops returning free memory after the first
-# large buffer). With 10,000 services, the earlier garbage collection saves 50 MB after many edits, and the malloc
-# settings save 20 MB immediately.
+# A malloc with few arenas and a fixed trim threshold saves 20 MB with 10,000 services. By default, glibc stops returning
+# free memory after the first large buffer. ADR 49 explains the daemon's V8 flags.
 export MALLOC_ARENA_MAX="${MALLOC_ARENA_MAX-2}"
 export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_-131072}"
 # Debian's SELinux policy confines the tools that a service runs, such as ip and rsync, unless its program has this type.
 [ ! -e /sys/fs/selinux/booleans/allow_execmem ] || [ ! -w "$lib" ] || chcon -t unconfined_exec_t "$lib/node" || true
 case ${1-} in
-  daemon) exec "$lib/node" --max-semi-space-size=1 --heap-growing-percent=100 "$lib/daemon.mjs" "$@" ;;
+  daemon)
+    exec "$lib/node" --max-semi-space-size=2 --scavenger-max-new-space-capacity-mb=2 --heap-growing-percent=100 \
+      --v8-pool-size=1 --no-parallel-scavenge --no-sparkplug \
+      --invocation-count-for-maglev=3000 --invocation-count-for-turbofan=30000 "$lib/daemon.mjs" "$@"
+    ;;
   # Must match `guardNodeFlags` in the sources, where the flags are explained.
   guard)
     exec "$lib/node" --max-semi-space-size=1 --heap-growing-percent=100 --v8-pool-size=1 --no-parallel-scavenge \
-      --no-maglev --max-lazy "$lib/guard.mjs" "$@"
+      --no-maglev --invocation-count-for-turbofan=30000 --max-lazy "$lib/guard.mjs" "$@"
     ;;
   live) exec "$lib/node" "$lib/live.mjs" "$@" ;;
   *) exec "$lib/node" "$lib/cli.mjs" "$@" ;;

@@ -25,6 +25,8 @@ import { version } from './version.ts';
 import { daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { Log } from './ports.ts';
 import { programOutput } from '../plugins/shared/start-program.ts';
+import { trimMemoryRegularly } from './trim-memory.ts';
+import { Timers } from '../plugins/timers.ts';
 
 const usage = `trellis daemon: Run this host's daemon in the foreground
 
@@ -97,6 +99,7 @@ async function main(argv: readonly string[]): Promise<void> {
     if (process.stderr.isTTY) await printLoginLink(paths.socket);
   }
   notifyReady();
+  trimMemoryRegularly(new Timers(systemClock));
   log.info('daemon.ready', {
     version,
     state: paths.state,

@@ -40,6 +40,8 @@ export interface GuardParts extends Omit<FencingParts, 'table' | 'openUntilMs'> 
 }
 
 const housekeepingMs = 1_000;
+/** Listing the cgroups is the most expensive part of the housekeeping. */
+const roundsPerCleanup = 4;
 /** The longest time that an exiting guard waits for its final disk writes. */
 const lastWriteMs = 1_000;
 
@@ -58,6 +60,7 @@ export class Guard {
   readonly #clients: Clients;
   readonly #commands: Commands;
   #isStopped = false;
+  #rounds = 0;
   #housekeeping: NodeJS.Timeout | null = null;
 
   constructor(parts: GuardParts) {
@@ -337,7 +340,7 @@ export class Guard {
     if (this.#table.all().length > 0) this.#clients.pushStatus();
     const trafficEvent = this.#fencing.traffic?.news() ?? null;
     if (trafficEvent !== null) this.#commands.notice(trafficEvent);
-    this.#removeUnusedGates();
+    if (++this.#rounds % roundsPerCleanup === 0) this.#removeUnusedGates();
     this.#run.keepHistory();
     void this.#effects.repair(() => this.#parts.clocks.now().authorityMs);
     this.#effects.keepShut();

@@ -28,7 +28,7 @@ export function guardArguments(start: GuardStart): string[] {
 
 /**
  * Node.js flags that minimize an idle guard's memory use: a small young generation, garbage collection before the heap
- * doubles, one helper thread, and only one of the two optimizing compilers, since a guard mostly waits or runs in the
+ * doubles, one helper thread, and optimization of only the hottest code, since a guard mostly waits or runs in the
  * kernel. `bootstrap/trellis.sh` and `trellis.mjs` also start guards and duplicate these flags.
  */
 export const guardNodeFlags = [
@@ -37,6 +37,7 @@ export const guardNodeFlags = [
   '--v8-pool-size=1',
   '--no-parallel-scavenge',
   '--no-maglev',
+  '--invocation-count-for-turbofan=30000',
   '--max-lazy',
 ] as const;
 

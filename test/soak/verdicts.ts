@@ -31,7 +31,10 @@ export interface Trend {
   readonly isLevel: boolean;
 }
 
-/** The first third of the run is warm-up. From the second to the last, a value may grow by a tenth, or by five units. */
+/**
+ * The first third of the run is warm-up. From the second to the last, a value may grow by a tenth, or by five units. The
+ * daemon's memory may grow by a twentieth.
+ */
 export function trendsOf(samples: readonly Usage[]): Trend[] {
   return Object.keys(samples[0] ?? {}).map((name) => {
     const median = (third: number): number => {
@@ -41,7 +44,8 @@ export function trendsOf(samples: readonly Usage[]): Trend[] {
         .toSorted((a, b) => a - b);
       return values[values.length >> 1] ?? NaN;
     };
-    const isLevel = median(2) - median(1) <= Math.max(5, median(1) / 10);
+    const isLevel =
+      median(2) - median(1) <= Math.max(5, median(1) / (name === 'trellis memory (MB)' ? 20 : 10));
     return { name, medians: [0, 1, 2].map(median), isLevel };
   });
 }

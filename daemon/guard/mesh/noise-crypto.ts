@@ -7,6 +7,7 @@ import {
   createDecipheriv,
   createPrivateKey,
   createPublicKey,
+  createSecretKey,
   diffieHellman,
   hash,
   hkdfSync,
@@ -14,6 +15,7 @@ import {
   type KeyObject,
 } from 'node:crypto';
 import type { ICryptoInterface } from '@libp2p/noise';
+import { memoized } from '../../../crdt/memoized.ts';
 
 type Bytes = Uint8Array | { subarray(): Uint8Array };
 
@@ -22,6 +24,9 @@ const tagBytes = 16;
 /** The DER prefixes for raw X25519 keys (RFC 8410): PKCS #8 for private keys and SPKI for public keys. */
 const pkcs8Prefix = Buffer.from('302e020100300506032b656e04220420', 'hex');
 const spkiPrefix = Buffer.from('302a300506032b656e032100', 'hex');
+
+/** Given raw bytes, Node.js throws and catches two exceptions for every message to detect the type of the key. */
+const keyObjectOf = memoized((key: Uint8Array) => createSecretKey(key));
 
 export const noiseCrypto: ICryptoInterface = {
   hashSHA256: (data) => hash('sha256', toBytes(data), 'buffer'),
@@ -42,7 +47,7 @@ export const noiseCrypto: ICryptoInterface = {
       }),
     }),
   chaCha20Poly1305Encrypt: (plaintext, nonce, ad, key) => {
-    const encryption = createCipheriv(cipher, key, nonce, { authTagLength: tagBytes });
+    const encryption = createCipheriv(cipher, keyObjectOf(key), nonce, { authTagLength: tagBytes });
     const bytes = toBytes(plaintext);
     encryption.setAAD(ad, { plaintextLength: bytes.length });
     // ChaCha20 is a stream cipher, so `final` produces no more output.
@@ -54,7 +59,9 @@ export const noiseCrypto: ICryptoInterface = {
     const bytes = toBytes(ciphertext);
     const length = bytes.length - tagBytes;
     if (length < 0) throw new Error('the message is shorter than its authentication tag');
-    const decryption = createDecipheriv(cipher, key, nonce, { authTagLength: tagBytes });
+    const decryption = createDecipheriv(cipher, keyObjectOf(key), nonce, {
+      authTagLength: tagBytes,
+    });
     decryption.setAAD(ad, { plaintextLength: length });
     decryption.setAuthTag(bytes.subarray(length));
     const plaintext = decryption.update(bytes.subarray(0, length));

@@ -19,6 +19,8 @@ test.each(['cli', 'daemon', 'reader'] as const)(
         ...new Set([...found].map(([, module = '']) => module.replace('node:', ''))),
       ];
       expect(modules.filter((module) => !builtinModules.includes(module))).toEqual([]);
+      // That import would load a second HTTP client.
+      expect(modules).not.toContain('http');
     } finally {
       rmSync(dir, { recursive: true, force: true });
     }
