@@ -38,7 +38,10 @@ export async function scalingOf(
   ];
   const isOne = range.min === 1 && range.max === 1;
   const now = node.reader(envDoc(node)).leaves(service.id);
-  const applied = node.readerAtLastApply(envDoc(node), service.source)?.leaves(service.id);
+  // Reading a past version takes long in a large configuration, and matters only for a project with storage.
+  const applied = node.envView().storage.has(service.source)
+    ? node.readerAtLastApply(envDoc(node), service.source)?.leaves(service.id)
+    : undefined;
   const wasWithProject = applied?.get('/follows') === service.source;
   if (isOne && !perHost && wasWithProject && service.follows === undefined)
     return { puts: asApplied(now, applied), warnings: [] };
@@ -49,8 +52,7 @@ export async function scalingOf(
   }
   if (!isOne) refuseExclusive(node, service);
   if (!perHost) refuseOnEachHost(service, range);
-  const isDisabled =
-    applied?.get('/count/perRole/max') === 0 && node.envView().storage.has(service.source);
+  const isDisabled = applied?.get('/count/perRole/max') === 0;
   const warning = `${service.name} has \`replicas: 0\` in its Compose file, so it runs without its volumes, ports and \`depends_on\`; to get those, change the number in the file and apply it`;
   return { puts, warnings: isDisabled && range.max > 0 ? [warning] : [] };
 }
