@@ -44,6 +44,7 @@ import { capacityBenches } from './capacity.ts';
 import { metalBenches } from './metal.ts';
 import { volumeBenches } from './volumes.ts';
 import { volumeCloneBenches } from './volume-clone.ts';
+import { storageThroughputFamily } from './storage-throughput.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -61,6 +62,7 @@ const families: readonly BenchGroup[] = [
   firewallFamily,
   composeFamily,
   storageDatabaseFamily,
+  storageThroughputFamily,
   storageReleasesFamily,
   storageLargeFamily,
   logBenches,

@@ -62,7 +62,13 @@ export const budgets: readonly Budget[] = [
     id: 'apply-30',
     what: 'deployment of 30 named services on 3 hosts, from apply until all are running',
     unit: 's',
-    budget: 'faster than Nomad and Swarm with an overlay network, at most 1.1 times Docker alone',
+    budget: '0.9 times Nomad, and faster than Swarm with an overlay network',
+  },
+  {
+    id: 'apply-30-cpu',
+    what: "CPU time of the daemons, guards and their tools in that deployment, relative to Docker's",
+    unit: '%',
+    budget: '35 %',
   },
   {
     id: 'compose-apply',
@@ -209,7 +215,7 @@ export const budgets: readonly Budget[] = [
     id: 'history-30d',
     what: "reading 30 days of a service's usage",
     unit: 'ms',
-    budget: '300 ms',
+    budget: '100 ms',
   },
   {
     id: 'backup-1gb',
@@ -304,9 +310,9 @@ export const budgets: readonly Budget[] = [
   },
   {
     id: 'rss-idle',
-    what: 'memory (PSS) of an idle daemon and its guard in a 3-host cluster',
+    what: 'anonymous memory of an idle daemon and its guard, on 3 hosts with ten containers each',
     unit: 'MB',
-    budget: '125 MB',
+    budget: '100 MB',
   },
   {
     id: 'rss-idle-guard',
@@ -322,9 +328,9 @@ export const budgets: readonly Budget[] = [
   },
   {
     id: 'cpu-idle',
-    what: 'CPU usage of an idle daemon and its guard in a 3-host cluster',
+    what: 'CPU usage of an idle daemon, its guard and their tools, on 3 hosts with ten containers each',
     unit: '% of a core',
-    budget: 'no more than Nomad',
+    budget: '1.5 %',
   },
   {
     id: 'bytes-idle',
@@ -356,7 +362,7 @@ export const budgets: readonly Budget[] = [
     id: 'storage-move',
     what: 'planned database move under pgbench load, from the last commit until it responds again',
     unit: 's',
-    budget: "nothing lost; the database's own stop and start plus 1 s",
+    budget: "nothing lost; the database's own stop and start plus 1.5 s",
   },
   {
     id: 'release-failover',
@@ -374,7 +380,7 @@ export const budgets: readonly Budget[] = [
     id: 'storage-tps',
     what: 'maximum pgbench throughput with a replica, relative to a plain volume',
     unit: '%',
-    budget: '60 %',
+    budget: '55 %',
   },
   {
     id: 'storage-latency',

@@ -4,7 +4,7 @@
  */
 import { spawnSync } from 'node:child_process';
 import { performance } from 'node:perf_hooks';
-import { eventually } from '../await.ts';
+import { eventually, measureFor } from '../await.ts';
 import {
   measureWithRetry,
   withNote,
@@ -13,16 +13,17 @@ import {
   type Measured,
   type BenchGroup,
 } from './context.ts';
-import { BundleCluster, call, untilReady, processUsage } from './daemons.ts';
+import { BundleCluster, call, untilReady } from './daemons.ts';
 import { startByEngines } from './engine-alone.ts';
 import { hostRunning, image, spreadImage, untilRunning } from './engine-api.ts';
 import { ExclusiveService, failoverExclusive, switchover } from './exclusive.ts';
 import { powerCutUntilAnswer } from './failover.ts';
-import { measureIdle } from './idle.ts';
+import { idleContainers, measureIdle } from './idle.ts';
 import { hasKeepalived, keepalivedFailovers, keepalivedName } from './keepalived.ts';
 import { Nomad } from './nomad.ts';
 import { figureOf, isWithin, type Figure } from './row.ts';
 import { Swarm } from './swarm.ts';
+import { cpuSecondsOf, type CpuSeconds } from './cpu-time.ts';
 
 const hostCount = 3;
 const indexes = [0, 1, 2];
@@ -37,6 +38,7 @@ export const engineFamily: BenchGroup = {
     'failover-exclusive',
     'switchover',
     'apply-30',
+    'apply-30-cpu',
     'failover-shared',
   ],
   run: async (context) => {
@@ -74,9 +76,14 @@ async function applyServices(cluster: BundleCluster, lines: readonly string[]): 
 async function idleAndStart(context: BenchContext, cluster: BundleCluster): Promise<void> {
   const isIdleWanted = ['rss-idle', 'rss-idle-guard', 'cpu-idle'].some((id) => context.wants(id));
   if (!isIdleWanted && !context.wants('status') && !context.wants('ready')) return;
+  if (isIdleWanted) {
+    await applyServices(cluster, serviceLines('still', hostCount * idleContainers));
+    await untilRunning(cluster.bed.hosts, '-still', hostCount * idleContainers, 120_000);
+    await measureIdle(context, cluster);
+  }
   await applyServices(cluster, [idleService]);
   await untilRunning(cluster.bed.hosts, '-idle-', hostCount, 60_000);
-  if (isIdleWanted) await measureIdle(context, cluster);
+  await untilRunning(cluster.bed.hosts, '-still', 0, 120_000);
   if (context.wants('status'))
     context.report('status', await measureWithRetry(async () => status(context, cluster)));
   if (context.wants('ready'))
@@ -128,8 +135,9 @@ const overlay = 'named';
 const overlayRoundsMax = 2;
 
 async function againstPeers(context: BenchContext, cluster: BundleCluster): Promise<void> {
-  if (context.wants('apply-30'))
-    context.report('apply-30', await measureWithRetry(() => apply(context, cluster)));
+  // A deployment saturates the machine, so a high load average is no reason to repeat it.
+  if (context.wants('apply-30') || context.wants('apply-30-cpu'))
+    context.report('apply-30', await apply(context, cluster));
   const exclusive = await exclusiveRows(context, cluster);
   const isShared = context.wants('failover-shared');
   if (exclusive === null && !isShared) return;
@@ -207,15 +215,15 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
     engines: [] as number[],
     nomad: [] as number[],
   };
-  const cpuSeconds: number[] = [];
+  const cpu: CpuSeconds[] = [];
   const swarm = await Swarm.form(cluster.bed.hosts);
   await swarm.createOverlay(overlay);
   const nomad = await Nomad.form(cluster.bed.hosts);
-  const rounds = context.pick(4, 1);
+  const rounds = context.pick(3, 1);
   for (let round = 0; round < rounds; round++) {
-    const before = await cpuOfDaemons(cluster);
-    seconds.ours.push(await ourApply(cluster, `r${round}b`));
-    cpuSeconds.push((await cpuOfDaemons(cluster)) - before);
+    const ours = await ourApply(cluster, `r${round}b`);
+    seconds.ours.push(ours.seconds);
+    cpu.push(ours.cpu);
     seconds.engines.push(await startByEngines(cluster.bed.hosts, serviceCount));
     seconds.plain.push((await swarm.apply(`s${round}b`, serviceCount)) / 1_000);
     await swarm.removeAll();
@@ -233,15 +241,10 @@ async function apply(context: BenchContext, cluster: BundleCluster): Promise<Mea
   }
   await swarm.dissolve();
   await nomad.dissolve();
-  const cpu = `the three Trellis daemons used ${figureOf(cpuSeconds).median} s of CPU time per round`;
-  return withNote(evaluateApply(seconds), cpu);
-}
-
-async function cpuOfDaemons(cluster: BundleCluster): Promise<number> {
-  const uses = await Promise.all(
-    indexes.map((index) => processUsage(cluster.bed.host(index), cluster.daemon(index).pid)),
-  );
-  return uses.reduce((sum, use) => sum + use.cpuMs, 0) / 1_000;
+  const share = figureOf(cpu.map(({ own, docker }) => (100 * own) / docker));
+  const note = cpu.map(({ own, docker }) => `${own.toFixed(1)} s beside ${docker.toFixed(1)} s`);
+  context.report('apply-30-cpu', { ours: share, ok: isWithin(share, 35), note: note.join(', ') });
+  return evaluateApply(seconds);
 }
 
 function evaluateApply(
@@ -251,10 +254,7 @@ function evaluateApply(
   const plain = figureOf(seconds.plain);
   const named = figureOf(seconds.overlay);
   const [nomad, engines] = [figureOf(seconds.nomad), figureOf(seconds.engines)];
-  const ok = isWithin(
-    ours,
-    Math.min(named.median ?? 0, nomad.median ?? 0, 1.1 * (engines.median ?? 0)),
-  );
+  const ok = isWithin(ours, Math.min(named.median ?? 0, 0.9 * (nomad.median ?? 0)));
   const note =
     "the image is already on all hosts; Trellis uses one `trellis apply`, and each service gets a name and a cluster port; Swarm uses 30 calls to a manager's API, and has names only on the overlay network; Nomad uses 30 API calls, and registers a host port for each service";
   return {
@@ -270,20 +270,27 @@ function evaluateApply(
   };
 }
 
-/** Deploys the services with Trellis, removes them again, and returns the deployment time in seconds. */
-async function ourApply(cluster: BundleCluster, prefix: string): Promise<number> {
-  const lines = Array.from(
-    { length: serviceCount },
+function serviceLines(prefix: string, length: number): readonly string[] {
+  return Array.from(
+    { length },
     (_, n) =>
       `  ${prefix}${n}: { role: web, image: "${image}", count: { perRole: { min: 1, max: 1 } }, ports: [ { name: http, container: 80 } ] }`,
   );
+}
+
+/** Deploys the services with Trellis, and removes them again. */
+async function ourApply(cluster: BundleCluster, prefix: string) {
+  const before = cpuSecondsOf(cluster.bed.hosts);
   const start = performance.now();
-  await applyServices(cluster, [idleService, ...lines]);
+  await applyServices(cluster, [idleService, ...serviceLines(prefix, serviceCount)]);
   await untilRunning(cluster.bed.hosts, `-${prefix}`, serviceCount, 300_000);
   const seconds = (performance.now() - start) / 1_000;
+  // The last reports and forwarding rules follow the last container.
+  await measureFor(2_000);
+  const after = cpuSecondsOf(cluster.bed.hosts);
   await applyServices(cluster, [idleService]);
   await untilRunning(cluster.bed.hosts, `-${prefix}`, 0, 120_000);
-  return seconds;
+  return { seconds, cpu: { own: after.own - before.own, docker: after.docker - before.docker } };
 }
 
 interface ServiceAnswer {

@@ -1,4 +1,4 @@
-/** Measures the memory and CPU of Trellis and Nomad in the same period, with one container each per host and no requests. */
+/** Measures the memory and CPU of Trellis and Nomad in the same period, with ten containers each per host and no requests. */
 import { performance } from 'node:perf_hooks';
 import { measureFor } from '../await.ts';
 import { watchLoad, type BenchContext } from './context.ts';
@@ -10,11 +10,14 @@ import { figureOf, isWithin, type Figure } from './row.ts';
 type Process = 'daemon' | 'guard' | 'nomad';
 type Sample = Readonly<Record<Process, readonly ProcessUse[]>>;
 
+export const idleContainers = 10;
+
 export async function measureIdle(context: BenchContext, cluster: BundleCluster): Promise<void> {
   const { hosts } = cluster.bed;
   const nomad = await Nomad.form(hosts);
-  await nomad.createService('resting', { isOnEveryHost: true });
-  await untilRunning(hosts, 'resting', hosts.length, 120_000);
+  for (let n = 0; n < idleContainers; n++)
+    await nomad.createService(`resting${n}`, { isOnEveryHost: true });
+  await untilRunning(hosts, 'resting', idleContainers * hosts.length, 120_000);
   const guards = await Promise.all(hosts.map(({ index }) => cluster.guardPid(index)));
   const sample = async (): Promise<Sample> => ({
     daemon: await Promise.all(
@@ -39,21 +42,23 @@ export async function measureIdle(context: BenchContext, cluster: BundleCluster)
   const cpu = (...of: Process[]): Figure =>
     total(of, (who, i) => (100 * (after[who][i]!.cpuMs - before[who][i]!.cpuMs)) / tookMs);
   const memory = (...of: Process[]): Figure => total(of, (who, i) => after[who][i]!.pssMegabytes);
-  for (const [id, of, limit, peers] of [
-    ['rss-idle', ['daemon', 'guard'], 125, { [nomad.name]: memory('nomad') }],
-    ['rss-idle-guard', ['guard'], 45, {}],
-  ] as const) {
-    if (!context.wants(id)) continue;
-    const anonymous = total(of, (who, i) => after[who][i]!.anonymousMegabytes);
-    const note = `each host has its own copy of the programs, as separate machines would; ${anonymous.median} MB is anonymous memory; ${load.words}`;
-    context.report(id, { ours: memory(...of), peers, ok: isWithin(memory(...of), limit), note });
-  }
+  const anonymous = (...of: Process[]): Figure =>
+    total(of, (who, i) => after[who][i]!.anonymousMegabytes);
+  if (context.wants('rss-idle'))
+    context.report('rss-idle', {
+      ours: anonymous('daemon', 'guard'),
+      peers: { [nomad.name]: anonymous('nomad') },
+      ok: isWithin(anonymous('daemon', 'guard'), 100),
+      note: `the guard's part is ${anonymous('guard').median} MB; with mapped files, Trellis has ${memory('daemon', 'guard').median} MB and Nomad ${memory('nomad').median} MB; ${load.words}`,
+    });
+  if (context.wants('rss-idle-guard'))
+    context.report('rss-idle-guard', { ours: memory('guard'), ok: isWithin(memory('guard'), 45) });
   if (!context.wants('cpu-idle')) return;
   const ours = cpu('daemon', 'guard');
   context.report('cpu-idle', {
     ours,
     peers: { [nomad.name]: cpu('nomad') },
-    ok: isWithin(ours, cpu('nomad').median ?? 0),
+    ok: isWithin(ours, 1.5),
     note: `over ${Math.round(tookMs / 1_000)} s, including child processes; the guard's part is ${cpu('guard').median}; ${load.words}`,
   });
 }

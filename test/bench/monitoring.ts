@@ -183,7 +183,7 @@ async function history(cluster: BundleCluster, bin: string): Promise<Measured> {
   return {
     ours,
     peers,
-    ok: isWithin(ours, 300),
+    ok: isWithin(ours, 100),
     note: `${Number.parseInt(await host.mustExec(`du -sk ${dir}`))} kB on disk`,
   };
 }

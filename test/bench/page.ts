@@ -38,7 +38,7 @@ const methods: Readonly<Record<string, string>> = {
   'plan-1000x10000': 'a generated cluster in one process',
   'compose-apply': 'small mock images; each project alternates with Docker Compose',
   ready: 'release bundle, warm compile cache',
-  'rss-idle': 'proportional set size, one container per host',
+  'rss-idle': 'each host has its own copy of the programs',
   'rss-idle-guard': 'same as above',
   'rss-second-env': 'anonymous memory, 50 services in each environment',
   'cpu-idle': 'including child processes',

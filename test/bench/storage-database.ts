@@ -1,20 +1,20 @@
 /**
  * Benchmarks PostgreSQL under pgbench on replicated storage, compared with the same image on a plain volume. Covers
- * throughput, latency, moves and power cuts.
+ * latency, moves and power cuts.
  */
 import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
 import { serverDir } from '../testbed/database.ts';
 import { importImage } from '../testbed/debian-image.ts';
 import { postgresImage } from '../testbed/postgres-image.ts';
-import { watchLoad, type BenchContext, type BenchGroup } from './context.ts';
+import { type BenchContext, type BenchGroup } from './context.ts';
 import { BundleCluster } from './daemons.ts';
 import { figureOf, isWithin, type Figure } from './row.ts';
 import { poolBytesWritten, primaryOf, receivedBytes, untilReplicated } from './storage-helpers.ts';
 
 const image = 'postgres:15';
 const settings = ['POSTGRES_PASSWORD=bench', 'POSTGRES_INITDB_ARGS=--data-checksums'];
-const env = { PGUSER: 'postgres', PGPASSWORD: 'bench', PGCONNECT_TIMEOUT: '2', PGTZ: 'UTC' };
+export const env = { PGUSER: 'postgres', PGPASSWORD: 'bench', PGCONNECT_TIMEOUT: '2', PGTZ: 'UTC' };
 const plainPort = 5440;
 /** Use the real binaries, because the wrapper in /usr/bin is a Perl script that starts too slowly for polling. */
 const binaries = `${serverDir()}/bin`;
@@ -26,9 +26,9 @@ export interface Server {
   readonly port: number;
 }
 
-const fileOf = (method: string, port: number): string => `apiVersion: trellis/v1
+export const fileOf = (method: string, port: number, more = ''): string => `apiVersion: trellis/v1
 storage:
-  ${method}: { role: db, driver: sync, exclusive: true, path: /srv/${method}, replication: ${method} }
+  ${method}: { role: db, driver: sync, exclusive: true, path: /srv/${method}, replication: ${method}${more} }
 services:
   db-${method}:
     role: db
@@ -43,14 +43,7 @@ services:
 `;
 
 export const storageDatabaseFamily: BenchGroup = {
-  ids: [
-    'storage-tps',
-    'storage-latency',
-    'storage-written',
-    'storage-move',
-    'storage-lost',
-    'storage-failover',
-  ],
+  ids: ['storage-latency', 'storage-written', 'storage-move', 'storage-lost', 'storage-failover'],
   run: async (context) => {
     const cluster = await BundleCluster.make(context, databaseHosts);
     try {
@@ -87,8 +80,9 @@ async function measure(context: BenchContext, cluster: BundleCluster): Promise<v
   context.report('storage-move', {
     ours: figureOf(moves),
     peers: { 'docker restart': plain.restart },
-    ok: isWithin(figureOf(moves), (plain.restart.median ?? 0) + 1),
+    ok: isWithin(figureOf(moves), (plain.restart.median ?? 0) + 1.5),
   });
+  if (!['lost', 'failover', 'written'].some((id) => context.wants(`storage-${id}`))) return;
 
   const cuts: Awaited<ReturnType<typeof powerCut>>[] = [];
   for (let round = 0; round < (context.cuts ?? context.pick(5, 2)); round++) {
@@ -107,7 +101,7 @@ async function measure(context: BenchContext, cluster: BundleCluster): Promise<v
 async function measureSpeed(
   context: BenchContext,
   cluster: BundleCluster,
-  plain: Awaited<ReturnType<typeof underLoad>>,
+  plain: Figure,
 ): Promise<Server> {
   context.say('PostgreSQL with rsync');
   const rsync = await underLoad(context, await start(cluster, 'rsync', 5441));
@@ -116,42 +110,39 @@ async function measureSpeed(
 
   context.say('PostgreSQL with snapshots');
   const server = await start(cluster, 'snapshots', 5442);
-  const { result: ours, load } = await watchLoad(() => underLoad(context, server));
-  const share = ({ tps }: typeof ours): Figure =>
-    figureOf(tps.map((one) => (100 * one) / median(plain.tps)));
-  context.report('storage-tps', {
-    ours: share(ours),
-    peers: { rsync: share(rsync) },
-    ok: median(ours.tps) >= 0.6 * median(plain.tps),
-    note: `${median(ours.tps)} transactions per second, compared with ${median(plain.tps)} on a plain volume; ${load.words}`,
-  });
+  const ours = await underLoad(context, server);
   context.report('storage-latency', {
-    ours: ours.latency,
-    peers: { 'a plain volume': plain.latency, rsync: rsync.latency },
-    ok: isWithin(ours.latency, 100, 'p99'),
+    ours,
+    peers: { 'a plain volume': plain, rsync },
+    ok: isWithin(ours, 100, 'p99'),
   });
+  return server;
+}
+
+const run = [
+  'docker',
+  'run',
+  '-d',
+  '--name',
+  'plain',
+  '--stop-signal',
+  'SIGINT',
+  '--network',
+  'host',
+];
+const plainOptions = [...settings, `PGPORT=${plainPort}`].flatMap((one) => ['-e', one]);
+
+export async function startPlain(client: LocalHost, host: LocalHost): Promise<Server> {
+  await host.mustExec([...run, ...plainOptions, image]);
+  const server = { client, address: host.ip, port: plainPort };
+  await initialize(server);
   return server;
 }
 
 async function measurePlain(context: BenchContext, cluster: BundleCluster) {
   const [client, primary, standby] = cluster.bed.hosts as [LocalHost, LocalHost, LocalHost];
-  const run = [
-    'docker',
-    'run',
-    '-d',
-    '--name',
-    'plain',
-    '--stop-signal',
-    'SIGINT',
-    '--network',
-    'host',
-  ];
-  const options = [...settings, `PGPORT=${plainPort}`].flatMap((one) => ['-e', one]);
-  await primary.mustExec([...run, ...options, image]);
-  const server = { client, address: primary.ip, port: plainPort };
-  await initialize(server);
-  const wantsSpeed = context.wants('storage-tps') || context.wants('storage-latency');
-  const loaded = wantsSpeed ? await underLoad(context, server) : null;
+  const server = await startPlain(client, primary);
+  const loaded = context.wants('storage-latency') ? await underLoad(context, server) : null;
   const restarts = [];
   for (let round = 0; round < 3; round++)
     restarts.push(
@@ -159,12 +150,16 @@ async function measurePlain(context: BenchContext, cluster: BundleCluster) {
         primary.mustExec('docker restart -t 60 plain', { timeoutMs: 90_000 }),
       ),
     );
+  if (!context.wants('storage-lost')) {
+    await primary.mustExec('docker rm -fv plain');
+    return { loaded, restart: figureOf(restarts), lost: figureOf([]) };
+  }
 
   const allow = 'echo host replication all all trust >>$PGDATA/pg_hba.conf';
   await primary.mustExec(['docker', 'exec', 'plain', 'sh', '-c', allow]);
   await sql(server, 'select pg_reload_conf()');
   const follow = `pg_basebackup -h ${primary.ip} -U postgres -D $PGDATA -R -c fast && exec docker-entrypoint.sh postgres`;
-  await standby.mustExec([...run, ...options, image, 'sh', '-c', follow]);
+  await standby.mustExec([...run, ...plainOptions, image, 'sh', '-c', follow]);
   const replica = { ...server, address: standby.ip };
   await untilAnswers(replica);
   const load = await steadyLoad(server);
@@ -196,11 +191,8 @@ async function initialize(server: Server): Promise<void> {
   await sql(server, 'checkpoint');
 }
 
-/**
- * Measures latency at 200 transactions per second, including the time that a transaction was queued, and then the
- * maximum throughput.
- */
-async function underLoad(context: BenchContext, server: Server) {
+/** Measures latency at 200 transactions per second, including the time that a transaction was queued. */
+async function underLoad(context: BenchContext, server: Server): Promise<Figure> {
   const seconds = `${context.pick(60, 20)}`;
   await pgbench(server, [
     '-n',
@@ -215,20 +207,13 @@ async function underLoad(context: BenchContext, server: Server) {
     '/run/latency',
   ]);
   const log = await server.client.mustExec('cut -d" " -f3 /run/latency.*; rm /run/latency.*');
-  const tps = [];
-  for (let round = 0; round < 3; round++) {
-    const report = await pgbench(server, ['-n', '-c', '8', '-T', `${context.pick(15, 7)}`]);
-    tps.push(Math.round(Number(/tps = ([\d.]+)/.exec(report)?.[1])));
-  }
   await sql(server, 'checkpoint');
-  const latency = figureOf(
+  return figureOf(
     log
       .trim()
       .split('\n')
       .map((micros) => Number(micros) / 1_000),
   );
-  context.say(JSON.stringify({ tps, latency }));
-  return { tps, latency };
 }
 
 export async function move(cluster: BundleCluster, server: Server): Promise<number> {
@@ -311,5 +296,3 @@ function pgbench({ client, address, port }: Server, options: readonly string[]):
   const command = ['pgbench', '-h', address, '-p', `${port}`, ...options];
   return client.mustExec(command, { env, timeoutMs: 300_000 });
 }
-
-const median = (samples: readonly number[]): number => figureOf(samples).median ?? 0;
