@@ -23,6 +23,8 @@ const readable: Readonly<Record<Reader, readonly LogSeries[]>> = {
 };
 export const scanMsMax = 20_000;
 const waitingMax = 64;
+/** Trimming sorts the whole page, which is too slow to repeat after every small file. */
+const untrimmedBytesMax = 2 << 20;
 
 export class Scanner {
   readonly #store: LogStore;
@@ -74,6 +76,7 @@ export class Scanner {
       .filter(({ firstMs, lastMs }) => lastMs >= filter.sinceMs && idAt(firstMs) < filter.before)
       .filter(({ id }) => wanted?.has(id) ?? true)
       .toSorted((a, b) => b.lastMs - a.lastMs);
+    let untrimmedBytes = 0;
     for (const { series, id, name, lastMs } of segments) {
       signal.throwIfAborted();
       const end = idAt(lastMs + 1);
@@ -83,9 +86,13 @@ export class Scanner {
         const reading = isHourly ? log[series].readHourly(id) : log[series].read(id);
         const data = await reading.catch(() => void page.damaged.push(name));
         page.lines.push(...matcher.find(data?.toString() ?? '', series, id));
+        untrimmedBytes += data?.length ?? 0;
       }
+      if (page.lines.length <= filter.limit && untrimmedBytes < untrimmedBytesMax) continue;
       trimPage(page, filter.limit);
+      untrimmedBytes = 0;
     }
+    trimPage(page, filter.limit);
     return page;
   }
 }
