@@ -2,7 +2,7 @@
  * Returns the memory of a burst of work to the system. V8 compacts its heap only in its memory saver mode, which would
  * double the CPU time of a transfer if it were always on. See ADR 49.
  */
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import type { Timers } from '../plugins/timers.ts';
 import { flushCompileCache } from 'node:module';
 
@@ -23,7 +23,7 @@ export function trimMemoryRegularly(timers: Timers, everyMs = checkMs): void {
   flushCompileCache();
   timers.every(everyMs, () => {
     const isIdle = performance.eventLoopUtilization(usage).utilization < idleShare;
-    const bytes = getHeapStatistics().total_physical_size;
+    const bytes = oldGenerationBytes();
     usage = performance.eventLoopUtilization();
     if (collectionsLeft > 0) {
       collectionsLeft--;
@@ -38,6 +38,13 @@ export function trimMemoryRegularly(timers: Timers, everyMs = checkMs): void {
     setFlagsFromString(collectionsLeft > 0 ? '--memory-saver-mode' : '--no-memory-saver-mode');
     if (collectionsLeft > 0) startCollection();
   });
+}
+
+/** The young generation does not count, because it grows back after every trim, which would cause the next one. */
+function oldGenerationBytes(): number {
+  return getHeapSpaceStatistics()
+    .filter((space) => !space.space_name.startsWith('new_'))
+    .reduce((sum, space) => sum + space.physical_space_size, 0);
 }
 
 /** Returns false if the system refuses the address space, as it may when overcommitting is off. */
