@@ -82,7 +82,7 @@ function describeFailure({ code, message, details }: ItemFailure): Pick<Symptom,
       todo: 'restart the engine: `systemctl restart docker`',
     };
   if (code === 'ENGINE_UNREACHABLE')
-    return { text: message, todo: 'start the container engine: `systemctl start docker`' };
+    return { text: message, todo: 'restart the container engine: `systemctl restart docker`' };
   if (code === 'STORAGE_FAILED')
     return { text: message, todo: 'check its directory and disk, and run `trellis storage ls`' };
   return { text: message, todo: `check the daemon log: ${logLocation}` };

@@ -174,6 +174,7 @@ async function engineCheck(context: OperationContext, tools: HostTools): Promise
     return bad(`${detail}: ${said}`, faults.map(({ todo }) => todo).join('; '));
   }
   const detail = `${engine.state} at ${engine.endpoint}: ${engine.reason ?? 'no reason given'}`;
+  if (engine.state === 'hung') return bad(detail, 'restart it: `systemctl restart docker`');
   const todo =
     'start the container engine or set DOCKER_HOST; running `npm start` as root installs one';
   return bad(detail, todo);

@@ -115,3 +115,8 @@ test('reports missing Docker iptables rules only while Docker is reachable', () 
   expect(found(rules).map(({ subject }) => subject)).toEqual(['engine-rules']);
   expect(found(rules, away).map(({ subject }) => subject)).toEqual(['engine']);
 });
+
+test('advises a restart of an unresponsive engine, because starting a hung one has no effect', () => {
+  const away = failure('docker', { item: 'engine', code: 'ENGINE_UNREACHABLE' });
+  expect(found(away)[0]?.todo).toContain('systemctl restart docker');
+});
