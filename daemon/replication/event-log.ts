@@ -46,6 +46,7 @@ export class EventLog {
   #timer: Timer | null = null;
   #dueMs = Infinity;
   #publishedMs = -Infinity;
+  #unpublished = 0;
   #isStopped = false;
 
   constructor(options: EventLogOptions) {
@@ -63,13 +64,15 @@ export class EventLog {
     const values = { text: event.text, eventSeverity: event.severity };
     log[event.severity === 'info' ? 'info' : 'warn'](event.kind, values);
     const nowMs = clock.monotonicMs();
-    const restMs = event.severity === 'info' ? this.#publishedMs + infoIntervalMs - nowMs : 0;
+    // Other hosts never see an event that is dropped before it is published.
+    const mayWait = ++this.#unpublished < keptMax / 2 && event.severity === 'info';
+    const restMs = mayWait ? this.#publishedMs + infoIntervalMs - nowMs : 0;
     const delayMs = Math.max(flushMs, restMs);
     if (nowMs + delayMs >= this.#dueMs || this.#isStopped) return;
     this.#dueMs = nowMs + delayMs;
     this.#timer?.cancel();
     this.#timer = clock.setTimer(delayMs, () => {
-      [this.#dueMs, this.#publishedMs] = [Infinity, clock.monotonicMs()];
+      [this.#dueMs, this.#publishedMs, this.#unpublished] = [Infinity, clock.monotonicMs(), 0];
       publish(eventsTopic, this.#own);
     });
   }

@@ -51,12 +51,12 @@ describe('events', () => {
     return events;
   };
 
-  test('are published less often while informational ones keep coming, but warnings are not delayed', async () => {
+  test('are published less often while informational ones keep coming, except warnings and bursts', async () => {
     const [clock, publishedMs] = [new ManualClock(), [] as number[]];
     const publish = () => void publishedMs.push(clock.nowMs);
     const own = { node: self, host: 'of a' as HostId };
     const events = new EventLog({
-      keptMax: 3,
+      keptMax: 10,
       incarnation: 1,
       self: own,
       clock,
@@ -68,6 +68,9 @@ describe('events', () => {
       await clock.advance(1_000);
     }
     expect(publishedMs).toEqual([500, 3_500, 5_500]);
+    for (let n = 0; n < 5; n++) events.emit({ ...event, severity: 'info' });
+    await clock.advance(1_000);
+    expect(publishedMs.at(-1)).toBe(6_500);
   });
 
   test('are limited to the newest ones, and their sequence numbers keep increasing across restarts', () => {

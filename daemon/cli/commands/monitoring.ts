@@ -199,7 +199,8 @@ export const monitoringCommands = section('looking', {
   }),
   events: command({
     summary: 'Show cluster events, oldest first',
-    about: 'Give times in UTC (14:02:11, 2026-12-20T14:02:11Z) or relative to now (5m).',
+    about:
+      'Shows at most the last 64 events of each host; `trellis logs --source event` has older ones. Give times in UTC (14:02:11, 2026-12-20T14:02:11Z) or relative to now (5m).',
     ...reads,
     flags: [
       followFlag('Stream new events until interrupted'),

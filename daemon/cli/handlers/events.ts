@@ -8,6 +8,7 @@ import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { count } from '../../../crdt/listed.ts';
+import { maxFlag } from '../flags.ts';
 import { state, when } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 
@@ -18,17 +19,23 @@ export async function run(run: Run): Promise<number> {
   const isFollowing = params['follow'] === true;
   const events: EventRow[] = [];
   const titles = options.isJson || verbose === true ? null : await leaseTitles(run);
+  const print = (event: EventRow): void =>
+    terminal.out(`${eventLine(plainData(event), terminal.style)}\n`);
+  const max = Number(params['max'] ?? maxFlag.default);
+  // Hidden events must not count toward the limit.
+  if (titles !== null && !isFollowing) params['max'] = maxFlag.max;
   await run.client.call('events/ls', params, {
     ...progressHooks(run),
     onData: (data) => {
       const event = titles === null ? (data as EventRow) : briefEvent(data as EventRow, titles);
       if (event === null) return;
-      if (!options.isJson) terminal.out(`${eventLine(plainData(event), terminal.style)}\n`);
-      else if (isFollowing) terminal.out(`${JSON.stringify(event)}\n`);
-      else events.push(event);
+      if (!isFollowing) events.push(event);
+      else if (options.isJson) terminal.out(`${JSON.stringify(event)}\n`);
+      else print(event);
     },
   });
   if (options.isJson && !isFollowing) show(run, events);
+  else for (const event of events.slice(Math.max(0, events.length - max))) print(event);
   return 0;
 }
 

@@ -500,6 +500,24 @@ test('logs --attempt shows how the run exited, and events --around shows who cha
   expect((await cli(['events', '--around', '5m', '-f'], moment)).exit).toBe(2);
 });
 
+test('events -n counts only the events that it shows', async () => {
+  const event = { at: '2026-12-20T14:02:11Z', host: 'h1', severity: 'info', text: 'text' };
+  const kinds = ['host.joined', 'job.failed', 'names.changed'];
+  const answers: Record<string, Answer> = {
+    'lease/ls': () => [],
+    'events/ls': (params, hooks) => {
+      const { max } = params as { max: number };
+      for (const kind of kinds.slice(-max)) hooks.onData?.({ ...event, kind });
+      return null;
+    },
+  };
+  const shown = async (...flags: string[]) =>
+    (await cli(['events', ...flags], answers)).stdout.match(/\w+\.\w+/g);
+  expect(await shown('-n', '1')).toEqual(['job.failed']);
+  expect(await shown('-n', '0')).toBeNull();
+  expect(await shown()).toEqual(['host.joined', 'job.failed']);
+});
+
 test("live timestamps changes with the host's time and events with their own", async () => {
   const answers: Record<string, Answer> = {
     'cluster/live': (_, hooks) => {
