@@ -31,7 +31,7 @@ export MALLOC_TRIM_THRESHOLD_="${MALLOC_TRIM_THRESHOLD_-131072}"
 case ${1-} in
   daemon)
     exec "$lib/node" --max-semi-space-size=2 --scavenger-max-new-space-capacity-mb=2 --heap-growing-percent=100 \
-      --v8-pool-size=1 --no-parallel-scavenge --invocation-count-for-feedback-allocation=40 \
+      --v8-pool-size=1 --no-parallel-scavenge --no-memory-reducer --invocation-count-for-feedback-allocation=40 \
       --invocation-count-for-maglev=3000 --invocation-count-for-turbofan=30000 "$lib/daemon.mjs" "$@"
     ;;
   # Must match `guardNodeFlags` in the sources, where the flags are explained.
