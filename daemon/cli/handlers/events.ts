@@ -23,8 +23,8 @@ export async function run(run: Run): Promise<number> {
     terminal.out(`${eventLine(plainData(event), terminal.style)}\n`);
   const max = Number(params['max'] ?? maxFlag.default);
   // Hidden events must not count toward the limit.
-  if (titles !== null && !isFollowing) params['max'] = maxFlag.max;
-  await run.client.call('events/ls', params, {
+  const query = titles === null || isFollowing ? params : { ...params, max: maxFlag.max };
+  await run.client.call('events/ls', query, {
     ...progressHooks(run),
     onData: (data) => {
       const event = titles === null ? (data as EventRow) : briefEvent(data as EventRow, titles);
