@@ -105,16 +105,22 @@ const event = (action: string, exitCode?: string) => ({
 const now = { isBusy: false, isGateClosed: false, memoryBytes: undefined };
 
 let stateDir: string;
+const created: IntendedStops[] = [];
 beforeEach(() => {
   stateDir = mkdtempSync(join(tmpdir(), 'trellis-ends-'));
 });
-afterEach(() => rmSync(stateDir, { recursive: true, force: true }));
+afterEach(async () => {
+  await Promise.all(created.splice(0).map((own) => own.forget()));
+  rmSync(stateDir, { recursive: true, force: true });
+});
 
 function ownEnds(wallMs = () => 0): IntendedStops {
   const quiet = (): void => undefined;
   const log = { debug: quiet, info: quiet, warn: quiet, error: quiet };
   const context = { clock: { wallMs, monotonicMs: () => 0 }, log };
-  return new IntendedStops({ ...context, stateDir });
+  const own = new IntendedStops({ ...context, stateDir });
+  created.push(own);
+  return own;
 }
 
 test('deletes its records of intended stops when the host leaves, and does not recreate them for late events', async () => {
