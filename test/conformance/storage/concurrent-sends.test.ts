@@ -26,7 +26,7 @@ async function stall(): Promise<Uint8Array[]> {
     if (from === c.id) await stalled.promise.then(asked.resolve);
     const send = async (message: Uint8Array) => {
       if (from === c.id) received.push(message);
-      else if (message.length > 100_000) {
+      else if (message.length > 50_000) {
         stalled.resolve();
         await resume.promise;
       }
