@@ -56,11 +56,17 @@ export const operatorSchema = z.looseObject({
   /** The session that signed the record. Omitted if the cluster's root key signed it. */
   signedBy: hexId.optional(),
   /**
-   * The operator's permissions: 'viewer', 'operator' or 'admin', in one environment or, without `env`, in all. Other
-   * values come from later releases.
+   * The operator's permissions: 'viewer', 'operator' or 'admin', in one environment or, without `env`, in all. The
+   * permission 'project' covers only `project`. Other values come from later releases.
    */
   rights: z
-    .array(z.looseObject({ right: z.string().max(40), env: nameSchema.optional() }))
+    .array(
+      z.looseObject({
+        right: z.string().max(40),
+        env: nameSchema.optional(),
+        project: nameSchema.optional().catch(undefined),
+      }),
+    )
     .max(64)
     .optional(),
   /**
@@ -68,7 +74,9 @@ export const operatorSchema = z.looseObject({
    * permissions.
    */
   isInvitation: z.boolean().optional(),
-  /** When the invitation expires. */
+  /** Marks a key that is derived from a token; see `trust/access-tokens.ts`. */
+  isToken: z.boolean().optional().catch(undefined),
+  /** When the invitation or token expires. */
   expiresAt: wallMs.optional(),
   /**
    * The private key seed, encrypted with argon2id and AES-256-GCM. Omitted for keys that are stored outside the

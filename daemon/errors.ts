@@ -118,6 +118,11 @@ export const errorTable = {
     http: 401,
     text: '{action} requires an operator login; run `trellis login`',
   },
+  TOKEN_REFUSED: {
+    exit: 3,
+    http: 401,
+    text: 'the token is not valid: {reason}; an admin can make a new one with `trellis token create`',
+  },
   LOGIN_REFUSED: {
     exit: 3,
     http: 401,
@@ -420,6 +425,7 @@ export const errorTable = {
     text: '{tool} is not installed on this host; install it: {how}',
   },
   COMMAND_FAILED: { exit: 1, http: 500, text: '{command} failed: {reason}' },
+  DEPLOYMENT_FAILED: { exit: 1, http: 409, text: '{reason}; {todo}' },
   BUILD_FAILED: {
     exit: 1,
     http: 500,

@@ -10,7 +10,7 @@ import type {
 import type { Leases } from './exclusive/leases.ts';
 import type { Symptom } from './health/problem.ts';
 import type { LocalMember } from './member/local-member.ts';
-import type { Operation } from './operations/operation.ts';
+import type { Operation, ProjectRule } from './operations/operation.ts';
 import type { HostTools } from './operations/tools.ts';
 import type { Clock, Log } from './ports.ts';
 import type { Store } from './store/open-store.ts';
@@ -26,6 +26,8 @@ import type { Timers } from '../plugins/timers.ts';
 export interface DaemonPlugin {
   /** Implements the commands in the plugin's `commands.ts`. */
   operations?(tools: HostTools): readonly Operation[];
+  /** Opens operations, such as 'service/ls', to operators who are limited to projects. */
+  readonly projectRules?: Readonly<Record<string, ProjectRule>>;
   /** Returns files and image manifests that the configuration needs, so that they are not garbage-collected. */
   neededBlobs?(node: NodeApi, blobs: Blobs): readonly string[];
   /** Runs before the daemon contacts any other host. */
@@ -58,6 +60,8 @@ export interface HostContext {
   readonly askFact: AskFact;
   readonly load: LoadHistory;
   readonly runDir: string;
+  /** The path of the daemon's own API socket. */
+  readonly socket: string;
   /** Path of the hosts file to maintain, or null to leave it unmodified. */
   readonly hostsFile: string | null;
   /** Whether the daemon was started with `--no-tasks`. */

@@ -42,3 +42,11 @@ export function buildAt(home: string): Build {
   const isRpm = installedBy === 'deb' && existsSync('/usr/share/licenses/trellis');
   return { ...build, content, installedBy: isRpm ? 'rpm' : installedBy };
 }
+
+/** Returns the CLI's main module: next to the daemon in a bundle, or the source file in development. */
+export function cliProgram(): string {
+  return path.join(
+    import.meta.dirname,
+    import.meta.filename.endsWith('.ts') ? 'cli/main.ts' : 'cli.mjs',
+  );
+}

@@ -89,7 +89,10 @@ export interface ContainerRuntime {
   atRegistry(
     reference: string,
     onRefused?: (reason: string) => void,
+    isAnonymous?: boolean,
   ): Promise<RegistryImage | null>;
+  /** Returns the credentials for an image's registry, and whether the engine would use it without verified TLS. */
+  registryAccess(reference: string): Promise<RegistryAccess>;
   /**
    * Returns a local image's OS and CPU architecture, such as 'linux/arm64', or null if the image is missing or declares
    * none.
@@ -152,6 +155,12 @@ export interface ImageHints {
 export interface EngineProblem {
   readonly text: string;
   readonly todo: string;
+}
+
+export interface RegistryAccess {
+  /** 'USER:PASSWORD' */
+  readonly login: string | null;
+  readonly isInsecure: boolean;
 }
 
 export interface RegistryImage {

@@ -27,6 +27,9 @@ export const plugins: readonly string[] = [
   'links', // Promotion and management across clusters
   'cluster-backup', // Backup and restore of the configuration, operators and secrets
   'upgrade', // Rolling upgrades of Trellis itself
-  'permissions', // The host directories that operators may use
+  'permissions', // What operators may use: host directories, and the limits of projects
+  'tokens', // Access tokens for CI jobs and automatic deployments
+  'git', // Deployment from Git repositories
+  'updates', // Checks for new images, and automatic updates
   'promotion', // Changes, and their promotion between environments
 ];

@@ -75,7 +75,7 @@ export function readNetworks(
  * Returns the cluster-wide name of a network. Network `back` of project shop becomes 'shop.back', whether it is
  * referred to by that key or by its Docker name `shop_back`.
  */
-function networkName(project: string, key: string, engineName: string | undefined): string {
+export function networkName(project: string, key: string, engineName: string | undefined): string {
   const own = `${project}.${plain(key)}`;
   if (engineName === undefined || plain(engineName) === plain(`${project}_${key}`)) return own;
   const end = engineName.endsWith(`_${defaultNetwork}`)

@@ -87,3 +87,6 @@ export function replacePlaceholders(
 export function shortVersion(version: string): string {
   return version.slice(0, 8);
 }
+
+/** Starts the names of the secrets that Trellis creates for itself. They are never promoted. */
+export const ownSecretPrefix = 'trellis:';

@@ -16,7 +16,7 @@ import { settingPrivilege, settingsOfRoles } from './settings.ts';
 
 type Leaves = ReadonlyMap<string, LeafValue>;
 
-interface Draft {
+export interface Draft {
   readonly kind: ObjectKind;
   readonly name: string;
   readonly fields: Readonly<Record<string, unknown>>;
@@ -117,7 +117,7 @@ function newlyNested(
 }
 
 /** Reads an object's fields even if it is incomplete or invalid, because a later edit could complete it. */
-function draftOf(leaves: Leaves): Draft | null {
+export function draftOf(leaves: Leaves): Draft | null {
   const kind = objectKinds.find((one) => one === leaves.get('/kind'));
   if (kind === undefined || leaves.get('/deleted') === true) return null;
   const name = String(leaves.get('/name') ?? 'an unnamed object');

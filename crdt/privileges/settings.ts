@@ -12,6 +12,8 @@ const settingPrivileges: Readonly<Record<string, SettingPrivilege>> = {
   '/approval': 'none',
   '/approvals': 'none',
   '/autoApply': 'none',
+  // The records of automatic deployments, by project. That project's own operators may write them.
+  '/deployments': 'none',
   '/failover': 'none',
   '/exposed': 'none',
   '/frozen': 'none',

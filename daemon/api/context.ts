@@ -25,6 +25,8 @@ export interface ApiContext {
    * one.
    */
   socketSession(operator?: string): EditSession | null;
+  /** Returns the session of an access token, or null if this host is not in a cluster. Throws TOKEN_REFUSED. */
+  tokenSession?(token: string): EditSession | null;
   /** Looks up a session. Returns null if it has expired or was revoked. */
   session(id: SessionId): EditSession | null;
   /** Returns the handler for join requests, or null if this host is not in a cluster. */

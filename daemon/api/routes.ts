@@ -27,6 +27,7 @@ import { clientAddress } from './client-address.ts';
 import { isDisabled } from './disabled.ts';
 import type { Bus } from '../operations/bus.ts';
 import { notFound } from '../operations/only-match.ts';
+import { tokenPrefix } from '../trust/token-text.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -117,9 +118,9 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
     reply.type(metricsContentType).send(renderMetrics(options.context.metrics())),
   );
   app.get('/api/v1/events', (request, reply) => {
-    const { context, via } = options;
+    const { context } = options;
     const node = inCluster(context.node());
-    const { session } = callerOf(options, request.raw);
+    const { session, via } = callerOf(options, request.raw);
     // On the unix socket, file permissions control access, so the event stream stays open when a login ends.
     const watched = via === 'socket' || session === null ? null : context.bus.watch(session);
     const lastId = request.headers['last-event-id'];
@@ -156,6 +157,12 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
  * route is public. On the unix socket, the `trellis-operator` header selects one of the logged-in operators.
  */
 export function callerOf({ context, via }: RouteOptions, request: IncomingMessage): Caller {
+  const token = /^Bearer ([\w-]{20,200})$/i.exec(request.headers.authorization ?? '')?.[1];
+  const isAccessToken = token?.startsWith(tokenPrefix) === true;
+  const ofToken = (): Caller['session'] => context.tokenSession?.(token!) ?? null;
+  // A token has the same permissions on the socket as over the network.
+  if (via === 'socket' && isAccessToken)
+    return { via: 'https', session: ofToken(), address: 'local' };
   if (via === 'socket') {
     const operator = request.headers['trellis-operator'];
     return {
@@ -168,7 +175,7 @@ export function callerOf({ context, via }: RouteOptions, request: IncomingMessag
   const { method = 'GET', headers } = request;
   const path = pathOf(request.url);
   const address = clientAddress(context, request);
-  const token = /^Bearer ([\w-]{20,200})$/i.exec(headers.authorization ?? '')?.[1];
+  if (isAccessToken) return { via, session: ofToken(), address };
   const display = token === undefined ? null : context.tokens.displays.find(token);
   if (
     display !== null &&

@@ -31,6 +31,7 @@ export interface CallHooks {
   onData?(data: unknown): void;
   /** Request timeout. If omitted, the client waits until the operation finishes. */
   timeoutMs?: number;
+  signal?: AbortSignal;
 }
 
 /** A connection to a daemon, which passes on any call. Commands use it as a `TypedClient`. */
@@ -85,33 +86,34 @@ class RemoteError extends ClusterError {
  * Creates a client for the daemon's socket. `operator` (from TRELLIS_OPERATOR) selects the login to use if several
  * operators are logged in on this host. If `env` names a link, the daemon forwards every call to that cluster.
  */
-export function makeClient(socket: string, operator?: string, env?: unknown): Client {
+export function makeClient(
+  socket: string,
+  operator?: string,
+  env?: unknown,
+  token?: string,
+): Client {
   const transport: Transport = {
     request: (options) => request({ ...options, socketPath: socket }),
     explain: (error) => unreachableError(socket, error),
   };
-  return clientOver(transport, { operator, env });
+  return clientOver(transport, { operator, env, token });
 }
 
-export function clientOver(
-  transport: Transport,
-  {
-    operator,
-    token,
-    env,
-  }: {
-    readonly operator?: string | undefined;
-    readonly token?: string | undefined;
-    readonly env?: unknown;
-  },
-): Client {
+interface ClientOptions {
+  readonly operator?: string | undefined;
+  readonly token?: string | undefined;
+  readonly env?: unknown;
+}
+
+export function clientOver(transport: Transport, { operator, token, env }: ClientOptions): Client {
   const common = {
     ...(typeof env === 'string' && { 'trellis-env': encodeURIComponent(env) }),
     ...(operator && { 'trellis-operator': operator }),
     ...(token && { authorization: `Bearer ${token}` }),
   };
-  const post = (call: string, headers: OutgoingHttpHeaders): ClientRequest =>
+  const post = (call: string, headers: OutgoingHttpHeaders, signal?: AbortSignal): ClientRequest =>
     transport.request({
+      signal,
       path: `/api/v1/${call}`,
       method: 'POST',
       headers: { ...common, ...headers },
@@ -120,12 +122,16 @@ export function clientOver(
     async call(call, params, hooks = {}) {
       const body = JSON.stringify(params);
       const response = await new Promise<IncomingMessage>((resolve, reject) => {
-        const outgoing = post(call, {
-          'content-type': 'application/json',
-          'content-length': Buffer.byteLength(body),
-          accept: 'application/x-ndjson; beat=yes, application/json',
-          connection: 'close',
-        });
+        const outgoing = post(
+          call,
+          {
+            'content-type': 'application/json',
+            'content-length': Buffer.byteLength(body),
+            accept: 'application/x-ndjson; beat=yes, application/json',
+            connection: 'close',
+          },
+          hooks.signal,
+        );
         if (hooks.timeoutMs !== undefined)
           outgoing.setTimeout(hooks.timeoutMs, () =>
             outgoing.destroy(new Error('request timed out')),

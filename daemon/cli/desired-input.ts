@@ -37,22 +37,17 @@ export async function desiredInput(
     secret,
     plain: readable,
     keepSecrets,
+    confine,
+    localImages: _localImages,
     verbose: _verbose,
     ...given
   } = run.params;
   const { project, role, empty, build, profile, envFile, strict, ...params } = given;
-  const composeFlags = {
-    project,
-    role,
-    build,
-    profile,
-    'env-file': envFile,
-    strict,
-    secret,
-    plain: readable,
-    'keep-secrets': keepSecrets,
-  };
+  const renamed = { 'env-file': envFile, plain: readable, 'keep-secrets': keepSecrets };
+  const composeFlags = { project, role, build, profile, strict, secret, ...renamed };
   if (typeof file !== 'string' && !options.isNeeded) return plain(params);
+  if (typeof confine === 'string')
+    new (await import('./compose/confinement.ts')).Confinement(confine).checkLinks();
   const command = run.command.words.join(' ');
   const found = typeof file === 'string' ? named(file) : defaultComposeFile(run);
   if (found === null || isDockerfile(found)) {
@@ -63,7 +58,7 @@ export async function desiredInput(
   if (found === byVariable)
     return await composeProjectInput(run, params, { text: '', fileName: '' });
   const first = await readFileText(run, found);
-  if (isComposeText(first.text)) {
+  if (confine !== undefined || isComposeText(first.text)) {
     const more: FileText[] = [];
     for (const other of others.slice(0, filesMax)) more.push(await readFileText(run, other));
     const isChosen = found !== file && others.length === 0;

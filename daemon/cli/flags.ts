@@ -182,3 +182,24 @@ export function followFlag(summary: string) {
 export function verboseFlag(summary: string) {
   return booleanFlag('verbose', summary, { only: 'cli' });
 }
+
+export const projectArg = {
+  name: 'PROJECT',
+  param: 'project',
+  complete: 'project',
+  isName: true,
+  max: 40,
+} as const;
+
+export const projectsFlag = stringsFlag(
+  'project',
+  'PROJECT',
+  'Limit the permission to this project (repeatable)',
+  {
+    param: 'projects',
+    complete: 'project',
+    isName: true,
+    max: 40,
+    countMax: 32,
+  },
+);

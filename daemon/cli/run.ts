@@ -72,17 +72,15 @@ async function dispatch(
     terminal.out(commandHelp(commands, command, terminal.style));
     return 0;
   }
-  const context = contextFor(command, globals, terminal);
-  const client =
-    context === undefined
-      ? connect(globals.socket ?? socket(), params['env'])
-      : await connectToContext(context, terminal, params['env']);
-  const options = {
-    context: context?.name,
-    isJson: globals.isJson,
-    isConfirmed: globals.isConfirmed,
-    socket: globals.socket ?? socket(),
-  };
+  const path = globals.socket ?? socket();
+  const { client, context } = await connectFor(
+    { command, params, globals },
+    terminal,
+    path,
+    connect,
+  );
+  const { isJson, isConfirmed } = globals;
+  const options = { context, isJson, isConfirmed, socket: path };
   const run: Run = {
     command,
     commands,
@@ -116,13 +114,29 @@ async function inTermsOfCommand(cause: unknown, run: Run): Promise<unknown> {
   return error;
 }
 
-async function connectToContext(
-  context: Context,
+/** `context` names the cluster if the client does not use the local daemon. */
+async function connectFor(
+  { command, params: { env }, globals }: Parsed,
   terminal: Terminal,
-  env: unknown,
-): Promise<Client> {
+  socket: string,
+  connect: (socket: string, env?: unknown) => Client,
+): Promise<{ client: Client; context: string | undefined }> {
+  const isOffline = ['context', 'daemon', 'dev', 'help', 'completion'].includes(command.words[0]!);
+  const { TRELLIS_TOKEN, TRELLIS_HOST } = terminal.env;
+  // A CI system sets a secret that is missing to the empty string, which must not select another login.
+  if (!isOffline && globals.context === undefined && TRELLIS_TOKEN !== undefined) {
+    if (['leave', 'lock'].includes(command.words[0]!))
+      refuse(`\`trellis ${command.words[0]}\` cannot run with a token`, 'unset TRELLIS_TOKEN');
+    const { tokenClient } = await import('./contexts/token-client.ts');
+    return {
+      client: await tokenClient(terminal, socket, env),
+      context: TRELLIS_HOST?.trim() || undefined,
+    };
+  }
+  const context = isOffline ? undefined : contextFor(command, globals, terminal);
+  if (context === undefined) return { client: connect(socket, env), context };
   const { ContextClient } = await import('./contexts/context-client.ts');
-  return new ContextClient(context, terminal, env);
+  return { client: new ContextClient(context, terminal, env), context: context.name };
 }
 
 /** Returns the context that a command runs in. Throws if the command acts on the machine where it is typed. */
@@ -131,7 +145,6 @@ function contextFor(
   globals: Parsed['globals'],
   { env }: Terminal,
 ): Context | undefined {
-  if (['context', 'daemon', 'dev', 'help', 'completion'].includes(words[0]!)) return undefined;
   const context = selectContext(env, globals);
   if (context === undefined || !(isSocketOnly || ['leave', 'lock'].includes(words[0]!)))
     return context;

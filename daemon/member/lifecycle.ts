@@ -127,6 +127,7 @@ export class MemberLifecycle {
       random,
       log,
       runDir: paths.run,
+      socket: paths.socket,
       hostsFile,
       refusesTasks: settings.refusesTasks,
       userData: (invitation) => {

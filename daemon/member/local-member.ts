@@ -52,6 +52,8 @@ import { defineState, readState } from '../../plugins/shared/state.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 import { damagedMachineFile } from '../store/machine-file.ts';
+import { activeProjects } from '../replication/access/permissions.ts';
+import { AccessTokens } from '../trust/access-tokens.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -102,6 +104,7 @@ export class LocalMember {
   readonly network: PeerNetwork;
   readonly roster: RosterAccess;
   readonly logins: Logins;
+  readonly tokens: AccessTokens;
   readonly admission: Admission;
   readonly certificate: ApiCertificate;
   readonly auditHeads: AuditHeads;
@@ -152,6 +155,7 @@ export class LocalMember {
       log,
       onEnd: () => this.sessionWatch.look(),
     });
+    this.tokens = new AccessTokens(this.roster, this.logins, clock);
     this.caPem = pemOf(authority.caCertificate);
     const issuing = readIssuingKey(store.stateDir, authority.caCertificate, options.repaired);
     for (const name of options.repaired)
@@ -227,6 +231,10 @@ export class LocalMember {
     const { roster } = this.node.replica;
     const signer = roster.signer(id);
     return signer !== null && roster.authorization().mayAct(signer, { right, env });
+  }
+
+  projectsOf({ id }: EditSession, env: string): readonly string[] {
+    return activeProjects(this.node.replica.roster, id, `env/${env}`);
   }
 
   /**

@@ -92,5 +92,8 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...removeOperations,
     ...daemonPlugins.flatMap((plugin) => plugin.operations?.(deps.tools) ?? []),
   ].map(withEditOptions);
+  const rules = new Map(daemonPlugins.flatMap((one) => Object.entries(one.projectRules ?? {})));
+  for (const one of all)
+    Object.assign(one, { projectRule: rules.get(`${one.group}/${one.command}`) });
   return all;
 }

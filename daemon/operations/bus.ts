@@ -15,7 +15,7 @@ import { auditedParams } from './audit/audited-params.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
-import { removedError } from './member-access.ts';
+import { envDoc, removedError } from './member-access.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, invalidParams } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
@@ -31,6 +31,7 @@ import { nodeOfCall } from './environments/own-tools.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import { Timers } from '../../plugins/timers.ts';
 import type { Call, TypedCall } from './call.ts';
+import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 
 /** Default timeout for non-streaming operations that do not set their own. */
 const operationTimeLimitMs = 120_000;
@@ -84,6 +85,8 @@ export interface BusOptions {
   readonly host: BusHost;
   /** Whether the session is still valid and its operator has the given permission in the environment, or in all if null. */
   readonly mayAct: (session: EditSession, right: Right, env: string | null) => boolean;
+  /** Returns the projects that a valid session is limited to, if any. */
+  readonly projectsOf?: (session: EditSession, env: string) => readonly string[];
   /** Returns a signal that is aborted when the session expires or is revoked. */
   readonly watch?: (session: EditSession) => Watched | null;
   readonly audit: (entry: AuditEntry) => void;
@@ -93,7 +96,7 @@ export interface BusOptions {
 
 type Guarded = Pick<
   Operation,
-  'group' | 'command' | 'access' | 'isMutation' | 'isSocketOnly' | 'isClusterWide'
+  'group' | 'command' | 'access' | 'isMutation' | 'isSocketOnly' | 'isClusterWide' | 'projectRule'
 >;
 
 export class Bus {
@@ -172,7 +175,12 @@ export class Bus {
       // not a follow-up error from the operation.
       const aborted = rejectOnAbort(signal);
       const run = (async () =>
-        dispatch(operation, call, this.context(caller, control, signal, env), params))();
+        dispatch(
+          operation,
+          call,
+          this.#confined(operation, params, this.context(caller, control, signal, env)),
+          params,
+        ))();
       return await Promise.race([aborted, run]);
     } finally {
       this.#running--;
@@ -197,6 +205,27 @@ export class Bus {
     return (
       session !== null && node !== null && this.#options.mayAct(session, right, env ?? node.env)
     );
+  }
+
+  #projectsOf({ session }: Caller, env: string): readonly string[] {
+    return (session && this.#options.projectsOf?.(session, env)) ?? [];
+  }
+
+  /** Adds the scope if only the caller's permission for projects allows the call. */
+  #confined(
+    { access, projectRule }: Operation,
+    params: unknown,
+    context: OperationContext,
+  ): OperationContext {
+    const { caller, node } = context;
+    const needed = requiredPermission(access, caller.via);
+    if (node === null || needed === 'nothing' || projectRule === undefined) return context;
+    const projects = this.#projectsOf(caller, node.env);
+    // An operator who is also a viewer of everything must get their own project's text, which is hidden from viewers.
+    const isOwn = projects.includes(valueAt(params, ['source']) as string);
+    if (!isOwn && context.may(needed, node.env)) return context;
+    const scope = new ProjectScope(projects, node.reader(envDoc(node)));
+    return Object.assign(context, { scope, isViewer: false });
   }
 
   #startLimit(operation: Operation, limit: AbortController): { cancel(): void } | null {
@@ -266,7 +295,7 @@ export class Bus {
         if (host.node()?.self.host === target)
           return this.run(
             node === home ? call : { ...call, params: { ...(call.params as object), env } },
-            caller,
+            { ...caller, isNested: true },
             ownControl,
           );
         if (caller.session === null)
@@ -318,8 +347,12 @@ export class Bus {
     if (removed !== null) throw removed;
     if (!this.#options.mayAct(session, needed, env ?? node.env)) {
       if (env !== undefined) assertExists(node, env);
+      const projects = this.#projectsOf(caller, env ?? node.env);
+      const rule = projects.length === 0 ? undefined : operation.projectRule;
+      if (rule && (!rule.isStep || caller.isNested || caller.via === 'peer')) return true;
       const action = env === undefined ? `call ${what}` : `call ${what} in environment ${env}`;
-      throw forbidden({ caller }, action);
+      const limit = `, but only to manage ${projects.join(', ')} (see \`trellis project ls\`)`;
+      throw forbidden({ caller }, action + (projects.length === 0 ? '' : limit));
     }
     if (operation.isClusterWide && !this.#options.mayAct(session, needed, null))
       throw forbidden({ caller }, `call ${what}, which affects all environments`);
@@ -377,7 +410,8 @@ async function dispatch(
   const isForwarded = operation.otherEnv === 'forward' && valueAt(params, ['host']) === undefined;
   if (isForwarded && node !== null && !isHome(node))
     return await runOn(context, nearestHost(node), call as TypedCall);
-  return await nodeOfCall.run(node, () => operation.run(context, params));
+  const run = () => nodeOfCall.run(node, () => operation.run(context, params));
+  return await (context.scope ? operation.projectRule!.confine(context, params, run) : run());
 }
 
 /**

@@ -6,11 +6,12 @@ import type { Editing, Operation } from './operation.ts';
 export function withEditOptions(operation: Operation): Operation {
   if (!operation.isMutation) return operation;
   const run: Operation['run'] = async (context, params) => {
-    const { change, draft, overrideTicket, overrideEnv } = params as Partial<Editing>;
+    const { change, draft, commit, overrideTicket, overrideEnv } = params as Partial<Editing>;
     const editing: Editing = {
       call: `${operation.group}/${operation.command}`,
       change,
       draft,
+      commit,
       overrideTicket,
       overrideEnv,
       review: (edit) =>

@@ -125,6 +125,9 @@ export interface ApplyValues {
   readonly localVariables?: Readonly<Record<string, readonly string[]>> | undefined;
   /** Set if the file is an export that was edited by hand. */
   readonly was?: string | undefined;
+  /** How each image is obtained; see `PullPolicies`. */
+  readonly looks?: Readonly<Record<string, unknown>> | undefined;
+  readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly dryRun: boolean;
 }
 

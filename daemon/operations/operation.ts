@@ -15,6 +15,7 @@ import type { Edit } from '../../crdt/document/leaves.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import type { TypedCall } from './call.ts';
 import type { Timers } from '../../plugins/timers.ts';
+import type { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 
 /** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {
@@ -25,6 +26,8 @@ export interface Caller {
   readonly display?: Display;
   /** The client's address for HTTPS calls, used for rate limiting and the audit log. */
   readonly address?: string;
+  /** Set if another operation on this host makes the call. */
+  readonly isNested?: true;
 }
 
 /**
@@ -70,7 +73,20 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly endsLogin?: boolean | undefined;
   /** The timeout of the operation. Defaults to `operationTimeLimitMs`, or to no timeout for streams. */
   readonly timeLimitMs?: number | undefined;
+  /** Without a rule, operators who are limited to projects cannot call the operation. */
+  readonly projectRule?: ProjectRule | undefined;
   run(context: OperationContext, params: Params): Promise<Data>;
+}
+
+export interface ProjectRule {
+  /** Set if the operation is allowed only as a step of another one. */
+  readonly isStep?: boolean;
+  /** Checks the parameters, calls `run`, and returns the part of its answer that is about the caller's projects. */
+  confine(
+    context: OperationContext,
+    params: unknown,
+    run: () => Promise<unknown>,
+  ): Promise<unknown>;
 }
 
 /**
@@ -90,6 +106,8 @@ export interface Editing {
   readonly call: string;
   readonly change?: string | undefined;
   readonly draft?: string | undefined;
+  /** The Git commit that an applied file comes from. */
+  readonly commit?: string | undefined;
   readonly overrideTicket?: string | undefined;
   readonly overrideEnv?: string | undefined;
   /** Lets plugins reject or extend an edit of the environment. */
@@ -103,6 +121,8 @@ export interface OperationContext {
   /** Whether the caller has read-only access, so that values that may contain passwords must be hidden. */
   readonly isViewer?: boolean;
   readonly isAdmin?: boolean;
+  /** Set if the caller is limited to projects. */
+  readonly scope?: ProjectScope | undefined;
   /** Returns the same caller's context in another environment. It checks neither the chain nor any permission. */
   at(env: string): OperationContext;
   /** Whether the caller is logged in and has the permission in the environment. */

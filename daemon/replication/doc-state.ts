@@ -31,8 +31,8 @@ export interface Parked {
   isVerified: boolean;
   /** Whether the edit has already been reported as invalid, so that it is reported only once. */
   isTold: boolean;
-  /** Whether the edit was blocked because it grants root-level access to hosts and its author was not an admin. */
-  isForbidden?: boolean;
+  /** Set if the edit exceeds its author's permission. It lists the projects that the author was then known to have. */
+  forbiddenFor?: string;
 }
 
 /** A signed configuration change that has been validated and is ready to be applied. */

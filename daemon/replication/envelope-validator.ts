@@ -9,7 +9,6 @@
 import { compareText } from '../../crdt/codec.ts';
 import { decodeChange, type DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
-import { levelOf, levelPointer, privilegesLevel } from '../../crdt/levels.ts';
 import { signedBytes, type EnvelopeRecord, type Opened } from '../../crdt/records.ts';
 import type { DocName } from '../node-api.ts';
 import type { Crypto } from '../ports.ts';
@@ -79,8 +78,7 @@ export class EnvelopeValidator {
     const news = left.filter(({ hash }) => state.parked.get(hash)?.isTold === false);
     for (const { hash } of news) state.parked.get(hash)!.isTold = true;
     if (news.length > 0) this.#options.onVoid(news);
-    const isChecked = levelOf(state.document.leaf('settings', levelPointer)) >= privilegesLevel;
-    return isChecked ? withoutForbidden(state, kept, this.#options) : kept;
+    return withoutForbidden(state, kept, this.#options);
   }
 
   /**

@@ -20,12 +20,14 @@ import type { Snapshots } from './snapshots.ts';
 import type { Sync } from './sync.ts';
 import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
-import { isAdminSession, mayWrite } from './access/permissions.ts';
+import { activeProjects, isAdminSession, mayWrite } from './access/permissions.ts';
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import type { Random } from '../ports.ts';
 import type { Plans } from './plans/plans.ts';
 import { checkPutsLevel, levelOfEnv } from './level-checks.ts';
 import { rulesIn } from '../../crdt/privileges/host-paths.ts';
+import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import type { LeafSource } from '../../crdt/document/leaf-source.ts';
 
 /** The parts of the replica that local edits and plans are written to. */
 export interface LocalWriteParts {
@@ -112,7 +114,8 @@ function validateEdit(
   const { ports, signer, level, config } = parts.options;
   if (session.expiresAtWallMs <= ports.clock.wallMs())
     return new ClusterError('LOGIN_REQUIRED', { action: 'a configuration change' });
-  if (!mayWrite(roster, session.id, doc))
+  const projects = activeProjects(roster, session.id, doc);
+  if (projects.length === 0 && !mayWrite(roster, session.id, doc))
     return new ClusterError('FORBIDDEN', { operator: session.operator, action: `edit ${doc}` });
   if (roster.quietSession(session.id) !== null && roster.isFull()) return rosterFull();
   try {
@@ -127,10 +130,22 @@ function validateEdit(
   const env = doc.slice('env/'.length);
   const levels = { env, needs: levelOfEnv(documents, env), knows: level };
   return (
+    checkProjects(projects, documents.document(doc), session, edit) ??
     checkPrivileges(parts, session, env, edit) ??
     checkPutsLevel(edit.puts, documents.document(doc), levels) ??
     checkEditSize(edit, config)
   );
+}
+
+function checkProjects(
+  projects: readonly string[],
+  document: LeafSource,
+  { operator }: EditSession,
+  { puts }: Edit,
+): ClusterError | null {
+  const found = projects.length === 0 ? [] : new ProjectScope(projects, document).violations(puts);
+  if (found.length === 0) return null;
+  return new ClusterError('FORBIDDEN', { operator, action: found.slice(0, 5).join(', or to ') });
 }
 
 /** Checks that only admins make edits that give root-level access to hosts, whichever command the edit comes from. */

@@ -26,6 +26,7 @@ import {
   isEditAuthorized,
   isPlanAuthorized,
   isAdminSession,
+  projectsOfSession,
   revokedBy,
   mayWrite,
 } from './access/permissions.ts';
@@ -80,6 +81,7 @@ export class Replica {
       counts: (edit) => isEditAuthorized(this.roster, edit),
       onVoid: (edits) => this.late.ofEdits(edits),
       isAdmin: ({ session, doc }) => isAdminSession(this.roster, session, doc.replace('env/', '')),
+      projectsOf: ({ session, doc }) => projectsOfSession(this.roster, session, doc),
       onForbidden: ({ session }, [privilege]) => {
         const text = `ignored a configuration change signed as ${operatorName(this.roster, session)}, because only an admin may grant this privilege: ${privilege}`;
         options.onEvent('edit.forbidden', 'alarm', text, { session });
@@ -306,6 +308,7 @@ export class Replica {
         return counts;
       },
       isAdmin: (session, env) => isAdminSession(this.roster, session, env),
+      isLimited: (session, env) => projectsOfSession(this.roster, session, `env/${env}`).length > 0,
       isMemberOf: (node, env) => this.roster.members().get(node)?.record.env === env,
       isOtherEnv: (env) => !['', env].includes(this.homeEnv()),
       compute: (inputs) => options.computePlan(inputs),

@@ -12,3 +12,4 @@ export { apply, applyParsed } from '../operations/desired/run-apply.ts';
 export { isVacant, storedBlobs } from '../operations/hosts/departure.ts';
 export { changeServices, type Change } from '../operations/services/service-change.ts';
 export { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
+export { waitOrUndo } from '../operations/projects/wait-or-undo.ts';

@@ -7,3 +7,4 @@ export type { ViewContext } from '../cli/view.ts';
 export { applyReport } from '../cli/views/desired.ts';
 export { edited } from '../cli/views/edits.ts';
 export { editedText, planLines } from '../cli/views/parts.ts';
+export { formatPermissions } from '../cli/views/operators.ts';

@@ -13,7 +13,12 @@ export {
 } from '../operations/environments/edit-settings.ts';
 export { parseWindowSetting } from '../operations/environments/window-setting.ts';
 export { authorsOf } from '../operations/history/authors.ts';
-export { firstRoleName, hostRolePut, newRolePuts } from '../operations/hosts/first-role.ts';
+export {
+  firstRole,
+  firstRoleName,
+  hostRolePut,
+  newRolePuts,
+} from '../operations/hosts/first-role.ts';
 export { objectIds } from '../operations/object-ids.ts';
 export { approvalSetting } from '../operations/planning/approval-setting.ts';
 export {

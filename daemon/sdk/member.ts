@@ -6,4 +6,4 @@ export { natAddresses } from '../member/peer-addresses.ts';
 export { declaredListeners } from '../plan/listeners.ts';
 export { withheldOn } from '../plan/withheld.ts';
 export { withReconcile } from '../reconcile/reconciler.ts';
-export { runningBuild } from '../running-build.ts';
+export { cliProgram, runningBuild } from '../running-build.ts';

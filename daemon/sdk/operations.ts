@@ -1,6 +1,13 @@
 /** Implements commands: parameters, permissions, waiting, and calls to other hosts. */
 export { askHosts, withTimeout } from '../operations/ask-hosts.ts';
-export { callOf, type Call, type CallParams, type TypedCall } from '../operations/call.ts';
+export {
+  callOf,
+  type AnswerTo,
+  type Call,
+  type CallName,
+  type CallParams,
+  type TypedCall,
+} from '../operations/call.ts';
 export type { Control, InitRequest } from '../operations/cluster/lifecycle.ts';
 export {
   assertCanActIn,
@@ -23,3 +30,9 @@ export { reportStep } from '../operations/progress.ts';
 export { parseTime, timeParam } from '../operations/time-param.ts';
 export type { HostTools } from '../operations/tools.ts';
 export { until } from '../operations/until.ts';
+export {
+  assertLevelEverywhere,
+  permissionList,
+  type PermissionFlags,
+} from '../operations/operators/permission-list.ts';
+export { makeClient, type TypedClient } from '../cli/client.ts';

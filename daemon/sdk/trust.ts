@@ -12,3 +12,4 @@ export { keysFilesIn, parseRecovery } from '../trust/recovery.ts';
 export { createRevocation } from '../trust/revocations.ts';
 export type { RosterAccess, RosterMember } from '../trust/roster-access.ts';
 export { requirementPointer, totpRequirement } from '../trust/second-factor.ts';
+export { newToken, parseToken } from '../trust/token-text.ts';

@@ -138,7 +138,7 @@ async function unsealOperator(
   roster: Pick<RosterAccess, 'operators'>,
   request: Unsealing,
 ): Promise<{ record: OperatorRecord; seed: Uint8Array }> {
-  const operators = roster.operators();
+  const operators = roster.operators().filter(({ isToken }) => isToken !== true);
   const names = new Set(operators.map(({ name }) => name));
   if (request.operator === null && names.size > 1) {
     throw new ClusterError('INVALID', {

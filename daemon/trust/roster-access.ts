@@ -36,7 +36,9 @@ export interface RosterAccess extends Pick<
    * Returns all permissions ever granted to the operator with this key. If one permission includes another, only the
    * broader one is listed.
    */
-  rightsOf(operatorKey: string): readonly { readonly right: string; readonly env: string | null }[];
+  rightsOf(
+    operatorKey: string,
+  ): readonly { readonly right: string; readonly env: string | null; readonly project?: string }[];
   /** Looks up a session, including sessions that only this host knows. */
   session(id: SessionId): RosterSession | null;
   isMember(node: NodeId): boolean;

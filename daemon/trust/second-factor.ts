@@ -28,8 +28,9 @@ export function totpRequirement(cluster: LeafReader): TotpRequirement {
 export function needsTotp(
   requirement: TotpRequirement,
   roster: RosterAccess,
-  { publicKey }: OperatorRecord,
+  { publicKey, isToken }: OperatorRecord,
 ): boolean {
+  if (isToken === true) return false;
   const isAdmin = roster.rightsOf(hex(publicKey)).some(({ right }) => right === 'admin');
   return requirement === 'all' || (requirement === 'admins' && isAdmin);
 }

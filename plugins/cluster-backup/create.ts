@@ -64,10 +64,11 @@ export async function createBackup(
     createdMs: nowMs,
     fields: fieldsOf(node.reader(envDoc(node)), images),
     totpRequirement: totpRequirement(node.reader('cluster')),
-    operators: roster.operators().map(({ name, publicKey, sealed, totp }) => {
+    operators: roster.operators().map(({ name, publicKey, sealed, totp, isToken, expiresAt }) => {
       const rights = roster
         .rightsOf(hex(publicKey))
-        .map(({ right, env }) => (env === null ? { right } : { right, env }));
+        .map(({ env, ...right }) => (env === null ? right : { ...right, env }));
+      if (isToken) return { name, publicKey, rights, isToken, ...(expiresAt && { expiresAt }) };
       return { name, publicKey, sealed, rights, ...(totp && { totp }) };
     }),
     hosts: [...envMembers(node), ...awaitedHosts(node)]

@@ -25,7 +25,7 @@ import { removeLeftoverHelpers } from './containers/helper-containers.ts';
 import { HostsFiles } from './network/hosts-files.ts';
 import { namesFile } from './images/image-names.ts';
 import { compareWithClusterImage } from './images/cluster-images.ts';
-import { lookUpInRegistry } from './images/image-metadata.ts';
+import { lookUpInRegistry, registryAccess } from './images/image-metadata.ts';
 import { imagesOf } from './images/images.ts';
 
 import { newestLines, outputLines } from './logs/instance-output.ts';
@@ -391,7 +391,8 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     pushImage: (reference, options) => images.pushes.push(reference, options),
     localImageId: async (reference) =>
       (await images.names.isGiven(reference)) ? null : await images.local.idOf(reference),
-    atRegistry: (reference, onRefused) => lookUpInRegistry(parts, reference, onRefused),
+    atRegistry: (...given) => lookUpInRegistry(parts, ...given),
+    registryAccess: (reference) => registryAccess(parts, reference),
     imagePlatform: (reference) => images.local.platform(reference),
     runningImages: () => images.local.running(),
     imagePorts: async (reference) => (await images.local.hints(reference))?.ports ?? [],

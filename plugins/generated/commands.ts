@@ -25,6 +25,10 @@ import packages from '../packages/commands.ts';
 import links from '../links/commands.ts';
 import clusterBackup from '../cluster-backup/commands.ts';
 import upgrade from '../upgrade/commands.ts';
+import permissions from '../permissions/commands.ts';
+import tokens from '../tokens/commands.ts';
+import git from '../git/commands.ts';
+import updates from '../updates/commands.ts';
 import promotion from '../promotion/commands.ts';
 
 export const pluginCommands = [
@@ -54,5 +58,9 @@ export const pluginCommands = [
   links,
   clusterBackup,
   upgrade,
+  permissions,
+  tokens,
+  git,
+  updates,
   promotion,
 ] as const;

@@ -26,6 +26,10 @@ import packages from '../packages/daemon.ts';
 import links from '../links/daemon.ts';
 import clusterBackup from '../cluster-backup/daemon.ts';
 import upgrade from '../upgrade/daemon.ts';
+import permissions from '../permissions/daemon.ts';
+import tokens from '../tokens/daemon.ts';
+import git from '../git/daemon.ts';
+import updates from '../updates/daemon.ts';
 import promotion from '../promotion/daemon.ts';
 
 export const daemonPlugins = [
@@ -56,5 +60,9 @@ export const daemonPlugins = [
   links,
   clusterBackup,
   upgrade,
+  permissions,
+  tokens,
+  git,
+  updates,
   promotion,
 ] as const;

@@ -21,6 +21,8 @@ import metal from '../metal/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import permissions from '../permissions/hooks.ts';
+import git from '../git/hooks.ts';
+import updates from '../updates/hooks.ts';
 import promotion from '../promotion/hooks.ts';
 
 export const operationHooks = [
@@ -46,5 +48,7 @@ export const operationHooks = [
   clusterBackup,
   upgrade,
   permissions,
+  git,
+  updates,
   promotion,
 ] as const;

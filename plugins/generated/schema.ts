@@ -17,6 +17,8 @@ import metal from '../metal/schema.ts';
 import clusterBackup from '../cluster-backup/schema.ts';
 import upgrade from '../upgrade/schema.ts';
 import permissions from '../permissions/schema.ts';
+import git from '../git/schema.ts';
+import updates from '../updates/schema.ts';
 import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
@@ -38,5 +40,7 @@ export const pluginSchemas = [
   clusterBackup,
   upgrade,
   permissions,
+  git,
+  updates,
   promotion,
 ] as const;

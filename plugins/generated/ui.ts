@@ -18,6 +18,9 @@ import metal from '../metal/ui.ts';
 import packages from '../packages/ui.ts';
 import links from '../links/ui.ts';
 import upgrade from '../upgrade/ui.ts';
+import tokens from '../tokens/ui.ts';
+import git from '../git/ui.ts';
+import updates from '../updates/ui.ts';
 import promotion from '../promotion/ui.ts';
 
 export const pluginPages = [
@@ -40,5 +43,8 @@ export const pluginPages = [
   packages,
   links,
   upgrade,
+  tokens,
+  git,
+  updates,
   promotion,
 ] as const;

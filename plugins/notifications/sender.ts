@@ -9,6 +9,7 @@ import {
   type Failure,
   type Message,
   type Origin,
+  plainMessage,
 } from './delivery/message.ts';
 import {
   emptyLedger,
@@ -63,6 +64,8 @@ export class Sender {
   readonly #states = new Map<string, ChannelState>();
   #published = JSON.stringify({ v: 1, channels: {} });
   #isStarted = false;
+  #announced: ReadonlySet<string> = new Set();
+  #startedWallMs = 0;
 
   constructor(ports: SenderPorts) {
     this.#ports = ports;
@@ -71,6 +74,7 @@ export class Sender {
   /** `stored` is the fact that was last saved. */
   start(stored: NotificationsFact): void {
     this.#isStarted = true;
+    this.#startedWallMs = this.#ports.clock.wallMs();
     for (const [id, ledger] of Object.entries(stored.channels)) this.#stateOf(id).ledger = ledger;
     this.#schedule(0);
   }
@@ -107,9 +111,19 @@ export class Sender {
     const { node, clock } = this.#ports;
     const channels = activeChannels(node);
     let findings: readonly Finding[] | null = null;
+    const news = channels.length === 0 ? [] : this.#newAnnouncements();
     for (const channel of channels) {
       const position = onlineSenders(node, channel).findIndex(({ id }) => id === node.self.host);
       if (position < 0) continue;
+      if (
+        position === 0 &&
+        news.length > 0 &&
+        channel.type !== 'heartbeat' &&
+        channel.severity === 'warn'
+      )
+        void this.#deliver(channel, plainMessage(this.#origin(channel), news)).then((failure) =>
+          this.#record(this.#stateOf(channel.id), failure),
+        );
       if (channel.type === 'heartbeat') this.#beat(channel, position * turnMs);
       else if ((findings ??= this.#ports.findings()) !== null)
         this.#notify(
@@ -122,6 +136,22 @@ export class Sender {
     for (const [id, { usedMs }] of this.#states)
       if (clock.monotonicMs() - usedMs > handoverMs) this.#states.delete(id);
     this.#publish();
+  }
+
+  /** Every sender follows them, so that one that takes over does not send them again. */
+  #newAnnouncements(): Parameters<typeof plainMessage>[1] {
+    const sinceMs = Math.max(this.#startedWallMs, this.#ports.clock.wallMs() - handoverMs);
+    const all = this.#ports.node
+      .events()
+      .flatMap(({ kind, host, seq, atWallMs, text, details }) => {
+        const subject = details?.['announce'];
+        return typeof subject === 'string' && atWallMs >= sinceMs
+          ? { id: `${kind}:${host}-${seq}-${atWallMs}`, subject, text }
+          : [];
+      });
+    const known = this.#announced;
+    this.#announced = new Set(all.map(({ id }) => id));
+    return all.filter(({ id }) => !known.has(id));
   }
 
   #beat(channel: Channel, delayMs: number): void {

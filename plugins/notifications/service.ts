@@ -8,6 +8,7 @@ import { secretOf, type Channel } from './schema.ts';
 import { urlError } from './schema/channel-types.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
 import { isWitness, witnessLevel } from '../../crdt/witness-hosts.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 
 const sendersMax = 3;
 
@@ -16,7 +17,10 @@ const sortedHosts = memoized(({ hosts }: PlanInputs) =>
 );
 
 /** Lists the senders in order. They follow from the plan alone, so all hosts agree on them without a quorum. */
-export function sendersOf(inputs: PlanInputs, { role }: Channel): readonly PlanHost[] {
+export function sendersOf(
+  inputs: PlanInputs,
+  { role }: Pick<Channel, 'role'>,
+): readonly PlanHost[] {
   const all = sortedHosts(inputs);
   if (role !== undefined)
     return all.filter(({ roles }) => roles.includes(role)).slice(0, sendersMax);
@@ -44,4 +48,14 @@ export function channelSecretError(view: EnvView, secret: string, text: string):
     if (reason !== null) return `channel ${name} uses secret ${secret}, so ${reason}`;
   }
   return null;
+}
+
+/** Records an event that is no lasting problem. Each channel that receives warnings gets it once. */
+export function announce(
+  node: Pick<NodeApi, 'emit'>,
+  kind: string,
+  subject: string,
+  text: string,
+): void {
+  node.emit({ kind, severity: 'info', text, details: { announce: subject } });
 }

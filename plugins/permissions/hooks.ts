@@ -11,6 +11,7 @@ import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { overlapsIn } from './overlaps.ts';
+import { checkFile } from './limits.ts';
 
 const pathsMax = 64;
 const todo =
@@ -61,6 +62,7 @@ const allowedPaths: EnvSetting = {
 
 export default defineHooks({
   settings: { 'paths.allow': allowedPaths },
+  prepareApply: checkFile,
   beforeEdit: (context, edit) => {
     refuseNewOverlap(nodeOf(context), edit.puts);
     return edit;

@@ -1,4 +1,4 @@
-/** Adds the directories that operators may use to the configuration. */
+/** Adds the directories that operators may use, and the grants of projects, to the configuration. */
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import { allowedPathsPointer, readAllowedPaths } from '../../crdt/privileges/host-paths.ts';
 
@@ -12,7 +12,10 @@ declare module '../../crdt/plugin-schema.ts' {
 export default defineSchema({
   settings: {
     level: 8,
-    privileges: { [allowedPathsPointer]: 'paths.allow opens directories to all operators' },
+    privileges: {
+      [allowedPathsPointer]: 'paths.allow opens directories to all operators',
+      '/grants': 'lets a project use a domain, port, network, image or secret',
+    },
     read: (leaves) => {
       const allowedPaths = readAllowedPaths(leaves.get(allowedPathsPointer));
       return allowedPaths.length === 0 ? {} : { allowedPaths };

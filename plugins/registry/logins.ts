@@ -3,7 +3,7 @@ import type { SessionId } from '../../crdt/ids.ts';
 import type { Exchange } from '../../daemon/sdk/network.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hashToken, randomToken } from '../../daemon/sdk/codes.ts';
-import { totpRequirement } from '../../daemon/sdk/trust.ts';
+import { parseToken, totpRequirement } from '../../daemon/sdk/trust.ts';
 import { callOf } from '../../daemon/sdk/operations.ts';
 
 /** Checking a passphrase is slow, so its result is used for this long. */
@@ -20,6 +20,7 @@ export function basicLogins({ member, timers }: HostContext) {
     const [, operator, passphrase] =
       /^([^:]+):(.+)$/.exec(Buffer.from(encoded, 'base64').toString()) ?? [];
     if (operator === undefined || passphrase === undefined) return null;
+    if (parseToken(passphrase) !== null) return member.tokens.sessionOf(passphrase);
     // A new passphrase or second factor is a new record, which ends the reuse.
     const records = member.roster.operators().filter(({ name }) => name === operator);
     const state = JSON.stringify([records, totpRequirement(member.node.reader('cluster'))]);

@@ -21,6 +21,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
 import { isContainer } from '../../crdt/containers/host-services.ts';
+import { automationSecretsOf } from '../tokens/service.ts';
 
 /** Lists the images that hosts pull themselves because the cluster does not store them, also for a rollback. */
 const pulledImages = memoized(
@@ -56,7 +57,11 @@ export function credentialsOfHost(
   );
   const dns = view.secrets.get(view.siteSettings?.acmeDnsSecret ?? '');
   const ofHook = dns !== undefined && orderingBalancers(inputs).has(host) ? [dns] : [];
-  const named = [...repositorySecretsOf(inputs, host), ...channelSecretsOf(inputs, host)];
+  const named = [
+    ...repositorySecretsOf(inputs, host),
+    ...channelSecretsOf(inputs, host),
+    ...automationSecretsOf(view, inputs, host),
+  ];
   return [
     ...new Set([
       ...ofRegistries,

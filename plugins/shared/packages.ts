@@ -51,6 +51,7 @@ export const programTable: Readonly<Record<string, ProgramRow>> = {
     emerge: 'app-containers/docker',
   },
   exim: { apt: 'exim4-daemon-light', isInEpel: true, minimum: ['4.88', 'hosts_try_fastopen'] },
+  git: {},
   haproxy: { minimum: ['2.4', 'the generated configuration'], versionArg: '-v' },
   ip: iproute,
   iptables: {},

@@ -45,6 +45,7 @@ import { metalBenches } from './metal.ts';
 import { volumeBenches } from './volumes.ts';
 import { volumeCloneBenches } from './volume-clone.ts';
 import { storageThroughputFamily } from './storage-throughput.ts';
+import { gitBenches } from './git.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -75,6 +76,7 @@ const families: readonly BenchGroup[] = [
   volumeBenches,
   volumeCloneBenches,
   taskBenches,
+  gitBenches,
   upgradeBenches,
   promotionBenches,
   webPageFamily,

@@ -168,6 +168,18 @@ export const budgets: readonly Budget[] = [
     unit: 'requests',
     budget: 'none',
   },
+  {
+    id: 'git-webhook',
+    what: 'From a webhook until the first new container starts',
+    unit: 's',
+    budget: '2 s more than `trellis apply`',
+  },
+  {
+    id: 'git-poll',
+    what: 'CPU usage of polling 20 unchanged repositories',
+    unit: '% of a core',
+    budget: '0.2 %',
+  },
   { id: 'task-10', what: 'Running a command on 10 hosts', unit: 's', budget: '1 s' },
   {
     id: 'address-failover',

@@ -12,6 +12,7 @@ import { domain, publishApi } from '../testbed/api-site.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import {
   commandAccess,
+  limitedCommands,
   mountAccess,
   routeAccess,
   type Needed,
@@ -19,7 +20,8 @@ import {
 import { httpsClient, type Reply, type Send } from '../testbed/https-client.ts';
 
 const passphrase = 'copper-lantern-7-willow-tide';
-const people: Readonly<Record<string, { right: string; env?: string }>> = {
+const people: Readonly<Record<string, { right: string; env?: string; projects?: string[] }>> = {
+  lena: { right: 'operator', env: 'prod', projects: ['shop'] },
   vera: { right: 'viewer', env: 'prod' },
   otto: { right: 'operator', env: 'prod' },
   stan: { right: 'operator', env: 'staging' },
@@ -75,10 +77,14 @@ beforeAll(async () => {
 
 afterAll(() => cluster?.destroy());
 
-function expected(who: string, needed: Needed, env = 'prod'): string {
+function expected(who: string, needed: Needed, env = 'prod', command = ''): string {
   const own = people[who];
   if (needed === 'anyone') return 'allowed';
-  if (own === undefined) return 'no login';
+  if (own === undefined || needed === 'secret') return 'no login';
+  if (own.projects !== undefined)
+    return needed === 'login' || (env === own.env && limitedCommands.includes(command))
+      ? 'allowed'
+      : 'forbidden';
   const order = ['viewer', 'operator', 'admin', 'clusterAdmin', 'nobody'];
   const has = own.env === undefined ? 'clusterAdmin' : own.env === env ? own.right : 'login';
   return order.indexOf(has) >= order.indexOf(needed) ? 'allowed' : 'forbidden';
@@ -138,7 +144,7 @@ describe.each(callers)('%s', { timeout: 120_000 }, (who) => {
         }
         expect
           .soft(replies.map(outcome), name)
-          .toEqual(replies.map(() => expected(who, needed, env)));
+          .toEqual(replies.map(() => expected(who, needed, env, name)));
       }
     },
   );

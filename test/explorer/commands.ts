@@ -1,5 +1,5 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
-import { releases, repositoryArgs } from './extras.ts';
+import { gitArgs, releases, repositoryArgs } from './extras.ts';
 import { composePath } from './projects.ts';
 import { rentedHost, role, type Extra } from './setup.ts';
 import type { CommandStep } from './steps.ts';
@@ -131,6 +131,15 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     },
     'volume rm': { weight: 2, args: () => `NOTES --host ${rentedHost}` },
     'capacity authorize': { weight: 1, args: ({ pick }) => pick('', '--revoke') },
+  },
+  git: {
+    'git add': { weight: 1, args: () => gitArgs },
+    'git sync': { weight: 4, args: ({ pick }) => `shop --no-wait ${pick('', '--overwrite')}` },
+    'git pause': { weight: 1, args: () => 'shop' },
+    'git resume': { weight: 2, args: () => 'shop --no-wait' },
+    'git webhook': { weight: 1, args: () => 'shop' },
+    'git rm': { weight: 1, args: () => 'shop' },
+    'token rm': { weight: 1, args: () => 'git-prod-shop' },
   },
   iscsi: {
     'pool add': { weight: 1, args: ({ host }) => `${host} --size 6Gi` },

@@ -5,12 +5,16 @@ interface Preparation {
   readonly files?: Readonly<Record<string, string>>;
   /** They run before the projects are applied. */
   readonly commands?: readonly string[];
+  /** They run after the projects are applied. */
+  readonly laterCommands?: readonly string[];
   /** The additions to `x-trellis` of `shop`. */
   readonly settings?: object;
 }
 
 export const repositoryArgs =
   'offsite s3:https://s3.invalid/backups --password-secret backup-password --credentials-secret backup-s3';
+
+export const gitArgs = 'shop https://git.invalid/shop.git --interval 10s --no-wait';
 
 /** The daemon of the broken release exits at once, and the forged one has a wrong signature. */
 export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', latest: '9.1.0' };
@@ -32,6 +36,12 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
   upgrade: () => ({}),
+  git: () => ({
+    laterCommands: [
+      'project grant shop --port 8090,8190 --network shared --image 127.0.0.1:5000/writer',
+      `git add ${gitArgs}`,
+    ],
+  }),
   iscsi: ({ layout }) => ({
     commands: Array.from(
       { length: layouts[layout].data },
@@ -61,6 +71,7 @@ export function preparationOf(setup: Setup): Required<Preparation> {
   return {
     files: Object.fromEntries(all.flatMap(({ files = {} }) => Object.entries(files))),
     commands: all.flatMap(({ commands = [] }) => commands),
+    laterCommands: all.flatMap(({ laterCommands = [] }) => laterCommands),
     settings: Object.fromEntries(all.flatMap(({ settings = {} }) => Object.entries(settings))),
   };
 }

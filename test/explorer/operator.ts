@@ -68,6 +68,7 @@ export class Operator {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.#must(host!.name, `apply -f ${composePath(project)} --no-push --yes`);
     }
+    for (const line of preparationOf(setup).laterCommands) await this.#must('h1', line);
   }
 
   /** Boots a new host and copies the operator's files to it. */

@@ -16,6 +16,7 @@ import type { Run } from './run.ts';
 import { isOnVolume, rentedHost, role } from './setup.ts';
 import { Violation } from './state.ts';
 import type { CommandStep } from './steps.ts';
+import { checkGit } from './git.ts';
 
 /** How long the cluster gets to recover before each round of advice. */
 const patienceMs = [20_000, 20_000, 30_000, 60_000];
@@ -36,6 +37,7 @@ export async function checkRecovery(run: Run, commands: readonly CommandStep[]):
   await run.wait(reconnectMs);
   for (const step of commands) if (step.line.startsWith('leave')) await finishLeave(run, step);
   for (const client of run.clients) await recover(run, client, commands);
+  await checkGit(run);
 }
 
 /** A host whose daemon stopped during `leave` may have left without removing its membership. */

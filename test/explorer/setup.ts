@@ -16,8 +16,9 @@ export const layouts = {
  * - `upgrade`: the hosts are installed from a published release.
  * - `provider`: the service `notes` has its only copy on a rented host.
  * - `iscsi`: `shop` is on a volume, and the hosts with the role have pools.
+ * - `git`: `shop` follows a repository that gets a new commit every 15 s.
  */
-export const extras = ['backups', 'upgrade', 'provider', 'iscsi'] as const;
+export const extras = ['backups', 'upgrade', 'provider', 'iscsi', 'git'] as const;
 export type Extra = (typeof extras)[number];
 
 export interface Setup {

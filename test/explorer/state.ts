@@ -77,6 +77,7 @@ export class Violation extends Error {
     | 'Outcome'
     | 'Restore'
     | 'Secrets'
+    | 'Git'
     | 'Rental'
     | 'Truth'
     | 'Advice'

@@ -52,6 +52,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
     removeVolume: async () => undefined,
     othersVolumes: async () => [],
     localImageId: async () => null,
+    registryAccess: () => Promise.reject(new Error('this engine has no registry')),
     atRegistry: async () => null,
     imagePlatform: async () => null,
     runningImages: async () => [],

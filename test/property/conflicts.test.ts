@@ -27,6 +27,7 @@ function replica(): Documents {
     sessionKey: (id) => sessions.find((one) => one.session.id === id)?.keys.publicKey ?? null,
     counts: () => true,
     onVoid: () => {},
+    projectsOf: () => [],
     isAdmin: () => true,
     onForbidden: () => {},
     isDocument: () => true,

@@ -9,7 +9,8 @@ export type Needed =
   | 'operator'
   | 'admin'
   | 'clusterAdmin'
-  | 'nobody';
+  | 'nobody'
+  | 'secret';
 
 const commands: Readonly<Partial<Record<Needed, string>>> = {
   anyone: `
@@ -25,7 +26,8 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     operator/whoami plan/advise plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
-    totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls`,
+    totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
+    git/ls image/outdated project/grants token/ls`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
@@ -42,17 +44,17 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
     storage/begin storage/cat storage/clone storage/convert storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot
-    storage/verify upgrade/approve volume/rm`,
+    storage/verify upgrade/approve volume/rm git/finish git/pause git/resume git/sync image/update`,
   admin: `
     account/add account/rm account/sessions account/set address/set capacity/authorize capacity/quote channel/add
     channel/rm check/accept check/diff env/force-voters hw/clone hw/close hw/forget hw/install hw/open hw/probe
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
     repository/add-key repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
-    upgrade/start`,
+    upgrade/start project/grant project/revoke`,
   clusterAdmin: `
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
-    totp/reset`,
+    totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm`,
   nobody: `
     backup/create cluster/init cluster/join cluster/prepare-image host/reid host/static-ip link/forward
     lock/prepare operator/link operator/recover`,
@@ -66,6 +68,19 @@ export const commandAccess: ReadonlyMap<string, Needed> = new Map(
       .map((name) => [name, needed as Needed] as const),
   ),
 );
+
+/** What an operator who is limited to projects may call for them. */
+export const limitedCommands = `
+  backup/ls backup/restore backup/resume backup/run cluster/info desired/apply desired/diff desired/export file/put
+  file/salt git/finish git/ls git/pause git/resume git/sync history/ls history/undo image/find image/ls image/outdated
+  image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search
+  operator/logout operator/passwd operator/whoami plan/show project/grants project/ground project/ls project/restart
+  project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
+  service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
+  service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard
+  storage/ls storage/restore storage/rollback storage/snapshot storage/snapshots totp/disable totp/enable totp/prepare`
+  .trim()
+  .split(/\s+/);
 
 /** The routes that need a login and nothing else only pass on commands. */
 export const routeAccess: Readonly<Record<string, Needed>> = {
@@ -89,6 +104,7 @@ export const routeAccess: Readonly<Record<string, Needed>> = {
 
 /** The paths that plugins serve themselves. */
 export const mountAccess: Readonly<Record<string, Needed>> = {
+  'POST /git/shop': 'secret',
   'GET /peers': 'anyone',
   'POST /netboot': 'anyone',
   'GET /v2/': 'viewer',

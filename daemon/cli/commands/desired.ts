@@ -186,6 +186,20 @@ export const desiredCommands = section('desired state', {
       serviceTimeoutFlag,
       expectedPlanParam,
       ...labelFlags,
+      stringFlag('commit', 'HASH', 'Show this Git commit in the history', {
+        pattern: [/^[0-9a-f]{7,64}$/, 'must be the hash of a commit'],
+      }),
+      stringFlag(
+        'confine',
+        'DIR',
+        'Let an untrusted Compose file read no variables, and no files outside DIR',
+        { only: 'cli' },
+      ),
+      booleanFlag(
+        'local-images',
+        'With --confine, let builds use local images instead of pulling them',
+        { only: 'cli' },
+      ),
     ],
     examples: [
       'trellis apply -f site.yaml',
@@ -196,7 +210,7 @@ export const desiredCommands = section('desired state', {
       'trellis apply -f site.yaml --wait --timeout 60s',
     ],
     call: 'desired/apply',
-    audited: ['fileName', 'firstRole', 'directory', 'profiles'],
+    audited: ['fileName', 'firstRole', 'directory', 'profiles', 'commit'],
     answer: typed<ApplyAnswer>(),
     view: applyReport,
     handler: () => import('../handlers/apply.ts'),

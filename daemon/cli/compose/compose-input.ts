@@ -5,7 +5,7 @@
 import { mkdirSync, existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { basename, join, sep } from 'node:path';
 import type { Variables } from '../../../crdt/compose/variables.ts';
-import type { DesiredInput, ProjectImages, ProjectInput } from '../../compose/file-input.ts';
+import type { DesiredInput, ProjectInput } from '../../compose/file-input.ts';
 import type { Run } from '../spec.ts';
 import { plainName } from '../../../crdt/compose/project-name.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
@@ -17,18 +17,24 @@ import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
 import type { ProjectGround } from '../../operations/projects/project-answers.ts';
 import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { Confinement } from './confinement.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
-  const isRemote = run.options.context !== undefined;
-  const files = projectDirectory(file.directory, isRemote);
+  const { confine } = run.params;
+  const confinement = typeof confine === 'string' ? new Confinement(confine) : undefined;
+  const isRemote = run.options.context !== undefined || confinement !== undefined;
+  const files = projectDirectory(file.directory, isRemote, confinement);
+  const variables = confinement
+    ? { PWD: file.directory }
+    : { ...run.terminal.env, TRELLIS_TOKEN: undefined };
   const client = {
     params: run.params,
     isApplied: run.command.words.join(' ') === 'apply' && run.params['dryRun'] !== true,
     files,
-    variables: withoutUndefined(run.terminal.env) as Variables,
+    variables: withoutUndefined(variables) as Variables,
     call: (name, params) => run.client.call(name, params),
     placeOf: (info, made, services) => {
-      const directory = file.isPipe ? null : file.directory;
+      const directory = file.isPipe || confinement ? null : file.directory;
       const others = (info.others ?? []).filter(({ name }) => !hasOwnFile(name, file));
       const project = projectInput({ ...info, others }, made, { directory, services }, run);
       return { project, refusal: renamedProjectError(made, project) };
@@ -39,11 +45,18 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     directory: file.directory.replaceAll(sep, '/'),
   });
   const { images } = made;
+  const builds = (images?.builds ?? []).map(
+    (build) =>
+      confinement?.confineBuild(build, images!.directory, run.params['localImages'] === true) ?? {
+        ...build,
+        isFallback: build.isFallback && run.params['build'] !== true,
+      },
+  );
   return {
     ...made,
-    ...(images === undefined || run.params['build'] !== true ? {} : { images: allBuilt(images) }),
+    ...(images && { images: { ...images, builds } }),
     send: async () => {
-      for (const directory of made.directories ?? []) makeDirectory(directory);
+      for (const directory of confinement ? [] : (made.directories ?? [])) makeDirectory(directory);
       await files.send(run, String(made.params['text']));
     },
   };
@@ -79,10 +92,6 @@ function makeDirectory(directory: string): void {
     const reason = `cannot create ${directory}, which the file mounts: ${reasonOf(error)}; create it with \`sudo mkdir -p ${shellQuote(directory)}\``;
     throw new ClusterError('INVALID', { reason }, error);
   }
-}
-
-function allBuilt(images: ProjectImages): ProjectImages {
-  return { ...images, builds: images.builds.map((build) => ({ ...build, isFallback: false })) };
 }
 
 type Here = Pick<ProjectInput, 'directory' | 'services'>;

@@ -21,6 +21,7 @@ import type { Run } from '../spec.ts';
 import { Salting, type ProjectSalt } from '../../compose/salt.ts';
 import { sendBlob } from '../../compose/send-blob.ts';
 import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
+import type { Confinement } from './confinement.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**
@@ -32,11 +33,16 @@ interface ProjectDirectory extends ProjectFiles {
   send(run: Run, text: string): Promise<void>;
 }
 
-export function projectDirectory(directory: string, isRemote = false): ProjectDirectory {
+export function projectDirectory(
+  directory: string,
+  isRemote = false,
+  confinement?: Confinement,
+): ProjectDirectory {
   const packed = new Map<string, { readonly hash: string } | PackError>();
   const bytes = new Map<string, Uint8Array>();
   const salting = new Salting();
-  const at = (name: string): string => path.resolve(directory, name);
+  const at = (name: string): string =>
+    confinement?.resolve(directory, name) ?? path.resolve(directory, name);
   const keep = (archive: Uint8Array): { readonly hash: string } => {
     const named = salting.named(archive, (one) => createHash('sha256').update(one).digest('hex'));
     bytes.set(named.hash, named.archive);
@@ -59,16 +65,7 @@ export function projectDirectory(directory: string, isRemote = false): ProjectDi
       packed.clear();
       bytes.clear();
     },
-    text: (name) => {
-      try {
-        return decodeLeniently(readFileSync(at(name)));
-      } catch (error) {
-        const { code = '' } = error as NodeJS.ErrnoException;
-        // A directory named .env is not an env file, so treat it as missing.
-        if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code)) return null;
-        throw invalid(`cannot read ${name}: ${reasonOf(error)}`);
-      }
-    },
+    text: (name) => readText(at(name), name),
     bytes: (name) => {
       try {
         return readFileSync(at(name));
@@ -98,6 +95,17 @@ export function projectDirectory(directory: string, isRemote = false): ProjectDi
         if (text.includes(hash)) await sendBlob(run, hash, archive);
     },
   };
+}
+
+function readText(file: string, name: string): string | null {
+  try {
+    return decodeLeniently(readFileSync(file));
+  } catch (error) {
+    const { code = '' } = error as NodeJS.ErrnoException;
+    // A directory named .env is not an env file, so treat it as missing.
+    if (['ENOENT', 'ENOTDIR', 'EISDIR'].includes(code)) return null;
+    throw invalid(`cannot read ${name}: ${reasonOf(error)}`);
+  }
 }
 
 function kindOf(file: string): ReturnType<ProjectFiles['kind']> {

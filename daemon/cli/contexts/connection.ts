@@ -9,7 +9,8 @@ import type { Terminal } from '../terminal.ts';
 import type { Context, ContextHost } from './saved.ts';
 import { connectBySsh } from './ssh.ts';
 
-const [connectMsMax, responseMsMax] = [5_000, 10_000];
+export const connectMsMax = 5_000;
+const responseMsMax = 10_000;
 
 export interface Connection extends ContextHost {
   readonly transport: Transport;
@@ -80,7 +81,7 @@ function failureOf(error: unknown): string {
   return reasonOf(error.cause) + (port === 443 ? '; the API of a host is on port 8443' : '');
 }
 
-function overHttps(url: URL, ca: string | undefined): Omit<Transport, 'explain'> {
+export function overHttps(url: URL, ca: string | undefined): Omit<Transport, 'explain'> {
   // Every host's certificate has the cluster's internal name, so any address works, also one behind NAT.
   const cluster = ca && /^CN=([a-z0-9-]+)$/m.exec(new X509Certificate(ca).subject)?.[1];
   const checkName: typeof checkServerIdentity = (name, certificate) =>

@@ -162,7 +162,9 @@ export function passphraseLines(
 
 export function formatPermissions(rights: OperatorRightsAnswer['rights']): string {
   return rights
-    .map(({ right, env = null }) => (env === null ? right : `${right} in ${env}`))
+    .map(({ right, project, env }) =>
+      [right, project, env && `in ${env}`].filter(Boolean).join(' '),
+    )
     .join(', ');
 }
 

@@ -90,7 +90,11 @@ export interface OperatorCodeAnswer {
 
 export interface OperatorRightsAnswer {
   readonly name: string;
-  readonly rights: readonly { readonly right: string; readonly env?: string | null }[];
+  readonly rights: readonly {
+    readonly right: string;
+    readonly env?: string | null;
+    readonly project?: string;
+  }[];
 }
 
 export interface OperatorRemovedAnswer {

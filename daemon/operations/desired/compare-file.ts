@@ -33,6 +33,7 @@ import { sshPort } from './file-reading.ts';
 import { newFileErrors, setPuts } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
+import { tryDocument } from '../edit-document.ts';
 
 const sourceDefault = 'file';
 
@@ -109,6 +110,8 @@ export function compare(
   const question = { env: node.env, needs, knows: knownLevel };
   const tooLow = checkPutsLevel(result.edit.puts, node.reader(envDoc(node)), question);
   if (tooLow !== null) throw tooLow;
+  // Even a preview would tell a limited operator about the paths and objects that the file names.
+  if (context.scope !== undefined) tryDocument(context, result.edit);
   refuseManyPorts(given, changed.after);
   refuseSharedFiles(appliedTo(node, file, result), given.fileName);
   refuseNewProblems(node, given, result);

@@ -26,7 +26,7 @@ import { editAndRemoveImages } from '../images/unused-images.ts';
 import type { OperationContext } from '../operation.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
 import { survivalNotes } from './survival.ts';
-import { viewAfter, overlay } from '../planning/plan-after.ts';
+import { viewAfter, overlay, inputsAfter } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
 import {
   commit,
@@ -148,6 +148,8 @@ export async function applyParsed(
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
   const edit = (await beforeWrite?.(written)) ?? written;
   await write();
+  // Another host finishes the deployment of a commit if this one fails, and then needs the images and files.
+  if (context.editing?.commit) await waitForCopies(context, namesIn(file), inputsAfter(node, puts));
   const { hash, changed } = await editAndRemoveImages(context, edit, next);
   const pushed = brought.images;
   const done: ApplyAnswer = { ...answer, hash, changed, ...changesOf(fresh.summary), pushed };

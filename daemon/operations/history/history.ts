@@ -22,7 +22,7 @@ import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
-import { mayView } from '../environments/access.ts';
+import { forbidden, mayView } from '../environments/access.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
@@ -57,9 +57,9 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
   const rows: HistoryRow[] = [];
   for (const edit of editsBefore(node, given.before)) {
     if (rows.length >= max) break;
-    await turn(subjects === null ? 0 : edit.opCount);
+    await turn(subjects === null && context.scope === undefined ? 0 : edit.opCount);
     if (edit.doc.startsWith('env/') && !mayView(context, edit.doc.slice('env/'.length))) continue;
-    if (filter?.isMeant(edit) === false) continue;
+    if (filter?.isMeant(edit) === false || !isInScope(context, edit)) continue;
     const row = rowOf(node, edit);
     const isValued = values && subjects !== null && edit.doc === envDoc(node);
     if (!isValued) {
@@ -70,6 +70,12 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
     rows.push({ ...row, ...details, isUndoable: details.standing > 0 && canRevert(node, edit) });
   }
   return rows;
+}
+
+function isInScope({ scope, node }: OperationContext, edit: PastEdit): boolean {
+  return (
+    scope === undefined || (edit.doc === envDoc(node!) && scope.covers(node!.past.writes(edit)))
+  );
 }
 
 function editsBefore(node: NodeApi, before: string | undefined): readonly PastEdit[] {
@@ -147,6 +153,7 @@ async function undo(
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
   refuseClusterEdit(node, edit);
+  if (!isInScope(context, edit)) throw forbidden(context, 'undo changes of other projects');
   const subjects = await subjectsOf(node);
   const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));
   const answer = {

@@ -112,6 +112,7 @@ export async function imagesOf(
         pull && (declared === undefined || typeof declared === 'number') ? 'always' : declared;
       const entry = held.get(image);
       const isPulled = entry === undefined && running.has(image);
+      if (isSharedWithOthers(context, image, look === 'always')) continue;
       if (look === 'always' || (typeof look === 'number' && (await isDue(context, look, entry)))) {
         due.push(image);
         continue;
@@ -143,6 +144,14 @@ export async function imagesOf(
       `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
     );
   return { ...all, unseen: unseen(), isLookedFor };
+}
+
+/** An operator who is limited to projects cannot replace an image that another project uses. */
+function isSharedWithOthers(context: OperationContext, image: string, isDue: boolean): boolean {
+  const isShared = context.scope?.othersImages().includes(image) === true;
+  if (isShared && isDue)
+    context.progress(`${image} is not updated, because another project uses it`);
+  return isShared;
 }
 
 async function changedUploads(

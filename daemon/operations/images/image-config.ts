@@ -83,7 +83,7 @@ async function localPorts(
 }
 
 /** Reads the config of an image stored in the cluster. Returns null if no host can provide it now. */
-async function readConfig<Result>(
+export async function readConfig<Result>(
   { blobs, signal, log }: OperationContext,
   { manifest, reference: image }: Pick<ImageEntry, 'manifest' | 'reference'>,
   parse: (config: Buffer) => Result,

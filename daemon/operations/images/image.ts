@@ -176,9 +176,9 @@ export function putOf(node: NodeApi, row: ImageRow): LeafPut {
 export async function waitForCopies(
   context: OperationContext,
   services: readonly string[],
+  inputs = nodeOf(context).committedPlan()?.inputs,
 ): Promise<void> {
   const node = nodeOf(context);
-  const inputs = node.committedPlan()?.inputs;
   const needed = inputs === undefined ? [] : neededBlobs(inputs, services);
   const hosts = node.hosts();
   const copies = needed.flatMap((blob) =>

@@ -116,7 +116,8 @@ export async function editAndRemoveImages(
   next: PlanInputs | null,
 ): Promise<EditReceipt> {
   const node = nodeOf(context);
-  const unused = next === null ? [] : await supersededImages(node, next, edit.puts);
+  const all = next === null ? [] : await supersededImages(node, next, edit.puts);
+  const unused = all.filter((one) => !context.scope?.violations(removalPuts(node, [one])).length);
   const receipt = await editDocument(context, {
     ...edit,
     puts: [...edit.puts, ...removalPuts(node, unused)],

@@ -10,7 +10,11 @@ export interface OperatorRow {
   readonly key: string;
   readonly state: 'active' | 'invited';
   /** The operator's permissions. `env` is null for a permission that applies in all environments. */
-  readonly rights: readonly { readonly right: string; readonly env: string | null }[];
+  readonly rights: readonly {
+    readonly right: string;
+    readonly env: string | null;
+    readonly project?: string;
+  }[];
   /** When the operator's invitation code expires. Null once the operator is active. */
   readonly expiresAt: string | null;
 }

@@ -9,11 +9,7 @@ import { ClusterError, refuse } from '../../errors.ts';
 import { createRevocation, type RevocationSigner } from '../../trust/revocations.ts';
 import { inviteState } from '../../trust/invites.ts';
 import { createLogin } from '../../trust/login.ts';
-import {
-  createOperatorCode,
-  isCodeOpen,
-  type OperatorPermissions,
-} from '../../trust/operator-codes.ts';
+import { createOperatorCode, isCodeOpen } from '../../trust/operator-codes.ts';
 import { generatePassphrase, createOperator, resealOperator } from '../../trust/operators.ts';
 import { assertStrongPassphrase } from '../../trust/passphrase.ts';
 import { parseRecovery } from '../../trust/recovery.ts';
@@ -38,6 +34,7 @@ import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { warningMark } from '../wire.ts';
 import { notFound } from '../only-match.ts';
+import { permissionList } from './permission-list.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -58,24 +55,30 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
           name: record.name,
           key: key.slice(0, 12),
           state,
-          rights: all.map(({ right, env }) => ({ right, env: env ?? null })),
+          rights: all.map(({ right, env, project }) => ({
+            right,
+            env: env ?? null,
+            ...(project && { project }),
+          })),
           expiresAt: state === 'active' ? null : isoOf(record.expiresAt ?? 0),
         };
       };
       const codes = roster.operatorCodes().filter((one) => isCodeOpen(roster, one, clock.wallMs()));
       return [
-        ...roster.operators().map((one) => row(one, 'active')),
+        ...roster.operators().flatMap((one) => (one.isToken ? [] : row(one, 'active'))),
         ...codes.map((one) => row(one, 'invited')),
       ];
     }),
     add(lifecycle),
     handle(operatorCommands['operator grant'], {
       params: permissionParams,
-      run: async (context, { name, right, env }) => {
+      run: async (context, { name, right, env, projects }) => {
         const cluster = clusterOf(lifecycle);
         const record = operatorNamed(cluster, name);
         const { session, sign } = signerOf(cluster, context, 'granting a permission');
-        const more = rightsOf(right, env);
+        if (record.isToken)
+          refuse(`${name} is a token`, 'create another one with `trellis token create`');
+        const more = permissionList(cluster.node, { right, env, projects });
         await cluster.keep(
           seal(
             { ...record, seq: record.seq + 1, isFirst: false, rights: more, signedBy: session.id },
@@ -97,7 +100,7 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
 function add(lifecycle: Lifecycle): Operation {
   return handle(operatorCommands['operator add'], {
     params: { ...permissionParams, ttlMs: ttlParam.default(86_400_000) },
-    run: async (context, { name, right, env, ttlMs }) => {
+    run: async (context, { name, right, env, projects, ttlMs }) => {
       const cluster = clusterOf(lifecycle);
       if (cluster.roster.operators().some((one) => one.name === name))
         refuse(
@@ -105,6 +108,7 @@ function add(lifecycle: Lifecycle): Operation {
           `choose another name, or give them more permissions with \`trellis operator grant ${name}\``,
         );
       const { session, sign } = signerOf(cluster, context, 'adding an operator');
+      const granted = permissionList(cluster.node, { right, env, projects });
       const older = cluster.roster.operatorCodes().filter((one) => one.name === name);
       const ending = { by: session.id, reason: 'replaced by a new code', sign };
       for (const { publicKey } of older)
@@ -113,7 +117,7 @@ function add(lifecycle: Lifecycle): Operation {
       const made = createOperatorCode({
         clusterId: cluster.node.clusterId,
         name,
-        rights: rightsOf(right, env),
+        rights: granted,
         expiresAtWallMs,
         session: session.id,
         sign,
@@ -160,7 +164,7 @@ function remove(lifecycle: Lifecycle): Operation {
           ];
     const held = [...keys].flatMap((key) => roster.rightsOf(key));
     const mayChange = (env: string): boolean =>
-      held.some((one) => one.right !== 'viewer' && (one.env ?? env) === env);
+      held.some((one) => ['operator', 'admin'].includes(one.right) && (one.env ?? env) === env);
     const remaining = node
       .environments()
       .flatMap((env) => removalNotes(node.at(env), name, mayChange(env)));
@@ -364,10 +368,6 @@ function revoke(
 /** Includes the passphrase in the response if it was generated. It is not stored anywhere. */
 export function shownOnce(given: string | undefined, used: string): { passphrase?: string } {
   return given === undefined ? { passphrase: used } : {};
-}
-
-function rightsOf(right: string, env: string | undefined): OperatorPermissions {
-  return [{ right, ...(env === undefined ? {} : { env }) }];
 }
 
 /** Lists what is left to do in one environment after an operator has been removed. */

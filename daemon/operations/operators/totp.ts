@@ -196,12 +196,15 @@ function isRequired({ node, roster }: ClusterAccess, record: OperatorRecord): bo
 function statusOf(cluster: ClusterAccess): TotpStatus {
   return {
     required: totpRequirement(cluster.node.reader(clusterDoc)),
-    operators: cluster.roster.operators().map((record) => ({
-      name: record.name,
-      isEnabled: record.totp !== undefined,
-      isRequired: isRequired(cluster, record),
-      recoveryCodes: record.totp === undefined ? 0 : recoveryCodeCount - record.totp.used.length,
-    })),
+    operators: cluster.roster
+      .operators()
+      .filter(({ isToken }) => isToken !== true)
+      .map((record) => ({
+        name: record.name,
+        isEnabled: record.totp !== undefined,
+        isRequired: isRequired(cluster, record),
+        recoveryCodes: record.totp === undefined ? 0 : recoveryCodeCount - record.totp.used.length,
+      })),
   };
 }
 

@@ -156,6 +156,10 @@ export async function requestApproval(
   const { operator } = sessionOf(context, 'requesting approval');
   let pending = pendingOf(node, inputs);
   const { id, changes, request } = pending;
+  if (context.scope !== undefined) {
+    const who = 'two operators who are not limited to projects must each';
+    return new ClusterError('APPROVAL_NEEDED', { id, who, approvers: approversOf(pending) });
+  }
   const isOwn = changes.length > 0 && changes.every((change) => change.operator === operator);
   if (pending.requests.length === 0 && (isOwn || isReviewed)) {
     const message = `request approval of plan ${id}`;

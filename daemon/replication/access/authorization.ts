@@ -20,8 +20,10 @@ export type Right = 'viewer' | 'operator' | 'admin';
 
 /** A required permission and the environment in which it is needed, where null means all environments. */
 export interface RequiredPermission {
-  readonly right: Right;
+  /** 'project' is the permission for `project`, or for any one project. Every operator has it. */
+  readonly right: Right | 'project';
   readonly env: string | null;
+  readonly project?: string;
   /**
    * Whether the permission must be granted by an invitation to become an operator. Such an invitation can be used only
    * to enroll the new operator.
@@ -154,15 +156,21 @@ export class Authorization {
     if (this.#records.firstOperators.has(key)) return [{ right: 'admin', env: null }];
     const given = this.#validGrants(key)
       .flatMap(({ record }) => record.rights ?? [])
-      .filter(({ right }) => Object.hasOwn(ranks, right))
-      .map(({ right, env }) => ({ right: right as Right, env: env ?? null }));
-    const covers = (a: RequiredPermission, b: RequiredPermission): boolean =>
-      (ranks[a.right] ?? 0) >= (ranks[b.right] ?? 0) && (a.env === null || a.env === b.env);
+      .filter(({ right }) => right === 'project' || Object.hasOwn(ranks, right))
+      .map(permissionOf);
     return given.filter(
       (need, at) =>
         !given.some(
           (other, i) => i !== at && covers(other, need) && (!covers(need, other) || i < at),
         ),
+    );
+  }
+
+  /** Returns the projects that an operator is limited to. It is empty for those who may change everything or nothing. */
+  projectsOf(key: string, env: string): readonly string[] {
+    if (this.hasRight(key, { right: 'operator', env })) return [];
+    return this.rightsOf(key).flatMap((one) =>
+      (one.env ?? env) === env ? (one.project ?? []) : [],
     );
   }
 
@@ -414,11 +422,7 @@ export class Authorization {
     // An operator record that lists no permissions creates an admin.
     const rights = record.kind === 'operator' ? (record.rights ?? []) : [];
     if (rights.length === 0) return [{ right: 'admin', env: null }];
-    return rights.map(({ right, env }) => ({
-      right: right as Right,
-      env: env ?? null,
-      isInvited: true,
-    }));
+    return rights.map((one) => ({ ...permissionOf(one), isInvited: true }));
   }
 
   /**
@@ -469,11 +473,28 @@ function grants(
   need: RequiredPermission,
 ): boolean {
   if (isInvitation !== (need.isInvited === true)) return false;
-  return rights.some(
-    ({ right, env }) =>
-      (ranks[right] ?? 0) >= (ranks[need.right] ?? Infinity) &&
-      (env === undefined || env === need.env),
-  );
+  return rights.some((one) => covers(permissionOf(one), need));
+}
+
+function permissionOf({
+  right,
+  env,
+  project,
+}: NonNullable<OperatorRecord['rights']>[number]): RequiredPermission {
+  // Without a name, the permission covers no project instead of any.
+  return {
+    right: right as Right,
+    env: env ?? null,
+    ...(right === 'project' && { project: project ?? '-' }),
+  };
+}
+
+function covers(held: RequiredPermission, need: RequiredPermission): boolean {
+  if (held.env !== null && held.env !== need.env) return false;
+  if (held.right === 'project')
+    return need.right === 'project' && (need.project ?? held.project) === held.project;
+  const needed = ranks[need.right === 'project' ? 'operator' : need.right];
+  return (ranks[held.right] ?? 0) >= (needed ?? Infinity);
 }
 
 function coverOf({ subject, id, login }: RemovalRecord): string {

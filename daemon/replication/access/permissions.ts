@@ -5,10 +5,34 @@ import type { DocName } from '../../node-api.ts';
 import type { Roster } from './roster.ts';
 import type { EditPosition, RequiredPermission } from './authorization.ts';
 
-/** Whether the session may sign a new change to this document. */
+/** Whether the session may sign any new change to this document, and not only those of some projects. */
 export function mayWrite(roster: Roster, session: SessionId, doc: DocName): boolean {
   const signer = roster.signer(session);
-  return signer !== null && roster.authorization().mayAct(signer, permissionFor(doc));
+  return signer !== null && roster.authorization().mayAct(signer, permissionFor(doc, 'operator'));
+}
+
+/** Returns the projects of a document that the session is limited to, even if it has been revoked. */
+export function projectsOfSession(
+  roster: Roster,
+  session: SessionId,
+  doc: DocName,
+): readonly string[] {
+  const [signer, { env }] = [roster.signer(session), permissionFor(doc)];
+  return signer === null || env === null
+    ? []
+    : roster.authorization().projectsOf(signer.operator, env);
+}
+
+/** Like `projectsOfSession`, but empty after a revocation. */
+export function activeProjects(
+  roster: Roster,
+  session: SessionId,
+  doc: DocName,
+): readonly string[] {
+  const projects = projectsOfSession(roster, session, doc);
+  return projects.length > 0 && roster.authorization().endOf(roster.signer(session)!)
+    ? []
+    : projects;
 }
 
 /** Whether the session's operator has the admin permission, even if the session has been revoked. */
@@ -65,8 +89,11 @@ export function revokedBy(
 }
 
 /** Returns the permission required to edit a document. */
-function permissionFor(doc: DocName): RequiredPermission {
+function permissionFor(
+  doc: DocName,
+  right: 'project' | 'operator' = 'project',
+): RequiredPermission {
   return doc.startsWith('env/')
-    ? { right: 'operator', env: doc.slice('env/'.length) }
+    ? { right, env: doc.slice('env/'.length) }
     : { right: 'admin', env: null };
 }

@@ -1,6 +1,7 @@
 /**
- * Blocks received edits in which a non-admin operator gives root-level access to hosts. An unmodified daemon would not
- * sign such edits. Each edit is checked against the configuration that its author saw, so all hosts agree.
+ * Blocks received edits in which a non-admin operator gives root-level access to hosts, or a limited one leaves their
+ * projects. An unmodified daemon would not sign such edits.
+ * Each edit is checked against the configuration that its author saw, so all hosts agree.
  */
 import type { DecodedChange } from '../../../crdt/document/document.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
@@ -8,12 +9,14 @@ import type { Hash, ObjectId } from '../../../crdt/ids.ts';
 import { mayGrantPrivilege, privilegesOfPuts } from '../../../crdt/privileges/edits.ts';
 import type { DocState, Ready } from '../doc-state.ts';
 import { partitionValid } from './revoked-edits.ts';
-import { levelOf, levelPointer, permissionsLevel } from '../../../crdt/levels.ts';
+import { levelOf, levelPointer, permissionsLevel, privilegesLevel } from '../../../crdt/levels.ts';
 import { rulesIn } from '../../../crdt/privileges/host-paths.ts';
 import type { Rules } from '../../../crdt/privileges/privilege.ts';
+import { ProjectScope } from '../../../crdt/privileges/project-scope.ts';
 
 export interface PrivilegeRules {
   isAdmin(edit: Ready): boolean;
+  projectsOf(edit: Ready): readonly string[];
   /** Called once for each blocked edit. */
   onForbidden(edit: Ready, privileges: readonly string[]): void;
 }
@@ -29,25 +32,24 @@ export function withoutForbidden(
   ready: readonly Ready[],
   rules: PrivilegeRules,
 ): readonly Ready[] {
+  const isChecked = levelOf(state.document.leaf('settings', levelPointer)) >= privilegesLevel;
   const approved = new Set(partitionValid(ready, (one) => rules.isAdmin(one)).kept);
   const isAllowed = (edit: Ready): boolean => {
     const parked = state.parked.get(edit.hash);
-    if (approved.has(edit) || !edit.change.ops.some(({ key }) => mayGrantPrivilege(key)))
-      return true;
-    if (
-      parked === undefined ||
-      parked.isForbidden === true ||
-      !edit.deps.every((dep) => state.has(dep))
-    )
-      return false;
+    const projects = rules.projectsOf(edit);
+    const mayGrant = isChecked && edit.change.ops.some(({ key }) => mayGrantPrivilege(key));
+    if (approved.has(edit) || (projects.length === 0 && !mayGrant)) return true;
+    // The edit is checked again when a permission of its author arrives after it.
+    if (parked === undefined || parked.forbiddenFor === String(projects)) return false;
+    if (!edit.deps.every((dep) => state.has(dep))) return false;
     const before = state.document.sourceAt(edit.deps);
-    const privileges = privilegesOfPuts(
-      putsOf(state, edit.change),
-      before,
-      sharedRules(state.document, before),
-    );
+    const puts = putsOf(state, edit.change);
+    const privileges = [
+      ...privilegesOfPuts(puts, before, sharedRules(state.document, before)),
+      ...(projects.length === 0 ? [] : new ProjectScope(projects, before).violations(puts)),
+    ];
     if (privileges.length === 0) return true;
-    parked.isForbidden = true;
+    parked.forbiddenFor = String(projects);
     rules.onForbidden(edit, privileges);
     return false;
   };

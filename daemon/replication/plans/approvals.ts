@@ -6,6 +6,7 @@ import type { Approvals } from '../../node-api.ts';
 import type { Roster } from '../access/roster.ts';
 import type { Entry } from '../chain-entry.ts';
 import type { Documents } from '../documents.ts';
+import { projectsOfSession } from '../access/permissions.ts';
 
 interface Parts {
   readonly roster: Roster;
@@ -29,6 +30,8 @@ export function approvalsIn({ roster, documents }: Parts, env: string): readonly
       if (second.approval?.action !== 'approve') return [];
       const first = documents.entryByHash(second.approval.request as Hash);
       if (first?.approval?.action !== 'request' || first.doc !== second.doc) return [];
+      if ([first, second].some((one) => projectsOfSession(roster, one.session, one.doc).length > 0))
+        return [];
       return operatorOf(first) === operatorOf(second) ? [] : [{ ...first.approval, first, second }];
     })
     .toSorted(

@@ -31,6 +31,8 @@ export interface PlanValidatorOptions {
   /** Whether a plan from this session is authorized, or null if its author's permissions have not been received yet. */
   counts(session: SessionId, env: string, hash: Hash): boolean | null;
   isAdmin(session: SessionId, env: string): boolean;
+  /** Whether the session's operator is limited to projects. */
+  isLimited(session: SessionId, env: string): boolean;
   levelOf(env: string): number;
   rulesOf(env: string): Rules;
   /** Whether the host is a member of this environment. */
@@ -89,6 +91,12 @@ export class PlanValidator {
   mayDecide(session: SessionId, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
     const options = this.#options;
     const { env } = inputs;
+    // A limited operator may only plan what has been configured, because their edits are what hosts check.
+    const isPlanOf = (known: DecidedInputs | null): boolean =>
+      known !== null &&
+      isSameDecision({ ...decidedOf(inputs), changes: [] }, { ...known, changes: [] });
+    const isChecked = before !== undefined && options.isLimited(session, env);
+    if (isChecked && !isPlanOf(options.desired(env)) && !isPlanOf(decidedOf(before))) return false;
     if (options.levelOf(env) < privilegesLevel || options.isAdmin(session, env)) return true;
     return this.#addsNoPrivileges(inputs, before);
   }

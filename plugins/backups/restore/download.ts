@@ -16,6 +16,7 @@ import { pauseOf } from '../tasks/status.ts';
 import type { restoreCommands } from './commands.ts';
 import { assertReplaceable } from './target.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
+import { forbidden } from '../../../daemon/sdk/operations.ts';
 
 const progressIntervalMs = 2_000;
 
@@ -38,8 +39,12 @@ export async function download(
   const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });
   const { total_size: bytes } = JSON.parse(stats) as { total_size: number };
   const mayBeCopy = isAwaitingRestore(storage) || pauseOf(node, storage) === 'copy';
-  const backups = mayBeCopy ? await list(restic, node, { signal, progress }) : [];
-  const isCopy = backups.some((one) => given.id.startsWith(one.id) && one.storage !== storage.name);
+  const backups = mayBeCopy || context.scope ? await list(restic, node, { signal, progress }) : [];
+  const origin = backups.find((one) => given.id.startsWith(one.id))?.storage ?? '';
+  if (context.scope?.owns('storage', origin) === false)
+    throw forbidden(context, 'restore the backup of another project');
+  const isCopy =
+    mayBeCopy && backups.some((one) => given.id.startsWith(one.id) && one.storage !== storage.name);
   const fill = async (directory: string, stop: AbortSignal): Promise<void> => {
     progress(`downloading backup ${given.id} (${formatBytes(bytes)})`);
     using _reports = reportProgress(context, directory, bytes);

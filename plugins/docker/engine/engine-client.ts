@@ -86,6 +86,10 @@ export interface EngineInfo {
   readonly DockerRootDir: string;
   /** Enabled security features, such as 'name=selinux'. */
   readonly SecurityOptions?: readonly string[] | null;
+  readonly RegistryConfig?: {
+    readonly IndexConfigs?: Readonly<Record<string, { readonly Secure: boolean }>> | null;
+    readonly InsecureRegistryCIDRs?: readonly string[] | null;
+  } | null;
   /** Reported by Docker 29 and later. */
   readonly FirewallBackend?: { readonly Driver: string } | null;
 }

@@ -8,13 +8,15 @@ import {
   architecturesOf,
 } from '../../../crdt/containers/platforms.ts';
 import { PluginError } from '../../api.ts';
-import type { RegistryImage } from '../../container-runtime.ts';
+import type { RegistryAccess, RegistryImage } from '../../container-runtime.ts';
 import { emulatedArchitectures } from '../../shared/emulators.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { describePullError } from './pull-errors.ts';
 import { registryLogin } from './registry-access.ts';
 import { isLoginProblem } from '../../../crdt/reason.ts';
 import type { EngineParts } from '../engine/engine.ts';
+import { BlockList, isIPv4 } from 'node:net';
+import { registryOf } from '../../../crdt/containers/registries.ts';
 
 const registryAnswerMsMax = 15_000;
 
@@ -23,11 +25,12 @@ export async function lookUpInRegistry(
   { engine, context }: EngineParts,
   reference: string,
   onRefused?: (reason: string) => void,
+  isAnonymous = false,
 ): Promise<RegistryImage | null> {
   if (imageNameError(reference) !== null) return null;
   const secret = context.secrets?.registryCredential(reference) ?? null;
   try {
-    const login = await registryLogin(reference, secret);
+    const login = isAnonymous ? null : await registryLogin(reference, secret);
     const options = login === null ? {} : { authconfig: login };
     const answer = (await engine.call(
       `look up image ${reference}`,
@@ -66,4 +69,21 @@ export async function assertRunnablePlatform(name: string, image: ImageInspectIn
   if (emulated === null || matchesPlatform(platform, emulated)) return;
   const reason = `image ${name} was built for ${architectureIn(platform)}, but this host is ${own}`;
   throw new PluginError('PROGRAM_FAULT', { item: name, reason }, reason);
+}
+
+export async function registryAccess(
+  { engine, context }: EngineParts,
+  image: string,
+): Promise<RegistryAccess> {
+  const login = await registryLogin(image, context.secrets?.registryCredential(image) ?? null);
+  const { IndexConfigs, InsecureRegistryCIDRs } = (await engine.describe()).RegistryConfig ?? {};
+  const ranges = new BlockList();
+  for (const [address = '', bits] of (InsecureRegistryCIDRs ?? []).map((one) => one.split('/')))
+    if (isIPv4(address)) ranges.addSubnet(address, Number(bits));
+  const [registry, host] = [registryOf(image), registryOf(image).replace(/:\d+$/, '')];
+  return {
+    login: login?.username === undefined ? null : `${login.username}:${login.password}`,
+    isInsecure:
+      IndexConfigs?.[registry]?.Secure === false || host === 'localhost' || ranges.check(host),
+  };
 }

@@ -26,25 +26,24 @@ export interface Failure {
   readonly retryAfterMs?: number;
 }
 
+/** Returns a message about something other than findings. */
+export function plainMessage(
+  origin: Origin,
+  all: readonly Pick<Item, 'id' | 'subject' | 'text'>[],
+): Message {
+  const common = { todo: '', object: '', sinceMs: origin.atMs, sentMs: origin.atMs, rank: 0 };
+  const state = { severity: 'warn', reason: 'new', isResolved: false } as const;
+  return {
+    ...origin,
+    items: all.map((one) => ({ ...one, ...common, ...state })),
+    isAtLimit: false,
+  };
+}
+
 export function testMessage(origin: Origin): Message {
-  const { channel, atMs } = origin;
-  const about = {
-    id: 'test',
-    subject: 'Test',
-    text: `channel ${channel} works`,
-    todo: '',
-    object: '',
-  };
-  const times = { sinceMs: atMs, sentMs: atMs };
-  const item: Item = {
-    ...about,
-    ...times,
-    rank: 0,
-    severity: 'warn',
-    reason: 'new',
-    isResolved: false,
-  };
-  return { ...origin, items: [item], isAtLimit: false };
+  return plainMessage(origin, [
+    { id: 'test', subject: 'Test', text: `channel ${origin.channel} works` },
+  ]);
 }
 
 /** Cuts text to a number of UTF-8 bytes without splitting a character. */

@@ -23,6 +23,7 @@ import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { isAutomation } from '../../tokens/service.ts';
 
 /** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */
 const exemptCalls = new Set([
@@ -81,7 +82,8 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
     context.progress(
       `${warningMark}nothing is added to ${change}, because the command changes no field that can be promoted`,
     );
-  const override = confirmUntested(context, untestedIn(node, ruled));
+  // An admin has chosen automatic deployments for this environment, and they cannot answer a question.
+  const override = isAutomation(context) ? '' : confirmUntested(context, untestedIn(node, ruled));
   return { ...edit, message: edit.message + override, puts: [...edit.puts, ...labels] };
 }
 

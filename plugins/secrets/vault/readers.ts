@@ -4,7 +4,7 @@ import type { OperatorRecord } from '../../../crdt/records.ts';
 import type { RosterAccess } from '../../../daemon/sdk/trust.ts';
 
 export interface Readers {
-  /** The operators who may change the environment. */
+  /** The operators who may change the environment. Tokens are left out, because no expiry applies to a file. */
   readonly operators: readonly OperatorRecord[];
   /** The public keys of the recovery key and of those operators. */
   readonly keys: readonly Uint8Array[];
@@ -15,6 +15,6 @@ export function readersOf(roster: RosterAccess, env: string): Readers {
     roster
       .rightsOf(hex(publicKey))
       .some((one) => ['operator', 'admin'].includes(one.right) && (one.env ?? env) === env);
-  const operators = roster.operators().filter(mayChange);
+  const operators = roster.operators().filter((one) => one.isToken !== true && mayChange(one));
   return { operators, keys: [roster.authority()!, ...operators].map((one) => one.publicKey) };
 }

@@ -36,6 +36,7 @@ const partial: Readonly<Record<string, string>> = {
   'daemon/trust/certificates.ts': 'certificates.ts',
   'plugins/backups/restic/locks.ts': 'restic-locks.ts',
   'plugins/generated/daemon.ts': 'plugins.ts',
+  'plugins/git/remote.ts': 'git-remote.ts',
   'plugins/inventory/inventory.ts': 'inventory.ts',
   'plugins/shared/find-program.ts': 'find-program.ts',
   'plugins/shared/launcher.ts': 'launcher.ts',

@@ -33,6 +33,7 @@ export const programs: Readonly<Record<string, Program>> = {
   env: succeed,
   'systemd-run': async (invocation) => (await import('./upgrade-script.ts')).systemdRun(invocation),
   systemctl,
+  '/usr/bin/node': runCli,
   '/etc/trellis/providers/simulated': async (invocation) =>
     (await import('./provider.ts')).provider(invocation),
   sync: succeed,
@@ -53,6 +54,20 @@ export const programs: Readonly<Record<string, Program>> = {
   resize2fs: succeed,
   stat: () => 'ext2/ext3',
 };
+
+/** Only a deployment from Git starts Node.js directly. */
+async function runCli(invocation: Invocation): Promise<number> {
+  const [{ args, env }, parent] = [invocation, current()];
+  const { runCommand } = await import('./trellis.ts');
+  const { code, stdout } = await runCommand(parent.machine, args.slice(1), {
+    input: '',
+    limitMs: 600_000,
+    env,
+  });
+  await parent.sleep(0);
+  invocation.pipe(1).write(stdout);
+  return code;
+}
 
 function systemctl({ args }: Invocation): number | string {
   const [verb, unit] = [args[0], args.at(-1)!];

@@ -136,13 +136,17 @@ export function runGuard(args: readonly string[]): Promise<number> {
 export function runCommand(
   machine: Machine,
   args: readonly string[],
-  { input, limitMs }: { readonly input: string; readonly limitMs: number },
+  {
+    input,
+    limitMs,
+    env = {},
+  }: { readonly input: string; readonly limitMs: number; readonly env?: Terminal['env'] },
 ): Promise<CommandResult> {
   const process = new SimProcess(machine, 'cli');
   const result = { code: 137, stdout: '', stderr: '' };
   const noTerminal = (): Promise<string> => Promise.reject(new Error('there is no terminal'));
   const terminal: Terminal = {
-    env: {},
+    env,
     isOutTty: false,
     isInTty: false,
     style: makeStyle(false),

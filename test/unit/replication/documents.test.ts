@@ -34,6 +34,7 @@ class Peer {
       sessionKey: (id) => this.sessions.get(id)?.keys.publicKey ?? null,
       counts: () => this.isAllowed,
       onVoid: () => {},
+      projectsOf: () => [],
       isAdmin: () => true,
       onForbidden: () => {},
       isDocument: () => true,

@@ -47,6 +47,7 @@ export function emptyDocuments(): Documents {
     sessionKey: () => session.keys.publicKey,
     counts: () => true,
     onVoid: () => {},
+    projectsOf: () => [],
     isAdmin: () => true,
     onForbidden: () => {},
     isDocument: () => true,

@@ -93,6 +93,7 @@ class Peer {
   /** The document's current content, as plan inputs. */
   now: PlanInputs = inputsOf([]);
   isSessionKnown = true;
+  isLimited = false;
   isAdmin = true;
   /** The feature level that the document requires. This host supports only level 1. */
   level = 1;
@@ -109,6 +110,7 @@ class Peer {
       sessionKey: () => (this.isSessionKnown ? login.keys.publicKey : null),
       counts: () => true,
       isOtherEnv: () => false,
+      isLimited: () => this.isLimited,
       isAdmin: () => this.isAdmin,
       isMemberOf: (node, of) => of === env && node !== kit.host(9).node,
       compute,
@@ -208,6 +210,16 @@ describe('a privileged plan signed by a non-admin operator', () => {
     receiver.plans.retry();
     expect(receiver.images()).toEqual(['x:2']);
   });
+});
+
+test('a plan of an operator who is limited to projects must match the configuration', () => {
+  const [author, receiver] = [new Peer(), new Peer()];
+  receiver.take(author.commit(image('x:1')));
+  Object.assign(receiver, { isAdmin: false, isLimited: true });
+  expect(receiver.take(author.commit(image('x:2')))).toBe('refused');
+  receiver.now = image('x:2');
+  receiver.plans.retry();
+  expect(receiver.images()).toEqual(['x:2']);
 });
 
 describe('plan ordering', () => {

@@ -8,6 +8,7 @@ import { joinPath } from '../../../../daemon/trust/join-wire.ts';
 import { SimServer, type SimSocket } from '../socket.ts';
 import type { ResponsePart, SimRequest } from './http.ts';
 import { current } from '../kernel.ts';
+import { callerOf } from '../../../../daemon/api/routes.ts';
 
 type Serve = (context: ApiContext, socket: SimSocket, request: SimRequest) => Promise<void>;
 
@@ -38,7 +39,7 @@ export function createApi(context: ApiContext): Api {
   };
 }
 
-const runOperation: Serve = async (context, socket, { path, body }) => {
+const runOperation: Serve = async (context, socket, { path, body, headers }) => {
   const send = (line: object): void => {
     const text = `${JSON.stringify(line)}\n`;
     socket.write({ statusCode: 200, type: 'application/x-ndjson', text } satisfies ResponsePart);
@@ -50,7 +51,7 @@ const runOperation: Serve = async (context, socket, { path, body }) => {
   try {
     const data = await context.bus.run(
       { group, command, params: JSON.parse(body) as unknown },
-      { via: 'socket', session: context.socketSession() },
+      callerOf({ context, via: 'socket' } as never, { headers } as never),
       {
         signal: gone.signal,
         progress: (text, plan, code) => send({ type: 'progress', text, plan, code }),

@@ -326,6 +326,8 @@ export function realpathSync(path: Path): string {
   return isInstalled(path) ? nameOf(path) : files().realPath(nameOf(path));
 }
 
+realpathSync.native = realpathSync;
+
 export function chmodSync(path: Path | number, mode: number): void {
   inodeOf(path).mode = mode & 0o7777;
 }

@@ -12,6 +12,7 @@ export const { createServer } = net;
 export interface SimRequest {
   readonly path: string;
   readonly body: string;
+  readonly headers: real.IncomingHttpHeaders;
 }
 
 export interface ResponsePart {
@@ -22,6 +23,7 @@ export interface ResponsePart {
 
 interface Options {
   readonly path?: string;
+  readonly headers?: real.IncomingHttpHeaders;
   readonly socketPath?: string;
   readonly signal?: AbortSignal;
 }
@@ -31,6 +33,7 @@ class ClientRequest extends EventEmitter {
   readonly #path: string;
   #response: PassThrough | null = null;
   #hasFailed = false;
+  headers: real.IncomingHttpHeaders = {};
 
   constructor(socket: SimSocket, path: string) {
     super();
@@ -42,7 +45,7 @@ class ClientRequest extends EventEmitter {
   }
 
   end(body = ''): void {
-    this.#socket.write({ path: this.#path, body } satisfies SimRequest);
+    this.#socket.write({ path: this.#path, body, headers: this.headers } satisfies SimRequest);
   }
 
   setTimeout(delayMs: number, fire: () => void): void {
@@ -67,8 +70,11 @@ class ClientRequest extends EventEmitter {
 }
 
 export function request(target: URL | Options, options: Options = {}): ClientRequest {
-  if (!(target instanceof URL))
-    return new ClientRequest(SimSocket.connect(target.socketPath ?? ''), target.path ?? '');
+  if (!(target instanceof URL)) {
+    const local = new ClientRequest(SimSocket.connect(target.socketPath ?? ''), target.path ?? '');
+    target.signal?.addEventListener('abort', () => local.destroy(new Error('aborted')));
+    return Object.assign(local, { headers: target.headers ?? {} });
+  }
   const socket = SimSocket.connect({ host: target.hostname, port: Number(target.port) });
   options.signal?.addEventListener('abort', () => socket.destroy());
   return new ClientRequest(socket, target.pathname);

@@ -12,6 +12,9 @@ const running = new Set([
   'backups',
   'capacity',
   'upgrade',
+  'permissions',
+  'tokens',
+  'git',
 ]);
 
 export const daemonPlugins = all.map((plugin, index): DaemonPlugin =>

@@ -1,0 +1,54 @@
+/**
+ * An access token is an operator whose private key is the token itself. A host turns it into an ordinary login, so
+ * signing, the history and revocation work as they do for people. See ADR 50.
+ */
+import type { ClusterId, SessionId } from '../../crdt/ids.ts';
+import { systemCrypto } from '../crypto.ts';
+import { ClusterError } from '../errors.ts';
+import type { EditSession } from '../node-api.ts';
+import type { Clock } from '../ports.ts';
+import { createLogin, type Logins } from './login.ts';
+import type { RosterAccess } from './roster-access.ts';
+import { parseToken } from './token-text.ts';
+import { hex } from '../../crdt/ids.ts';
+
+/** A login is replaced this long before it expires, so that it outlasts the command that it starts. */
+const renewMs = 4 * 3_600_000;
+
+export class AccessTokens {
+  /** Called with the public key of every token that is accepted. */
+  onUse: (key: string) => void = () => {};
+  readonly #sessions = new Map<string, SessionId>();
+  readonly #roster: RosterAccess;
+  readonly #logins: Logins;
+  readonly #clock: Clock;
+
+  constructor(roster: RosterAccess, logins: Logins, clock: Clock) {
+    [this.#roster, this.#logins, this.#clock] = [roster, logins, clock];
+  }
+
+  /** Throws TOKEN_REFUSED. */
+  sessionOf(token: string): EditSession {
+    const { seed } = parseToken(token) ?? refuse('it is incomplete or mistyped');
+    const operatorKeys = systemCrypto.keyPair(seed);
+    const key = hex(operatorKeys.publicKey);
+    if (this.#roster.isRemoved('operator', key) !== null) refuse('it was revoked');
+    const record = this.#roster.operators().find(({ publicKey }) => hex(publicKey) === key);
+    if (record?.isToken !== true) refuse('this cluster does not know it');
+    const [nowWallMs, { name: operator, expiresAt = Infinity }] = [this.#clock.wallMs(), record];
+    if (expiresAt <= nowWallMs)
+      refuse(`${operator} expired at ${new Date(expiresAt).toISOString()}`);
+    this.onUse(key);
+    const known = this.#logins.sessions.get(this.#sessions.get(key) ?? ('' as SessionId));
+    if (known && known.expiresAtWallMs >= Math.min(expiresAt, nowWallMs + renewMs)) return known;
+    const [clusterId, forMs] = [record.clusterId as ClusterId, expiresAt - nowWallMs];
+    const login = createLogin({ clusterId, operator, operatorKeys, nowWallMs, forMs });
+    const session = this.#logins.begin(login, false);
+    this.#sessions.set(key, session.id);
+    return session;
+  }
+}
+
+function refuse(reason: string): never {
+  throw new ClusterError('TOKEN_REFUSED', { reason });
+}

@@ -1,0 +1,40 @@
+/** Response types of `trellis git`. These are a stable API: add fields, but never change or remove one. */
+
+export interface GitRow {
+  readonly project: string;
+  readonly url: string;
+  readonly branch: string;
+  /** `failed`: the last commit was refused or did not start. `stalled`: an obstacle outside the commit, which is retried. */
+  readonly state:
+    | 'waiting'
+    | 'deploying'
+    | 'deployed'
+    | 'failed'
+    | 'stalled'
+    | 'drifted'
+    | 'paused';
+  /** The commit that the project's configuration comes from. */
+  readonly commit: string | null;
+  readonly attemptedAt: string | null;
+  /** The host that polls and deploys. */
+  readonly host: string | null;
+  readonly problem: { readonly text: string; readonly todo: string } | null;
+  /** The public key to add to the repository, if Trellis has generated one. */
+  readonly deployKey: string | null;
+}
+
+export interface GitAdded extends GitRow {
+  /** Set if the deploy key is new, so that nothing can be deployed yet. */
+  readonly needsKey: boolean;
+}
+
+export interface Webhook {
+  readonly url: string;
+  readonly secret: string;
+}
+
+export function shortCommit(commit: string): string {
+  return commit.slice(0, 8);
+}
+
+export const errorCharsMax = 1_500;

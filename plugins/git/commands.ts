@@ -1,0 +1,181 @@
+/** Commands for deployment from Git. */
+import {
+  booleanFlag,
+  changes,
+  durationFlag,
+  localFileFlag,
+  projectArg,
+  reads,
+  stringFlag,
+  stringsFlag,
+} from '../../daemon/cli/flags.ts';
+import { recordTable, when } from '../../daemon/cli/layout.ts';
+import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
+import { errorCharsMax, shortCommit, type GitAdded, type GitRow, type Webhook } from './answers.ts';
+
+const ofProject = { ...changes, positionals: [projectArg] } as const;
+/** These commands create and revoke a token, which is an operator of the cluster. */
+const setsUp = { ...ofProject, access: 'admin', isClusterWide: true, otherEnv: 'refuse' } as const;
+const noWaitFlag = booleanFlag('no-wait', 'Return without waiting for the deployment');
+const inRepository = {
+  countMax: 10,
+  max: 200,
+  pattern: [/^(?!(.*\/)?\.\.(\/|$))[^\0\n]*$/, 'must be a path in the repository'],
+} as const;
+
+export default section('desired state', {
+  'git add': command({
+    summary: 'Deploy a Compose project from a Git repository, now and after every push',
+    about:
+      'For an SSH URL without --credentials-file, it generates a deploy key. Run the command again to change a setting; the others are kept. ' +
+      'The repository can use only its own files, and what `trellis project grant` allows.',
+    ...setsUp,
+    positionals: [projectArg, { name: 'URL', param: 'url', max: 500 }],
+    flags: [
+      stringFlag('branch', 'NAME', 'Branch to deploy (default: main)', {
+        max: 200,
+        pattern: [/^[^\s~^:?*[\\\0]+$/, 'must be the name of a branch'],
+      }),
+      stringsFlag(
+        'path',
+        'PATH',
+        'Compose file (repeatable) or its directory (default: the top directory)',
+        { param: 'paths', countMin: 1, ...inRepository },
+      ),
+      stringsFlag(
+        'env-file',
+        'PATH',
+        'File in the repository to read instead of .env (repeatable)',
+        { param: 'envFiles', ...inRepository },
+      ),
+      stringsFlag('profile', 'NAME', 'Compose profile to enable (repeatable)', {
+        param: 'profiles',
+        countMax: 20,
+        max: 100,
+      }),
+      stringFlag('role', 'ROLE', 'Role whose hosts run the project', {
+        complete: 'role',
+        isName: true,
+      }),
+      durationFlag('interval', 'TIME', 'Time between two polls, at least 10s (default: 5m)', {
+        param: 'intervalMs',
+        min: 10_000,
+        max: 86_400_000,
+      }),
+      localFileFlag(
+        'credentials-file',
+        'FILE',
+        'File with a private SSH key or USER:TOKEN, or - for standard input',
+      ),
+      stringFlag('credentials', 'TEXT', 'A private SSH key or USER:TOKEN', {
+        only: 'api',
+        max: 20_000,
+      }),
+      booleanFlag('new-host-key', "Accept the SSH server's current host key"),
+      booleanFlag(
+        'local-images',
+        "Let builds use the host's images, including those of other projects",
+      ),
+      noWaitFlag,
+    ],
+    examples: [
+      'trellis git add shop git@example.com:team/shop.git',
+      'trellis git add shop https://example.com/team/shop.git --branch stable --path deploy --credentials-file token.txt',
+    ],
+    audited: ['branch', 'paths'],
+    answer: typed<GitAdded>(),
+    view: (data) =>
+      data.needsKey
+        ? `Add this read-only deploy key to the repository, and then run \`trellis git sync ${data.project}\`:\n${data.deployKey}`
+        : stateLine(data),
+    handler: () => import('./cli/add.ts'),
+  }),
+  'git ls': command({
+    summary: 'List the projects that are deployed from Git, with their commits and problems',
+    ...reads,
+    examples: ['trellis git ls'],
+    answer: typed<readonly GitRow[]>(),
+    view: gitTable,
+  }),
+  'git sync': command({
+    summary: "Deploy the branch's latest commit now, even if it has failed before",
+    ...ofProject,
+    flags: [booleanFlag('overwrite', 'Replace the changes that were made outside Git'), noWaitFlag],
+    examples: ['trellis git sync shop'],
+    answer: typed<GitRow>(),
+    view: stateLine,
+  }),
+  'git pause': command({
+    summary: 'Stop deploying new commits of a project until `trellis git resume`',
+    ...ofProject,
+    examples: ['trellis git pause shop'],
+    answer: typed<GitRow>(),
+    view: stateLine,
+  }),
+  'git resume': command({
+    summary: "End a pause, and replace the running version with the branch's latest commit",
+    ...ofProject,
+    flags: [noWaitFlag],
+    examples: ['trellis git resume shop'],
+    answer: typed<GitRow>(),
+    view: stateLine,
+  }),
+  'git webhook': command({
+    summary: 'Create the URL and secret of a webhook, so that a push is deployed at once',
+    about:
+      'It works with GitHub, GitLab, Gitea and Forgejo. The new secret replaces the previous one.',
+    ...setsUp,
+    examples: ['trellis git webhook shop'],
+    answer: typed<Webhook>(),
+    view: ({ url, secret }) =>
+      `Add a webhook for push events to the repository. The secret is shown only once.\nURL:    ${url}\nSecret: ${secret}`,
+  }),
+  'git rm': command({
+    summary: 'Stop deploying a project from Git, and delete its credentials',
+    ...setsUp,
+    examples: ['trellis git rm shop'],
+    answer: typed<{ readonly project: string }>(),
+    view: ({ project }) =>
+      `${project} is no longer deployed from Git; its services and data are unchanged`,
+  }),
+  'git finish': command({
+    summary: 'Wait for the services of an applied commit, and record the outcome',
+    ...ofProject,
+    flags: [
+      stringFlag('commit', 'HASH', 'The commit', { isRequired: true, max: 64 }),
+      stringFlag('request', 'ID', 'The request that the attempt answers', { default: '', max: 64 }),
+      stringFlag('error', 'TEXT', 'Why the commit could not be applied', {
+        default: '',
+        max: errorCharsMax,
+      }),
+    ],
+    audited: ['commit'],
+    answer: typed<null>(),
+  }),
+});
+
+function stateLine({ project, state, commit, branch }: GitRow): string {
+  if (state === 'deployed')
+    return `${project} runs commit ${shortCommit(commit ?? '')} of branch ${branch}`;
+  if (state === 'paused')
+    return `paused ${project}; continue with \`trellis git resume ${project}\``;
+  return `requested a deployment of ${project}; follow it with \`trellis git ls\``;
+}
+
+function gitTable(rows: readonly GitRow[], { style }: ViewContext): string {
+  if (rows.length === 0) return 'no repositories; add one with `trellis git add PROJECT URL`';
+  const records = rows.map((row) => ({
+    PROJECT: row.project,
+    STATE: row.state,
+    COMMIT: shortCommit(row.commit ?? '-'),
+    BRANCH: row.branch,
+    'LAST ATTEMPT': row.attemptedAt === null ? '-' : when(row.attemptedAt),
+    HOST: row.host ?? '-',
+    URL: row.url,
+  }));
+  const problems = rows.flatMap(({ problem, state, deployKey }) => [
+    ...(problem === null ? [] : [style.warn(problem.text), `  ${problem.todo}`]),
+    ...(state === 'stalled' && deployKey !== null ? [`  deploy key: ${deployKey}`] : []),
+  ]);
+  return [recordTable(records, style), ...problems].join('\n');
+}

@@ -1,0 +1,29 @@
+/** Keeps projects equal to Git repositories. */
+import { definePlugin } from '../../daemon/plugin.ts';
+import { mountKey } from '../../daemon/sdk/network.ts';
+import { deploymentOperations } from './operations/deployments.ts';
+import { setupOperations } from './operations/setup.ts';
+import { Poller, pollerKey } from './poller.ts';
+import { webhookMount } from './webhook.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { automationSecret, readSecret } from '../tokens/service.ts';
+
+export default definePlugin({
+  operations: (tools) => [...setupOperations(tools), ...deploymentOperations],
+  host: (context) => {
+    const poller = new Poller(context);
+    const webhook = webhookMount(
+      (project) => readSecret(context, automationSecret('webhook', project)),
+      (project) => poller.notePush(project),
+    );
+    return {
+      plugin: backgroundPlugin('git', {
+        start: () => poller.cleanUp(),
+        purge: () => poller.cleanUp(),
+      }),
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      services: { [pollerKey]: poller, [mountKey('git')]: webhook },
+      background: { start: () => poller.start() },
+    };
+  },
+});

@@ -1,0 +1,83 @@
+/** Records a deployment in the edit that makes it, pauses after a rollback, and reports what stops deployments. */
+import type { Edit } from '../../crdt/document/leaves.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { warningMark } from '../../daemon/operations/wire.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { viewAfter } from '../../daemon/sdk/edits.ts';
+import { shortCommit, type GitRow } from './answers.ts';
+import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
+import {
+  driftOf,
+  failureOf,
+  fingerprintOf,
+  gitProjects,
+  holdOf,
+  operatorOf,
+  stallOf,
+} from './status.ts';
+import { isAutomation } from '../tokens/service.ts';
+
+const rollbacks = new Set(['service/rollback', 'history/undo', 'operator/revert', 'change/revert']);
+
+function beforeEdit(context: OperationContext, edit: Edit): Edit {
+  const commit = context.editing?.commit;
+  const puts = gitProjects(nodeOf(context)).flatMap((git) =>
+    recordPuts(git.project, recordOf(context, edit, git)),
+  );
+  if (puts.length === 0 && commit === undefined) return edit;
+  const message =
+    commit === undefined ? edit.message : `${edit.message} (commit ${shortCommit(commit)})`;
+  const others = edit.puts.filter(({ pointer }) => !puts.some((one) => one.pointer === pointer));
+  return { ...edit, message, puts: [...others, ...puts] };
+}
+
+function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): Partial<GitRecord> {
+  const [node, { project }, { call = '', commit } = {}] = [nodeOf(context), git, context.editing];
+  const [before, after, operator] = [
+    node.envView(),
+    viewAfter(node, puts),
+    context.caller.session?.operator,
+  ];
+  if (operator === operatorOf(node, project) && commit !== undefined) {
+    // Somebody may have acted during the build.
+    const hold = holdOf(before, git);
+    if (hold !== null)
+      throw new ClusterError('CONFLICT', { reason: hold.text, todo: hold.todo, isTemporary: true });
+    return { commit, fingerprint: fingerprintOf(after, project), isPending: true };
+  }
+  if (isAutomation(context) || git.paused !== null || !after.gitProjects?.has(project)) return {};
+  const isChanged = (): boolean =>
+    !isSameValue(fingerprintOf(before, project), fingerprintOf(after, project));
+  const isOtherCommit = after.gitProjects.get(project)?.commit !== git.commit;
+  // An edit that only removes drift needs no attention.
+  if (!isOtherCommit && (driftOf(after, project).length === 0 || !isChanged())) return {};
+  const record = rollbacks.has(call) ? { paused: `${operator} rolled it back` } : {};
+  const hold = holdOf(after, { ...git, ...record });
+  if (hold !== null) context.progress(`${warningMark}${hold.text}; ${hold.todo}`);
+  return record;
+}
+
+function check(
+  code: string,
+  problemOf: (node: NodeApi, git: GitProject) => GitRow['problem'],
+): Check {
+  const find: Check['find'] = (node) =>
+    gitProjects(node).flatMap((git) => {
+      const problem = problemOf(node, git);
+      return problem === null ? [] : { subject: git.project, ...problem };
+    });
+  return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
+}
+
+export default defineHooks({
+  beforeEdit,
+  checks: [
+    check('git-failed', (_, git) => failureOf(git)),
+    check('git-stalled', stallOf),
+    check('git-held', (node, git) => holdOf(node.envView(), git)),
+  ],
+});

@@ -1,0 +1,218 @@
+/** Polls the repositories while this host is the one that deploys, and deploys each new commit under a lease. */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { Limiter } from '../docker/queues.ts';
+import { asClusterError, reasonOf } from '../../daemon/errors.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { randomToken } from '../../daemon/sdk/codes.ts';
+import { makeClient, type TypedClient } from '../../daemon/sdk/operations.ts';
+import type { PluginKey } from '../api.ts';
+import { errorCharsMax, shortCommit } from './answers.ts';
+import { applyCommit } from './apply-commit.ts';
+import { BadCommit, Remote, type RemoteOptions } from './remote.ts';
+import type { GitProject } from './schema.ts';
+import { gitProjects, gitTopic, holdOf, operatorOf, type Work } from './status.ts';
+import { backoff } from '../timers.ts';
+import { automationSecret, deployerOf, deploymentLease, readSecret } from '../tokens/service.ts';
+
+export const pollerKey: PluginKey<Poller> = 'git-poller';
+
+const retryMs = 10_000;
+const leaseWaitMs = 30_000;
+const buildsMax = 2;
+
+interface Turn {
+  /** Everything whose change causes a poll at once. */
+  trigger: string;
+  dueMs: number;
+  failures: number;
+  isRunning: boolean;
+}
+
+export class Poller {
+  /** The directory in memory for keys. */
+  readonly runDir: string;
+  readonly #context: HostContext;
+  readonly #node: NodeApi;
+  readonly #turns = new Map<string, Turn>();
+  readonly #work = new Map<string, Work>();
+  readonly #pushes = new Map<string, string>();
+  readonly #builds = new Limiter(buildsMax);
+  #cancelTimer = (): void => {};
+
+  constructor(context: HostContext) {
+    [this.#context, this.#node] = [context, context.member.node];
+    this.runDir = join(context.runDir, `git-${this.#node.self.host.slice(0, 8)}`);
+  }
+
+  start(): void {
+    const unsubscribe = this.#node.onChange((isOnlyReports) => isOnlyReports || this.#schedule());
+    this.#context.timers.stopped.addEventListener('abort', unsubscribe);
+    if (gitProjects(this.#node).length > 0) this.#publish();
+    this.#schedule();
+  }
+
+  /** Removes the keys and checkouts that a killed daemon has left. */
+  async cleanUp(): Promise<void> {
+    for (const directory of [this.runDir, this.#checkouts()])
+      await rm(directory, { recursive: true, force: true });
+  }
+
+  notePush(project: string): void {
+    this.#pushes.set(project, randomToken(6));
+    this.#publish();
+  }
+
+  #checkouts(): string {
+    return join(this.#context.store.pluginDir('git'), 'checkouts');
+  }
+
+  #schedule(): void {
+    const [node, { clock, timers }] = [this.#node, this.#context];
+    const all = gitProjects(node);
+    if (all.length + this.#turns.size === 0 || timers.stopped.aborted) return;
+    const isDeployer = deployerOf(node)?.id === node.self.host;
+    const active = all.filter((git) => isDeployer && holdOf(node.envView(), git) === null);
+    for (const [project, { isRunning }] of this.#turns)
+      if (!isRunning && !active.some((git) => git.project === project)) {
+        this.#turns.delete(project);
+        this.#report(project, null);
+      }
+    const [nowMs, facts, isSynced] = [
+      clock.monotonicMs(),
+      node.facts(gitTopic),
+      this.#context.isSynced(),
+    ];
+    let nextMs = Infinity;
+    for (const git of active) {
+      const trigger = [
+        git.request,
+        ...facts.flatMap(({ value }) => value.pushes[git.project] ?? []),
+      ].join();
+      const turn = this.#turns.get(git.project) ?? {
+        trigger,
+        dueMs: nowMs,
+        failures: 0,
+        isRunning: false,
+      };
+      this.#turns.set(git.project, turn);
+      if (turn.isRunning) continue;
+      if (isSynced && (turn.trigger !== trigger || turn.dueMs <= nowMs))
+        void this.#run(git, Object.assign(turn, { trigger }));
+      else nextMs = Math.min(nextMs, turn.dueMs);
+    }
+    this.#cancelTimer();
+    if (nextMs < Infinity)
+      this.#cancelTimer = timers.after(Math.max(1_000, nextMs - nowMs), () => this.#schedule());
+  }
+
+  async #run(git: GitProject, turn: Turn): Promise<void> {
+    const { project, request, source, outcome } = git;
+    turn.isRunning = true;
+    try {
+      await this.#poll(git);
+      turn.failures = 0;
+      this.#report(project, null);
+    } catch (cause) {
+      const isTokenLost = asClusterError(cause).code === 'TOKEN_REFUSED';
+      const error = isTokenLost
+        ? 'its token was revoked; run `trellis git add` again'
+        : reasonOf(cause).slice(0, 400);
+      // One failed poll is not worth a notification, unless a person waits for the result.
+      const isShown = ++turn.failures > 1 || outcome?.[1] !== request;
+      this.#context.log.info('git.stalled', { project, reason: error });
+      this.#report(project, isShown ? { request, step: null, error } : null);
+    }
+    const delayMs =
+      turn.failures === 0 ? source.intervalMs : backoff(turn.failures, retryMs, source.intervalMs);
+    Object.assign(turn, { isRunning: false, dueMs: this.#context.clock.monotonicMs() + delayMs });
+    this.#schedule();
+  }
+
+  async #poll({ project, source, request }: GitProject): Promise<void> {
+    const { timers, leases } = this.#context;
+    const credentials = source.hasCredentials
+      ? await readSecret(this.#context, automationSecret('git', project))
+      : null;
+    const options = { source, credentials, runDir: this.runDir, signal: timers.stopped };
+    const head = await new Remote(options).head();
+    const due = (): GitProject | null => {
+      const git = this.#node.envView().gitProjects?.get(project);
+      const isDone = git?.outcome?.[0] === head && git.outcome[1] === request && !git.isPending;
+      return git?.request !== request || isDone ? null : git;
+    };
+    if (due() === null) return;
+    const terms = {
+      title: `deployment of ${project}`,
+      waitMs: leaseWaitMs,
+      signal: timers.stopped,
+    };
+    await leases.holds.withLease(
+      deploymentLease(this.#node.env, project),
+      terms,
+      async ({ signal }) => {
+        // The previous holder may have deployed the commit.
+        const git = due();
+        if (git !== null) await this.#deploy(git, head, { ...options, signal });
+      },
+    );
+  }
+
+  async #deploy(git: GitProject, head: string, options: RemoteOptions): Promise<void> {
+    const [{ project, request }, { socket, member }] = [git, this.#context];
+    const token =
+      (await readSecret(
+        this.#context,
+        automationSecret('token', operatorOf(this.#node, project)),
+      )) ?? '';
+    member.tokens.sessionOf(token);
+    const directory = join(this.#checkouts(), project);
+    let [commit, error] = [head, ''];
+    // An error stays visible while its cause is tried again, because it is not resolved yet.
+    const earlier = this.#work.get(project);
+    const step = (verb: string): void =>
+      this.#report(project, {
+        request,
+        step: `${verb} commit ${shortCommit(commit)}`,
+        error: earlier?.request === request ? earlier.error : null,
+      });
+    try {
+      // A host that has failed may have applied the commit. Building it again would restart the services again.
+      if (!git.isPending || git.commit !== head) {
+        step('fetching');
+        await this.#builds.run(async () => {
+          commit = await new Remote(options).checkOut(directory, head);
+          step('building and applying');
+          await applyCommit(git, { directory, commit, socket, token, signal: options.signal });
+        });
+      }
+      step('waiting for the services of');
+    } catch (cause) {
+      if (!(cause instanceof BadCommit)) throw cause;
+      error = cause.message.slice(0, errorCharsMax);
+    } finally {
+      await rm(directory, { recursive: true, force: true });
+    }
+    const client = makeClient(socket, undefined, undefined, token) as TypedClient;
+    await client.call(
+      'git/finish',
+      { project, commit, request, error },
+      { signal: options.signal },
+    );
+  }
+
+  #report(project: string, work: Work | null): void {
+    if (work !== null) this.#work.set(project, work);
+    else if (!this.#work.delete(project)) return;
+    this.#publish();
+  }
+
+  #publish(): void {
+    if (this.#context.timers.stopped.aborted) return;
+    this.#node.publishFact(gitTopic, {
+      work: Object.fromEntries(this.#work),
+      pushes: Object.fromEntries(this.#pushes),
+    });
+  }
+}

@@ -1,0 +1,144 @@
+/** The state of each project's deployment from Git, as any host can derive it. */
+import { z } from 'zod';
+import { encode } from '../../crdt/codec.ts';
+import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
+import { hex } from '../../crdt/ids.ts';
+import { objectsOf } from '../../crdt/kinds/kinds.ts';
+import { objectInFile } from '../../crdt/kinds/object.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import { recordOf, textOrNull } from '../../crdt/shapes.ts';
+import { ClusterError } from '../../daemon/errors.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
+import { shortCommit, type GitRow } from './answers.ts';
+import type { GitProject } from './schema.ts';
+import { automationName, deployerOf } from '../tokens/service.ts';
+
+export const gitTopic = defineFact(
+  'git',
+  z.object({
+    /** What the deploying host does or why it is stalled, by project, with the request that it had seen. */
+    work: recordOf(z.object({ request: z.string(), step: textOrNull, error: textOrNull })),
+    /** A new value tells the deploying host that this host has received a webhook for the project. */
+    pushes: recordOf(z.string()),
+  }),
+);
+
+export type Work = FactOf<typeof gitTopic>['work'][string];
+
+export function operatorOf({ env }: Pick<NodeApi, 'env'>, project: string): string {
+  return automationName('git', env, project);
+}
+
+/** Lists what a deployment would overwrite, as 'KIND NAME HASH'. Pulled images and the values of secrets are not part of it. */
+export function fingerprintOf(view: EnvView, project: string): readonly string[] {
+  const line = (what: string, value: unknown): string =>
+    `${what} ${hex(systemCrypto.sha256(encode(JSON.parse(JSON.stringify(value))))).slice(0, 12)}`;
+  const objects = (['service', 'storage', 'site'] as const).flatMap((kind) =>
+    [...objectsOf(view, kind).values()]
+      .filter(({ source }) => source === project)
+      .map((one) => {
+        const isBuilt = 'image' in one && one.image.startsWith(`${project}-`);
+        const image = isBuilt ? view.images.get(one.image)?.imageId : null;
+        return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
+      }),
+  );
+  return objects.toSorted();
+}
+
+/** Names the objects that were changed, added or removed by other means since the last deployment, by project. */
+const drifts = memoized((view: EnvView) => {
+  const all = [...(view.gitProjects?.values() ?? [])].map(({ project, fingerprint }) => {
+    const now = fingerprintOf(view, project);
+    const lines = [...new Set(now).symmetricDifference(new Set(fingerprint ?? now))];
+    return [project, [...new Set(lines.map((line) => line.replace(/ \w+$/, '')))]] as const;
+  });
+  return new Map(all);
+});
+
+export function driftOf(view: EnvView, project: string): readonly string[] {
+  return drifts(view).get(project) ?? [];
+}
+
+/** Returns why a person must act before the next deployment, or null. */
+export function holdOf(view: EnvView, { project, paused }: GitProject): GitRow['problem'] {
+  if (paused !== null)
+    return {
+      text: `deployment of ${project} from Git is paused: ${paused}`,
+      todo: `run \`trellis git resume ${project}\``,
+    };
+  const drift = driftOf(view, project);
+  if (drift.length === 0) return null;
+  return {
+    text: `${project} was changed outside Git (${firstOf(drift)}), so new commits are not deployed`,
+    todo: `commit what you want to keep, and run \`trellis git sync ${project} --overwrite\``,
+  };
+}
+
+export function workOf(node: NodeApi, project: string): Work | undefined {
+  const host = deployerOf(node);
+  const work = (host && node.fact(gitTopic, host.node)?.value.work) ?? {};
+  return Object.hasOwn(work, project) ? work[project] : undefined;
+}
+
+export function failureOf({ project, outcome }: GitProject): GitRow['problem'] {
+  const [commit = '', , , error = ''] = outcome ?? [];
+  if (error === '') return null;
+  return {
+    text: `commit ${shortCommit(commit)} of ${project} failed to deploy: ${error}`,
+    todo: `push a fix, or retry with \`trellis git sync ${project}\``,
+  };
+}
+
+export function stallOf(node: NodeApi, { project }: GitProject): GitRow['problem'] {
+  const error =
+    deployerOf(node) === undefined
+      ? 'none of the hosts that deploy is online'
+      : workOf(node, project)?.error;
+  if (!error) return null;
+  return {
+    text: `cannot deploy ${project} from Git: ${error}`,
+    todo: `fix the cause, and run \`trellis git sync ${project}\``,
+  };
+}
+
+export function gitRow(node: NodeApi, git: GitProject): GitRow {
+  const { project, source, commit, outcome } = git;
+  const [hold, stall, failure] = [holdOf(node.envView(), git), stallOf(node, git), failureOf(git)];
+  const states = {
+    paused: git.paused,
+    drifted: hold,
+    stalled: stall,
+    deploying: git.isPending || workOf(node, project)?.step,
+    failed: failure,
+    waiting: outcome?.[1] !== git.request,
+  };
+  return {
+    project,
+    url: source.url,
+    branch: source.branch,
+    state: (Object.entries(states).find(([, holds]) => holds)?.[0] ??
+      'deployed') as GitRow['state'],
+    commit,
+    attemptedAt: outcome?.[2] ?? null,
+    host: deployerOf(node)?.name ?? null,
+    problem: hold ?? stall ?? failure,
+    deployKey: source.deployKey || null,
+  };
+}
+
+export function gitProjects(node: NodeApi): readonly GitProject[] {
+  return [...(node.envView().gitProjects?.values() ?? [])];
+}
+
+export function findGitProject(node: NodeApi, name: string): GitProject {
+  const git = node.envView().gitProjects?.get(name);
+  if (git !== undefined) return git;
+  throw new ClusterError('NOT_FOUND', {
+    kind: 'project with a repository',
+    name,
+    list: 'trellis git ls',
+  });
+}

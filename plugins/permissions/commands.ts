@@ -1,0 +1,70 @@
+/** Commands for what the operators and tokens of a project may use outside it. */
+import {
+  editFlags,
+  mutation,
+  projectArg,
+  reads,
+  stringsFlag,
+  waitTimeLimitMs,
+} from '../../daemon/cli/flags.ts';
+import { listView } from '../../daemon/cli/layout.ts';
+import type { EditAnswer } from '../../daemon/sdk/answers.ts';
+import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+
+export interface GrantRow {
+  readonly project: string;
+  /** 'domain', 'port', 'network', 'image' or 'secret'. */
+  readonly kind: string;
+  readonly name: string;
+}
+
+const limits = { countMax: 100, max: 253, default: [] } as const;
+
+const changesGrants = {
+  ...mutation('admin'),
+  timeLimitMs: waitTimeLimitMs,
+  positionals: [projectArg],
+  flags: [
+    stringsFlag(
+      'domain',
+      'DOMAIN',
+      "Domain for sites; '*.example.com' covers its subdomains",
+      limits,
+    ),
+    stringsFlag('port', 'PORT', 'Port to publish on the hosts', limits),
+    stringsFlag('network', 'NAME', 'Shared network to join, or subnet to use', limits),
+    stringsFlag('image', 'NAME', 'Private image to run, build and push, with any tag', limits),
+    stringsFlag('secret', 'NAME', 'Secret to read', limits),
+    ...editFlags,
+  ],
+  audited: ['domain', 'port', 'network', 'image'],
+  view: edited,
+} as const;
+
+export default section('cluster', {
+  'project grant': command({
+    summary: "Let a project's limited operators, tokens and repository use a domain, port or more",
+    about: 'All flags are repeatable. The project does not have to exist yet.',
+    ...changesGrants,
+    answer: typed<EditAnswer>(),
+    examples: ['trellis project grant shop --domain shop.example.com --port 8080'],
+  }),
+  'project revoke': command({
+    summary: 'Remove grants of a project',
+    about: 'Services and sites keep what they already use.',
+    ...changesGrants,
+    answer: typed<EditAnswer>(),
+    examples: ['trellis project revoke shop --port 8080'],
+  }),
+  'project grants': command({
+    summary: 'List what projects may use outside themselves',
+    ...reads,
+    examples: ['trellis project grants'],
+    answer: typed<readonly GrantRow[]>(),
+    view: listView<GrantRow>('no grants; add one with `trellis project grant`', (row) => ({
+      PROJECT: row.project,
+      KIND: row.kind,
+      NAME: row.name,
+    })),
+  }),
+});

@@ -1,0 +1,103 @@
+/** Implements `trellis token …`, and records when each token was last used on this host. */
+import { z } from 'zod';
+import commands, { type TokenRow } from './commands.ts';
+import { compareText } from '../../crdt/codec.ts';
+import { defineFact } from '../../crdt/facts/topic.ts';
+import { hex } from '../../crdt/ids.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
+import { hostFactOf } from '../../daemon/sdk/services.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { defineState, StateFile } from '../shared/state.ts';
+import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
+
+/** The wall-clock time of each token's last use, by the start of its public key. */
+const usesShape = z.object({ used: z.record(z.string(), z.int().min(0).max(8e15)) });
+const usesTopic = defineFact('tokens', usesShape);
+const usesState = defineState({
+  name: 'uses.json',
+  shape: usesShape,
+  empty: { used: {} },
+  ifDamaged: { report: 'tokens may be listed with an earlier last use' },
+});
+
+const keyChars = 12;
+const precisionMs = 60_000;
+const rememberedMax = 1_000;
+
+export default definePlugin({
+  operations: () => [
+    handle(commands['token create'], async (context, { name, expiresMs, ...flags }) => {
+      const node = nodeOf(context);
+      const expiresAt = expiresMs && context.clock.wallMs() + expiresMs;
+      const token = await createToken(context, name, flags, expiresAt);
+      const addresses = regularMembers(node).flatMap((host) => {
+        const { advertise, apiPort } = hostFactOf(node, host) ?? {};
+        return advertise && apiPort
+          ? `${advertise.includes(':') ? `[${advertise}]` : advertise}:${apiPort}`
+          : [];
+      });
+      return {
+        name,
+        token,
+        host: addresses.slice(0, 3).join(','),
+        expiresAt: expiresAt ? isoOf(expiresAt) : null,
+      };
+    }),
+    handle(commands['token ls'], tokenRows),
+    handle(commands['token rm'], async (context, { name }) => {
+      if (!hasToken(context, name))
+        throw new ClusterError('NOT_FOUND', { kind: 'token', name, list: 'trellis token ls' });
+      await revokeToken(context, name);
+      return { name };
+    }),
+  ],
+  host: (context) => {
+    const { member, clock, log } = context;
+    const file = new StateFile(usesState, context.statePlace('tokens'));
+    members.set(member.node, member);
+    const start = (): void => {
+      let { used } = file.now;
+      if (Object.keys(used).length > 0) member.node.publishFact(usesTopic, { used });
+      member.tokens.onUse = (publicKey) => {
+        const [key, nowMs] = [publicKey.slice(0, keyChars), Math.floor(clock.wallMs())];
+        if (Math.abs(nowMs - (used[key] ?? 0)) < precisionMs) return;
+        const latest = Object.entries({ ...used, [key]: nowMs }).toSorted((a, b) => b[1] - a[1]);
+        used = Object.fromEntries(latest.slice(0, rememberedMax));
+        member.node.publishFact(usesTopic, { used });
+        file
+          .replace({ used })
+          .catch((error: unknown) => log.warn('tokens.not-saved', { reason: reasonOf(error) }));
+      };
+    };
+    return {
+      plugin: backgroundPlugin('tokens', { start, purge: () => file.remove() }),
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+    };
+  },
+});
+
+function tokenRows(context: OperationContext): readonly TokenRow[] {
+  const { node, roster } = localMember(context);
+  const reports = node.allHosts().flatMap((host) => node.fact(usesTopic, host.node)?.value ?? []);
+  const tokens = roster.operators().filter(({ isToken }) => isToken);
+  return tokens
+    .toSorted((a, b) => compareText(a.name, b.name))
+    .map(({ name, publicKey, expiresAt }) => {
+      const usedMs = Math.max(
+        0,
+        ...reports.map(({ used }) => used[hex(publicKey).slice(0, keyChars)] ?? 0),
+      );
+      return {
+        name,
+        rights: roster.rightsOf(hex(publicKey)),
+        expiresAt: expiresAt === undefined ? null : isoOf(expiresAt),
+        isExpired: (expiresAt ?? Infinity) <= context.clock.wallMs(),
+        lastUsedAt: usedMs === 0 ? null : isoOf(usedMs),
+      };
+    });
+}

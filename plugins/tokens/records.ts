@@ -1,0 +1,92 @@
+/** Creates and revokes the operator records of tokens. */
+import { seal } from '../../crdt/records.ts';
+import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
+import {
+  editDocument,
+  firstRole,
+  firstRoleName,
+  objectIds,
+  reportBypass,
+} from '../../daemon/sdk/edits.ts';
+import type { LocalMember } from '../../daemon/sdk/member.ts';
+import {
+  assertLevelEverywhere,
+  callOf,
+  isHome,
+  permissionList,
+  type PermissionFlags,
+} from '../../daemon/sdk/operations.ts';
+import { newToken, parseToken } from '../../daemon/sdk/trust.ts';
+
+/** The member behind each running node. Operators belong to the cluster, so commands for any environment may use it. */
+export const members = new WeakMap<NodeApi, LocalMember>();
+
+export function localMember(context: OperationContext): LocalMember {
+  const node = nodeOf(context);
+  const member = members.get(node.at(node.homeEnv));
+  if (member === undefined) throw new ClusterError('DAEMON_STARTING');
+  return member;
+}
+
+export function hasToken(context: OperationContext, name: string): boolean {
+  return localMember(context)
+    .roster.operators()
+    .some((one) => one.isToken && one.name === name);
+}
+
+export async function createToken(
+  context: OperationContext,
+  name: string,
+  flags: PermissionFlags,
+  expiresAt?: number,
+): Promise<string> {
+  const member = localMember(context);
+  const { roster, node } = member;
+  assertLevelEverywhere(node, 'a token');
+  if (roster.operators().some((one) => one.name === name))
+    refuse(
+      `a token or operator named ${name} already exists`,
+      'choose another name, or remove it first',
+    );
+  const rights = permissionList(node, flags);
+  const { id: signedBy } = sessionOf(context, 'creating a token');
+  const token = newToken(roster.authority()!.caCertificate);
+  const { publicKey } = systemCrypto.keyPair(parseToken(token)!.seed);
+  const header = {
+    kind: 'operator',
+    v: 1,
+    clusterId: node.clusterId,
+    seq: 0,
+    isFirst: false,
+  } as const;
+  const record = {
+    ...header,
+    name,
+    publicKey,
+    rights,
+    signedBy,
+    isToken: true,
+    ...(expiresAt && { expiresAt }),
+  };
+  if (flags.projects?.length && isHome(nodeOf(context))) await createFirstRole(context);
+  await member.keep(seal(record, (bytes) => member.sessions.sign(signedBy, bytes)));
+  if (flags.right !== 'viewer') reportBypass(context, `created the token ${name}`);
+  return token;
+}
+
+/** The first `apply` in an environment would create it, but a token that is limited to projects may not. */
+async function createFirstRole(context: OperationContext): Promise<void> {
+  const node = nodeOf(context);
+  const role = firstRole(node, firstRoleName, objectIds(context, node));
+  if (role !== null)
+    await editDocument(context, { message: `create role ${role.name}`, puts: role.puts });
+}
+
+export async function revokeToken(context: OperationContext, name: string): Promise<void> {
+  const { self, homeEnv } = nodeOf(context);
+  await context.at(homeEnv).remote(self.host, callOf('operator/rm', { name }));
+}

@@ -1,0 +1,101 @@
+/** Reports new versions of images, and deploys them. */
+import commands from './commands.ts';
+import { isOnline } from '../../crdt/model.ts';
+import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { definePlugin } from '../../daemon/plugin.ts';
+import { editDocument, parseWindowSetting } from '../../daemon/sdk/edits.ts';
+import {
+  callOf,
+  handle,
+  makeClient,
+  runOn,
+  type ParamsOf,
+  type TypedClient,
+} from '../../daemon/sdk/operations.ts';
+import { vaultHosts } from '../secrets/service.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { oneAtATime } from '../shared/one-at-a-time.ts';
+import { StateFile } from '../shared/state.ts';
+import { automationName, removeAutomation, setUpAutomation } from '../tokens/service.ts';
+import { outdatedImages, registryHost } from './outdated.ts';
+import { RegistryMemory } from './registry-client.ts';
+import { automaticUpdates, checkDaily, checkState } from './schedule.ts';
+import { autoPointer } from './schema.ts';
+import { takeSnapshot, updateImages } from './update.ts';
+
+export default definePlugin({
+  operations: () => {
+    const [memory, inTurn] = [new RegistryMemory(), oneAtATime()];
+    return [
+      handle(commands['image outdated'], (context, { project }) => {
+        const host = registryHost(context);
+        if (host.id !== nodeOf(context).self.host && context.caller.via !== 'peer')
+          return runOn(context, host, callOf('image/outdated', { project }));
+        return inTurn(() => outdatedImages(context, memory, project));
+      }),
+      handle(commands['image update'], updateImages),
+      handle(commands['image auto-update'], configure),
+    ];
+  },
+  host: (context) => {
+    const {
+      member: { node },
+      timers,
+      clock,
+      leases,
+      log,
+    } = context;
+    const file = new StateFile(checkState, context.statePlace('updates'));
+    const client = makeClient(context.socket) as TypedClient;
+    const check = async (signal: AbortSignal): Promise<void> => {
+      // A vault host has the credentials of every registry.
+      if (
+        node.envView().skipsUpdateCheck ||
+        vaultHosts(node, leases.link)?.find(isOnline)?.id !== node.self.host
+      )
+        return;
+      await checkDaily(node, file, clock.wallMs(), () =>
+        client.call('image/outdated', {}, { signal }),
+      ).catch((error: unknown) => log.warn('updates.not-checked', { reason: reasonOf(error) }));
+    };
+    const start = (): void => {
+      timers.loop(3_600_000, check);
+      timers.loop(15_000, automaticUpdates(context));
+    };
+    return {
+      plugin: backgroundPlugin('updates', { purge: () => file.remove() }),
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      background: { start },
+    };
+  },
+});
+
+async function configure(
+  context: OperationContext,
+  given: ParamsOf<(typeof commands)['image auto-update']>,
+) {
+  const [node, { project, off, noSnapshot }] = [nodeOf(context), given];
+  const name = automationName('updates', node.env, project);
+  const window = parseWindowSetting(given.window ?? 'off') ?? '';
+  const isKnown =
+    node.envView().storage.get(project)?.source === project ||
+    (off && node.envView().autoUpdates?.has(project));
+  if (!isKnown)
+    throw new ClusterError('NOT_FOUND', {
+      kind: 'Compose project',
+      name: project,
+      list: 'trellis project ls',
+    });
+  if (!off && !noSnapshot) await takeSnapshot(context, project, true);
+  if (!off) await setUpAutomation(context, name, project);
+  const value = off ? null : [window, noSnapshot ? 'no-snapshot' : 'snapshot'];
+  const message = `turn automatic image updates of ${project} ${off ? 'off' : 'on'}`;
+  await editDocument(context, {
+    message,
+    puts: [{ object: 'settings', pointer: `${autoPointer}/${project}`, value }],
+  });
+  if (off) await removeAutomation(context, name);
+  return { project, window: off ? null : window };
+}

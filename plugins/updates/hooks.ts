@@ -1,0 +1,24 @@
+/** Adds `env set updates.check`. */
+import { invalid } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
+import { editAndPlan } from '../../daemon/sdk/edits.ts';
+import { checkPointer } from './schema.ts';
+
+const dailyCheck: EnvSetting = {
+  show: (view) => (view.skipsUpdateCheck ? 'off' : undefined),
+  set: (context, options, words) => {
+    const word = words.join(' ');
+    if (!['daily', 'on', 'default', 'off'].includes(word))
+      throw invalid('updates.check must be daily or off');
+    const put = {
+      object: 'settings',
+      pointer: checkPointer,
+      value: word === 'off' ? word : null,
+    } as const;
+    const message = `environment ${nodeOf(context).env}: updates.check ${word}`;
+    return editAndPlan(context, { ...options, noPlan: true }, { message, puts: [put] });
+  },
+};
+
+export default defineHooks({ settings: { 'updates.check': dailyCheck } });

@@ -1,0 +1,89 @@
+/** Compares the images of services with their registries. */
+import { apiDomains } from '../../crdt/addresses/api-site.ts';
+import { compareText } from '../../crdt/codec.ts';
+import { isContainer } from '../../crdt/containers/host-services.ts';
+import { isRegistrySecret, registryOf } from '../../crdt/containers/registries.ts';
+import { isOnline, type HostView } from '../../crdt/model.ts';
+import type { Service } from '../../crdt/objects.ts';
+import { reasonOf } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { runtimeOf } from '../../daemon/sdk/images.ts';
+import { nearestHost, reportStep } from '../../daemon/sdk/operations.ts';
+import { servicesOfProject } from '../../daemon/sdk/services.ts';
+import { vaultHosts } from '../secrets/service.ts';
+import type { OutdatedRow } from './answers.ts';
+import { RegistryClient, RegistryMemory } from './registry-client.ts';
+import { hasVersionTag, newerTags, tagOf } from './versions.ts';
+
+export async function outdatedImages(
+  context: OperationContext,
+  memory: RegistryMemory,
+  only?: string,
+): Promise<readonly OutdatedRow[]> {
+  const node = nodeOf(context);
+  const view = node.envView();
+  const ownRegistries = apiDomains(node.committedPlan()?.inputs);
+  const services = (
+    only === undefined ? [...view.services.values()] : servicesOfProject(node, only)
+  )
+    .filter((one) => isContainer(one) && context.scope?.owns('service', one.name) !== false)
+    // A built image must not be compared with whatever a registry has under its name.
+    .filter(({ image, source }) => !(image.startsWith(`${source}-`) && !/[/:]/.test(image)))
+    .filter(({ image }) => !ownRegistries.includes(registryOf(image)));
+  const rows: OutdatedRow[] = [];
+  for (const [, users] of Map.groupBy(
+    services,
+    ({ image, imageVersion }) => imageVersion ?? image,
+  )) {
+    context.signal.throwIfAborted();
+    reportStep(context, `checking ${users[0]!.image}`);
+    const found = await checkImage(context, memory, users[0]!);
+    for (const project of new Set(users.map(({ source }) => source)))
+      rows.push({ project, ...found, window: view.autoUpdates?.get(project)?.window ?? null });
+  }
+  return rows.toSorted(
+    (a, b) => compareText(a.project, b.project) || compareText(a.image, b.image),
+  );
+}
+
+async function checkImage(
+  context: OperationContext,
+  memory: RegistryMemory,
+  { image, imageVersion = image }: Service,
+) {
+  const { clock, signal } = context;
+  let row: Omit<OutdatedRow, 'project' | 'window'> = {
+    image,
+    movedTo: null,
+    newerTags: [],
+    isFromRegistry: true,
+    error: null,
+  };
+  try {
+    const access = await runtimeOf(context).registryAccess(image);
+    const registry = new RegistryClient(image, { ...access, memory, clock, signal });
+    const [digest, [, pinned]] = [await registry.digest(), imageVersion.split('@')];
+    const stored = nodeOf(context).envView().images.get(image);
+    if (stored !== undefined) {
+      if ((await registry.imageId(digest, stored.platform ?? 'linux/amd64')) !== stored.imageId)
+        row = { ...row, movedTo: digest, isFromRegistry: await registry.hasImage(stored.imageId) };
+    } else if (pinned === undefined)
+      row = { ...row, error: 'each host has pulled its own version; run `trellis apply --pull`' };
+    else if (pinned !== digest) row = { ...row, movedTo: digest };
+    return hasVersionTag(image)
+      ? { ...row, newerTags: newerTags(tagOf(image), await registry.tags()) }
+      : row;
+  } catch (error) {
+    return { ...row, error: reasonOf(error) };
+  }
+}
+
+/** Returns a host that has the credentials of every registry, and this one if possible. */
+export function registryHost(context: OperationContext): HostView {
+  const node = nodeOf(context);
+  const isNeeded =
+    context.caller.session !== null && [...node.envView().secrets.keys()].some(isRegistrySecret);
+  const vault = (isNeeded ? (vaultHosts(node, context.leases) ?? []) : []).filter(isOnline);
+  return vault.find(({ id }) => id === node.self.host) ?? vault[0] ?? nearestHost(node);
+}

@@ -1,0 +1,202 @@
+/** Reads tags and manifests from image registries. It uses curl, which knows the host's proxy and certificates. */
+import { existsSync } from 'node:fs';
+import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
+import { dockerHub, registryOf, registrySecretNames } from '../../crdt/containers/registries.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { isoOf } from '../../daemon/sdk/cluster.ts';
+import type { RegistryAccess } from '../container-runtime.ts';
+import { requireProgram } from '../shared/installation.ts';
+import { runTool } from '../shared/tools.ts';
+import { tagOf } from './versions.ts';
+
+const manifestTypes = [
+  'oci.image.index.v1',
+  'oci.image.manifest.v1',
+  'docker.distribution.manifest.list.v2',
+  'docker.distribution.manifest.v2',
+].map((type) => `application/vnd.${type}+json`);
+const pagesMax = 50;
+const limitedMsDefault = 3_600_000;
+/** Docker Hub counts a downloaded manifest as a pull. This many are left to deployments. */
+const pullsReserved = 10;
+
+interface Reply {
+  readonly status: number;
+  readonly body: string;
+  header(name: string): string | undefined;
+}
+
+interface Manifest {
+  readonly config?: { readonly digest: string };
+  readonly manifests?: readonly {
+    readonly digest: string;
+    readonly platform?: { os: string; architecture: string };
+  }[];
+}
+
+/** What this host remembers between checks. */
+export class RegistryMemory {
+  /** The wall-clock time until which each registry is left alone, and the reason. */
+  readonly blocked = new Map<string, { readonly untilMs: number; readonly reason: string }>();
+  /** The last digest of each image name, with the ID of its image. */
+  readonly ids = new Map<string, readonly [digest: string, id: string]>();
+}
+
+interface Options extends RegistryAccess, Pick<OperationContext, 'clock' | 'signal'> {
+  readonly memory: RegistryMemory;
+}
+
+export class RegistryClient {
+  readonly #image: string;
+  readonly #registry: string;
+  readonly #options: Options;
+  readonly #base: URL;
+  #authorization: string | null = null;
+  #pullsLeft = Infinity;
+
+  constructor(image: string, options: Options) {
+    [this.#image, this.#registry, this.#options] = [image, registryOf(image), options];
+    const name = imageWithoutTag(image).replace(`${this.#registry}/`, '');
+    const isHub = [dockerHub, 'index.docker.io'].includes(this.#registry);
+    const path = isHub && !name.includes('/') ? `library/${name}` : name;
+    this.#base = new URL(`https://${isHub ? 'registry-1.docker.io' : this.#registry}/v2/${path}/`);
+  }
+
+  /** Returns the digest that the tag points to. Registries do not count this as a pull. */
+  async digest(): Promise<string> {
+    const reply = await this.#request(`manifests/${tagOf(this.#image)}`, true);
+    const digest = reply.header('docker-content-digest') ?? '';
+    this.#pullsLeft = Number.parseInt(reply.header('ratelimit-remaining') ?? '');
+    if (reply.status === 404) throw new Error(`${this.#registry} does not have this image`);
+    if (!/^sha256:[0-9a-f]{64}$/.test(digest))
+      throw new Error(`${this.#registry} reports no digest`);
+    return digest;
+  }
+
+  /** Returns the ID of one platform's image, which stays the same if only other platforms were rebuilt. */
+  async imageId(digest: string, platform: string): Promise<string> {
+    const { ids } = this.#options.memory;
+    const [known, id = ''] = ids.get(this.#image) ?? [];
+    if (known === digest) return id;
+    if (this.#pullsLeft <= pullsReserved)
+      throw new Error(`the rate limit of ${this.#registry} is almost used up`);
+    const read = async (name: string) =>
+      (jsonOrNull((await this.#request(`manifests/${name}`)).body) ?? {}) as Manifest;
+    const top = await read(digest);
+    const own = top.manifests?.find((one) =>
+      `${platform}/`.startsWith(`${one.platform?.os}/${one.platform?.architecture}/`),
+    );
+    const { config } = own === undefined ? top : await read(own.digest);
+    if (config === undefined) throw new Error(`the tag has no image for ${platform}`);
+    ids.set(this.#image, [digest, config.digest]);
+    return config.digest;
+  }
+
+  async hasImage(id: string): Promise<boolean> {
+    return (await this.#request(`blobs/${id}`, true)).status !== 404;
+  }
+
+  async tags(): Promise<readonly string[]> {
+    const pages: unknown[] = [];
+    for (let query: string | undefined = 'n=1000'; query !== undefined;) {
+      if (pages.length === pagesMax)
+        throw new Error('the image has too many tags to look for newer versions');
+      const reply = await this.#request(`tags/list?${query}`);
+      pages.push((jsonOrNull(reply.body) as { tags?: unknown } | null)?.tags);
+      query = /\?([^>]*)>; *rel="next"/.exec(reply.header('link') ?? '')?.[1];
+    }
+    return pages.flat().filter((tag) => typeof tag === 'string');
+  }
+
+  /** Throws for every error status except 404. */
+  async #request(path: string, isHead = false): Promise<Reply> {
+    const { memory, clock, isInsecure } = this.#options;
+    const block = (ms: number, reason: string): Error => {
+      memory.blocked.set(this.#registry, { untilMs: clock.wallMs() + ms, reason });
+      return new Error(reason);
+    };
+    const { untilMs = 0, reason } = memory.blocked.get(this.#registry) ?? {};
+    if (untilMs > clock.wallMs()) throw new Error(reason);
+    const send = (): Promise<Reply> =>
+      this.#curl(this.#base.href + path, this.#authorization, isHead);
+    let reply = await send();
+    if (reply.status === 0 && isInsecure && this.#base.protocol === 'https:') {
+      this.#base.protocol = 'http:';
+      reply = await send();
+    }
+    if (reply.status === 401) {
+      this.#authorization = await this.#authorize(reply.header('www-authenticate') ?? '');
+      reply = await send();
+    }
+    const { status } = reply;
+    // Otherwise each of its images would wait for the timeout.
+    if (status === 0) throw block(2_000, `cannot reach ${this.#registry}: ${reply.body}`);
+    if (status === 429) {
+      const ms = Math.min(
+        86_400_000,
+        Number(reply.header('retry-after')) * 1_000 || limitedMsDefault,
+      );
+      throw block(ms, `${this.#registry} limits requests until ${isoOf(clock.wallMs() + ms)}`);
+    }
+    if (status === 401 || status === 403)
+      throw new Error(
+        `the image is private or unknown; store USER:PASSWORD with \`trellis secret put ${registrySecretNames(this.#image)[0]}\``,
+      );
+    if (status >= 400 && status !== 404)
+      throw new Error(`${this.#registry} responds with status ${status}`);
+    return reply;
+  }
+
+  async #authorize(challenge: string): Promise<string | null> {
+    const { login } = this.#options;
+    const basic = login && `Basic ${Buffer.from(login).toString('base64')}`;
+    const fields = new Map(
+      [...challenge.matchAll(/(\w+)="([^"]*)"/g)].map(([, key, value = '']) => [key, value]),
+    );
+    const url = /^bearer /i.test(challenge) ? URL.parse(fields.get('realm') ?? '') : null;
+    if (url === null) return basic;
+    for (const key of ['service', 'scope'])
+      if (fields.has(key)) url.searchParams.set(key, fields.get(key)!);
+    const body = jsonOrNull((await this.#curl(url.href, basic, false)).body) as Record<
+      string,
+      unknown
+    > | null;
+    const token = body?.['token'] ?? body?.['access_token'];
+    return typeof token === 'string' && /^\S+$/.test(token) ? `Bearer ${token}` : null;
+  }
+
+  /** The status is 0 if there is no response, and the body then has the reason. */
+  async #curl(url: string, authorization: string | null, isHead: boolean): Promise<Reply> {
+    const { isInsecure, signal } = this.#options;
+    const authority = `/etc/docker/certs.d/${this.#registry}/ca.crt`;
+    const args = [
+      ...'-q --silent --show-error --globoff --include --location --max-redirs 5 --connect-timeout 5 --header @-'.split(
+        ' ',
+      ),
+      ...(isInsecure ? ['--insecure', '--proto', '=https,http'] : ['--proto', '=https']),
+      ...(existsSync(authority) ? ['--cacert', authority] : []),
+      ...(isHead ? ['--head'] : []),
+    ];
+    const input = `Accept: ${manifestTypes.join(', ')}, application/json\n${authorization ? `Authorization: ${authorization}` : ''}`;
+    await requireProgram({ program: 'curl', purpose: 'check images for updates' });
+    const { code, stdout, stderr } = await runTool('curl', [...args, '--url', url], {
+      input,
+      signal,
+      charsMax: 8 << 20,
+    });
+    if (code !== 0)
+      return {
+        status: 0,
+        body: stderr.split('\n')[0]!.replace(/^curl: \(\d+\) /, ''),
+        header: () => undefined,
+      };
+    // Proxies and redirects add headers of their own.
+    const [, head = '', body = ''] = /^(HTTP\/.*?\r\n\r\n)+(.*)$/s.exec(stdout) ?? [];
+    return {
+      status: Number(head.split(' ')[1]),
+      body,
+      header: (name) => new RegExp(`^${name}: *(.*)`, 'im').exec(head)?.[1],
+    };
+  }
+}

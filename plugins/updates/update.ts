@@ -1,0 +1,144 @@
+/** `trellis image update`: deploys the moved tags of a project after a snapshot, and rolls back on failure. */
+import type commands from './commands.ts';
+import { compareText } from '../../crdt/codec.ts';
+import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import { pointerOf } from '../../crdt/document/pointer.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import { firstOf } from '../../crdt/listed.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
+import { envDoc, nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { waitOrUndo } from '../../daemon/sdk/apply.ts';
+import { editAndPlan, editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
+import { putOf, readConfig } from '../../daemon/sdk/images.ts';
+import { callOf, runOn, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { servicesOfProject, withImagePorts } from '../../daemon/sdk/services.ts';
+import { isAutomation } from '../tokens/service.ts';
+import type { OutdatedRow, UpdateAnswer } from './answers.ts';
+import { registryHost } from './outdated.ts';
+import { declaredMajors, hasVersionTag } from './versions.ts';
+import { namesIn } from '../../crdt/file/project-origin.ts';
+
+type Params = ParamsOf<(typeof commands)['image update']>;
+
+const snapshotLabel = 'before-update';
+const snapshotsMax = 3;
+const triedMax = 50;
+
+export async function updateImages(
+  context: OperationContext,
+  given: Params,
+): Promise<UpdateAnswer> {
+  const [node, { project }] = [nodeOf(context), given];
+  const rows = await context.remote(node.self.host, callOf('image/outdated', { project }));
+  const pointer = pointerOf('deployments', project, 'triedImages');
+  const tried = namesIn(node.reader(envDoc(node)).leaf('settings', pointer));
+  const [puts, chosen, skipped]: [LeafPut[], OutdatedRow[], string[]] = [[], [], []];
+  for (const row of rows) {
+    // An image that has failed, or that a person has rolled back, must not return by itself.
+    if (isAutomation(context) && tried.includes(row.movedTo ?? '')) continue;
+    const result = row.movedTo === null ? row.error : await fetchUpdate(context, row, given.force);
+    if (typeof result === 'string') skipped.push(`skipped ${row.image}: ${result}`);
+    if (!Array.isArray(result)) continue;
+    puts.push(...result);
+    chosen.push(row);
+  }
+  const updated = chosen.map(({ image }) => image);
+  if (updated.length === 0) return { updated, skipped, snapshot: null };
+  const all = servicesOfProject(node, project);
+  const services = all.filter(({ image }) => updated.includes(image));
+  const edit = { message: `update ${firstOf(updated)} in ${project}`.slice(0, 400), puts };
+  tryDocument(context, edit);
+  const snapshot = given.noSnapshot ? null : await takeSnapshot(context, project);
+  const value = [...tried, ...chosen.map(({ movedTo }) => movedTo!)].slice(-triedMax);
+  await editDocument(context, {
+    message: `start an image update of ${project}`,
+    puts: [{ object: 'settings', pointer, value }],
+  });
+  const { hash } = await editAndPlan(
+    context,
+    { wait: false, timeoutMs: undefined, changesPlan: true },
+    edit,
+  );
+  const failure = await waitOrUndo(context, services, hash);
+  if (failure !== null) {
+    const reason = `the update of ${firstOf(updated)} in ${project} failed: ${failure}`;
+    const restore = `if it has damaged the data, run \`trellis storage rollback ${project} --to ${snapshot}\``;
+    throw new ClusterError('DEPLOYMENT_FAILED', {
+      reason,
+      todo: snapshot === null ? `see \`trellis logs --project ${project}\`` : restore,
+    });
+  }
+  if (snapshot !== null) await removeOldSnapshots(context, project);
+  return { updated, skipped, snapshot };
+}
+
+/** Returns the writes that deploy the new image, or the reason why it is skipped. */
+async function fetchUpdate(
+  context: OperationContext,
+  row: OutdatedRow,
+  isForced: boolean,
+): Promise<LeafPut[] | string> {
+  const [node, { project, image, movedTo }] = [nodeOf(context), row];
+  const stored = node.envView().images.get(image);
+  const users = [...node.envView().services.values()].filter((one) => one.image === image);
+  const own = users.filter(({ source }) => source === project);
+  const force = `; to update it anyway, run \`trellis image update ${project} --force\``;
+  if (image.includes('@')) return 'its file names a digest';
+  if (!own.some(({ isEnabled }) => isEnabled)) return 'its services are stopped';
+  if (stored !== undefined && own.length < users.length)
+    return 'another project uses the same tag; give each its own, or update both with `trellis apply --pull`';
+  if (!row.isFromRegistry && !isForced)
+    return `the registry does not have the running image, which may be a local build${force}`;
+  const isSafe = isForced || hasVersionTag(image);
+  const majors =
+    isSafe || stored === undefined ? '' : await readConfig(context, stored, declaredMajors);
+  if (!isSafe && !majors) return `neither its tag nor its labels show the major version${force}`;
+  if (stored === undefined)
+    return own.map(({ id }) => ({
+      object: id,
+      pointer: '/imageVersion',
+      value: `${image}@${movedTo}`,
+    }));
+  // A pull by digest leaves the engine's own tag alone, which the next `apply` on that host would otherwise deploy.
+  const fetched = await runOn(
+    context,
+    registryHost(context),
+    callOf('image/fetch', { image: `${imageWithoutTag(image)}@${movedTo}` }),
+  );
+  const next = { ...fetched, reference: image, manifest: fetched.manifest as Hash };
+  if (stored.platform !== undefined && next.platform !== stored.platform)
+    return 'it is for another platform; run `trellis apply --pull`';
+  if (!isSafe && (await readConfig(context, next, declaredMajors)) !== majors)
+    return `the new image has another major version${force}`;
+  return [...(await withImagePorts(context, [putOf(node, next)]))];
+}
+
+/** Returns the ID of the snapshot, or null in a dry run. */
+export async function takeSnapshot(
+  context: OperationContext,
+  name: string,
+  dryRun = false,
+): Promise<string | null> {
+  try {
+    const call = callOf('storage/snapshot', { name, label: snapshotLabel, dryRun });
+    return (await context.remote(nodeOf(context).self.host, call)).snapshot?.id ?? null;
+  } catch (error) {
+    refuse(`an update of ${name} needs a snapshot, but ${reasonOf(error)}`, 'or add --no-snapshot');
+  }
+}
+
+async function removeOldSnapshots(context: OperationContext, name: string): Promise<void> {
+  const { host } = nodeOf(context).self;
+  try {
+    const { snapshots } = await context.remote(host, callOf('storage/snapshots', { name }));
+    const own = snapshots
+      .filter(({ label }) => label === snapshotLabel)
+      .toSorted((a, b) => compareText(b.at, a.at));
+    for (const { id } of own.slice(snapshotsMax))
+      await context.remote(host, callOf('storage/snapshot', { name, rm: id }));
+  } catch (error) {
+    context.progress(`older snapshots stay until the next update: ${reasonOf(error)}`);
+  }
+}
