@@ -40,5 +40,6 @@ case ${1-} in
       --no-maglev --invocation-count-for-turbofan=30000 --max-lazy "$lib/guard.mjs" "$@"
     ;;
   live) exec "$lib/node" "$lib/live.mjs" "$@" ;;
-  *) exec "$lib/node" "$lib/cli.mjs" "$@" ;;
+  # Without `--`, Node.js takes `--env-file` as its own option.
+  *) exec "$lib/node" -- "$lib/cli.mjs" "$@" ;;
 esac

@@ -63,7 +63,7 @@ export function privilegesOfPuts(
   return [
     ...sentences,
     ...systemFilesUsing(inputs, document, rules),
-    ...newlyNested(withOtherPaths, document),
+    ...newlyNested(withOtherPaths, document, rules),
     ...throughNewRoles(changes, document, rules, active),
   ];
 }
@@ -107,12 +107,13 @@ function throughNewRoles(
 function newlyNested(
   edited: ReadonlyMap<ObjectId, Leaves>,
   document: LeafSource,
+  rules: Rules,
 ): readonly string[] {
   if (edited.size === 0) return [];
   const objects = new Map([...document.objectIds()].map((id) => [id, document.leaves(id)]));
-  const after = nestedPaths([...new Map([...objects, ...edited]).values()]);
+  const after = nestedPaths([...new Map([...objects, ...edited]).values()], rules !== null);
   if (after.size === 0) return [];
-  const before = nestedPaths([...objects.values()]);
+  const before = nestedPaths([...objects.values()], rules !== null);
   return [...after].flatMap(([key, sentence]) => (before.has(key) ? [] : sentence));
 }
 

@@ -24,8 +24,12 @@ export const pathLeaves: ReadonlySet<string> = new Set(
 /**
  * Finds host paths that are used inside a directory that a container can write, given the stored fields of all objects.
  * Returns a description of each, under a key made of the inner and outer path, so that results can be compared.
+ * Hosts below feature level 8 also count anonymous volumes, which `allowsAnonymous` leaves out.
  */
-export function nestedPaths(objects: readonly Leaves[]): ReadonlyMap<string, string> {
+export function nestedPaths(
+  objects: readonly Leaves[],
+  allowsAnonymous: boolean,
+): ReadonlyMap<string, string> {
   const live = objects.filter((leaves) => leaves.get('/deleted') !== true);
   const storage = Map.groupBy(
     live.filter((leaves) => leaves.get('/kind') === 'storage' && leaves.has('/path')),
@@ -36,6 +40,7 @@ export function nestedPaths(objects: readonly Leaves[]): ReadonlyMap<string, str
     return pathsOf(
       leaves,
       followed.map((one) => String(one.get('/path'))),
+      allowsAnonymous,
     );
   });
   const writers = new Map(
@@ -56,7 +61,11 @@ function parentOf(path: string): string {
   return path.slice(0, Math.max(0, path.lastIndexOf('/')));
 }
 
-function pathsOf(leaves: Leaves, storage: readonly string[]): readonly UsedPath[] {
+function pathsOf(
+  leaves: Leaves,
+  storage: readonly string[],
+  allowsAnonymous: boolean,
+): readonly UsedPath[] {
   const [kind, name, own] = ['/kind', '/name', '/path'].map((pointer) => leaves.get(pointer));
   const user = `${String(kind)} ${String(name)}`;
   const use = (path: string, isWritable: boolean): UsedPath => ({
@@ -80,9 +89,15 @@ function pathsOf(leaves: Leaves, storage: readonly string[]): readonly UsedPath[
       : mounts.length === 0
         ? ['.']
         : [];
-  const parts = [...mounts, ...textsOf('keeps'), ...implied].flatMap(
-    (text) => parseStoragePart(text) ?? [],
-  );
+  const partsIn = (texts: readonly string[]) =>
+    texts.flatMap((text) => parseStoragePart(text) ?? []);
+  const written = partsIn([...mounts, ...textsOf('keeps')]);
+  // An anonymous volume lies beside the image's volumes. Their directory stands for them all, but is not mounted itself.
+  const isAnonymous = (part: string): boolean =>
+    allowsAnonymous &&
+    implied.includes(parentOf(part)) &&
+    !written.some((one) => one.part === parentOf(part));
+  const parts = [...written.filter(({ part }) => !isAnonymous(part)), ...partsIn(implied)];
   return [
     ...hostPaths,
     ...storage.flatMap((root) =>

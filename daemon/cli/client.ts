@@ -234,7 +234,9 @@ async function* responseLines(
       if (line.type === 'result') return;
     }
   } catch (error) {
-    throw error instanceof ClusterError ? error : (transport.explainLoss?.(error) ?? error);
+    if (error instanceof ClusterError) throw error;
+    const isLost = (error as NodeJS.ErrnoException).code === 'ECONNRESET';
+    throw transport.explainLoss?.(error) ?? (isLost ? transport.explain(error) : error);
   }
   const reason = 'the daemon closed the connection before finishing its response';
   throw transport.explainLoss?.(new Error('the response is incomplete')) ?? protocolError(reason);

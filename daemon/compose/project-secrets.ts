@@ -10,6 +10,7 @@ import type { Params } from '../cli/client.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired, ProjectInput } from './file-input.ts';
 import { invalid, refuse } from '../errors.ts';
+import { isSecretName } from '../../crdt/compose/secrets/guess.ts';
 
 const flags = ['secret', 'plain'] as const;
 const namedMax = 20;
@@ -57,7 +58,7 @@ export function secretOptions(
     secret: secret.filter((one) => one !== '*'),
     plain,
     stored,
-    ...(keepFrom && { keepFrom }),
+    ...(keepFrom && { keepFrom, protectsStored: params['confine'] !== undefined }),
   };
 }
 
@@ -95,10 +96,12 @@ export function secretNotes(
   made: ComposeProject,
   { secrets: stored = {} }: ProjectGround,
   applied: Desired,
-  { keepSecrets, verbose }: Params,
+  { keepSecrets, verbose, confine }: Params,
 ): readonly string[] {
   const all = [...made.secrets.values].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  const kept = all.flatMap(([name, value]) => (value === null && keepSecrets === true ? name : []));
+  const kept = all.flatMap(([name, value]) =>
+    value === null && keepSecrets === true && confine === undefined ? name : [],
+  );
   const added = all.flatMap(([name, value]) =>
     value === null || Object.hasOwn(stored, name) ? [] : name,
   );
@@ -119,6 +122,26 @@ export function secretNotes(
         `the services that use ${list} are recreated once and keep their volumes. The earlier values stay in the history, which every host can read, so change them: first in the application, because a database ignores a new password in its variables, and then in the project's files`,
     ),
   ];
+}
+
+/** With `--confine`, refuses a password that has no value, and notes those in `.env` that are ignored. */
+export function unattendedNotes(
+  { name, unset }: ComposeProject,
+  { secrets = {} }: ProjectGround,
+  variables: object,
+): readonly string[] {
+  const missing = unset.find(isSecretName);
+  if (missing !== undefined)
+    refuse(
+      `${missing} has no value`,
+      `run \`trellis secret put ${name}.${missing}\`, or write \${${missing}:-} if it should be empty`,
+    );
+  return Object.entries(variables)
+    .filter(([key, value]) => value !== '' && Object.hasOwn(secrets, `${name}.${key}`))
+    .map(
+      ([key]) =>
+        `${key} in .env is ignored, because it is stored; change it with \`trellis secret put ${name}.${key}\``,
+    );
 }
 
 /** Lists the secrets that replace something that the applied services have in readable form. */

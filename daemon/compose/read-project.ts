@@ -46,7 +46,13 @@ import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { refuseLost, type Trial } from './lost-variables.ts';
-import { changedChoices, secretNotes, secretOptions, secretsParam } from './project-secrets.ts';
+import {
+  changedChoices,
+  secretNotes,
+  secretOptions,
+  secretsParam,
+  unattendedNotes,
+} from './project-secrets.ts';
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
@@ -145,6 +151,7 @@ export async function readProject(
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
       ...(await reader.notesOn({ ...made, warnings }, info)),
       ...known.notes,
+      ...(reader.secrets?.protectsStored ? unattendedNotes(made, info, texts.variables) : []),
       ...secretNotes(made, info, applied, client.params),
       ...(stay === null ? notes : [stay, ...notes]),
       ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),

@@ -19,6 +19,8 @@ export interface GitRow {
   /** The host that polls and deploys. */
   readonly host: string | null;
   readonly problem: { readonly text: string; readonly todo: string } | null;
+  /** What `trellis apply` has warned about in the last successful deployment. */
+  readonly warnings: readonly string[];
   /** The public key to add to the repository, if Trellis has generated one. */
   readonly deployKey: string | null;
 }
@@ -38,3 +40,5 @@ export function shortCommit(commit: string): string {
 }
 
 export const errorCharsMax = 1_500;
+
+export const warningsMax = 10;

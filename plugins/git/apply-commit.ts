@@ -7,6 +7,8 @@ import { cliProgram } from '../../daemon/sdk/member.ts';
 import { BadCommit } from './remote.ts';
 import type { GitProject, GitSource } from './schema.ts';
 import { runTool } from '../shared/tools.ts';
+import { warningsMax } from './answers.ts';
+import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 
 const applyMsMax = 30 * 60_000;
 
@@ -33,11 +35,11 @@ interface Checkout {
   readonly signal: AbortSignal;
 }
 
-/** Returns once the configuration has changed. Throws BadCommit unless the obstacle is temporary. */
+/** Returns the warnings once the configuration has changed. Throws BadCommit unless the obstacle is temporary. */
 export async function applyCommit(
   { project, source }: GitProject,
   { directory, commit, socket, token, signal }: Checkout,
-): Promise<void> {
+): Promise<readonly string[]> {
   const tree = join(directory, 'tree');
   const missing = [...source.paths, ...source.envFiles].find(
     (path) => !existsSync(join(tree, path)),
@@ -64,11 +66,12 @@ export async function applyCommit(
   };
   const { code, stdout, stderr } = await runTool(
     process.execPath,
-    [cliProgram(), 'apply', ...args],
+    // Without `--`, Node.js reads `--env-file` itself, and obeys NODE_OPTIONS in that file.
+    ['--', cliProgram(), 'apply', ...args],
     { env, signal, timeoutMs: applyMsMax },
   );
   signal.throwIfAborted();
-  if (code === 0) return;
+  if (code === 0) return warningsIn(JSON.parse(stdout) as Applied);
   const { error } = (jsonOrNull(stdout) ?? {}) as { error?: WireError };
   if (error === undefined) {
     const reason = `\`trellis apply\` did not finish: ${stderr.trim().slice(-200) || `exit code ${code}`}`;
@@ -80,7 +83,21 @@ export async function applyCommit(
     : new BadCommit(text);
 }
 
+type Applied = ApplyAnswer & { readonly notes: readonly string[] };
+
+function warningsIn({ notes, unused = [], plan }: Applied): readonly string[] {
+  const left = unused.map(
+    ({ path, instead }) =>
+      `the data in ${path} is no longer mounted${instead === undefined ? '' : `, and ${instead} is used instead`}`,
+  );
+  return [...left, ...notes, ...(plan?.warnings ?? [])]
+    .slice(0, warningsMax)
+    .map((text) => text.slice(0, 400));
+}
+
 function describeError({ code, message, details }: WireError, { localImages }: GitSource): string {
+  if (code === 'USAGE')
+    return `${String(details['reason'])} (\`trellis git add\` names the Compose file with --path)`;
   if (code !== 'BUILD_FAILED') return message;
   const output = (details['output'] as readonly string[]).join('\n');
   const hint =

@@ -11,7 +11,14 @@ import {
 } from '../../daemon/cli/flags.ts';
 import { recordTable, when } from '../../daemon/cli/layout.ts';
 import { command, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
-import { errorCharsMax, shortCommit, type GitAdded, type GitRow, type Webhook } from './answers.ts';
+import {
+  errorCharsMax,
+  shortCommit,
+  warningsMax,
+  type GitAdded,
+  type GitRow,
+  type Webhook,
+} from './answers.ts';
 
 const ofProject = { ...changes, positionals: [projectArg] } as const;
 /** These commands create and revoke a token, which is an operator of the cluster. */
@@ -43,7 +50,7 @@ export default section('desired state', {
         { param: 'paths', countMin: 1, ...inRepository },
       ),
       stringsFlag(
-        'env-file',
+        'env-path',
         'PATH',
         'File in the repository to read instead of .env (repeatable)',
         { param: 'envFiles', ...inRepository },
@@ -142,21 +149,28 @@ export default section('desired state', {
     summary: 'Wait for the services of an applied commit, and record the outcome',
     ...ofProject,
     flags: [
-      stringFlag('commit', 'HASH', 'The commit', { isRequired: true, max: 64 }),
+      stringFlag('hash', 'HASH', 'The commit', { isRequired: true, max: 64 }),
+      stringsFlag('warnings', 'TEXT', 'The warnings of `apply`', {
+        countMax: warningsMax,
+        max: 400,
+      }),
       stringFlag('request', 'ID', 'The request that the attempt answers', { default: '', max: 64 }),
       stringFlag('error', 'TEXT', 'Why the commit could not be applied', {
         default: '',
         max: errorCharsMax,
       }),
     ],
-    audited: ['commit'],
+    audited: ['hash'],
     answer: typed<null>(),
   }),
 });
 
-function stateLine({ project, state, commit, branch }: GitRow): string {
+function stateLine({ project, state, commit, branch, warnings }: GitRow): string {
   if (state === 'deployed')
-    return `${project} runs commit ${shortCommit(commit ?? '')} of branch ${branch}`;
+    return [
+      ...warnings.map((text) => `warning: ${text}`),
+      `${project} runs commit ${shortCommit(commit ?? '')} of branch ${branch}`,
+    ].join('\n');
   if (state === 'paused')
     return `paused ${project}; continue with \`trellis git resume ${project}\``;
   return `requested a deployment of ${project}; follow it with \`trellis git ls\``;
@@ -173,7 +187,8 @@ function gitTable(rows: readonly GitRow[], { style }: ViewContext): string {
     HOST: row.host ?? '-',
     URL: row.url,
   }));
-  const problems = rows.flatMap(({ problem, state, deployKey }) => [
+  const problems = rows.flatMap(({ project, problem, state, deployKey, warnings }) => [
+    ...warnings.map((text) => `warning: ${project}: ${text}`),
     ...(problem === null ? [] : [style.warn(problem.text), `  ${problem.todo}`]),
     ...(state === 'stalled' && deployKey !== null ? [`  deploy key: ${deployKey}`] : []),
   ]);

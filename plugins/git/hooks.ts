@@ -64,11 +64,12 @@ function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): P
 function check(
   code: string,
   problemOf: (node: NodeApi, git: GitProject) => GitRow['problem'],
+  subjectOf = (git: GitProject): string => git.project,
 ): Check {
   const find: Check['find'] = (node) =>
     gitProjects(node).flatMap((git) => {
       const problem = problemOf(node, git);
-      return problem === null ? [] : { subject: git.project, ...problem };
+      return problem === null ? [] : { subject: subjectOf(git), ...problem };
     });
   return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
 }
@@ -76,7 +77,12 @@ function check(
 export default defineHooks({
   beforeEdit,
   checks: [
-    check('git-failed', (_, git) => failureOf(git)),
+    // With the same subject, a failure soon after a success would count as flapping, and not be sent.
+    check(
+      'git-failed',
+      (_, git) => failureOf(git),
+      (git) => `${git.project}@${shortCommit(git.firstFailure ?? '')}`,
+    ),
     check('git-stalled', stallOf),
     check('git-held', (node, git) => holdOf(node.envView(), git)),
   ],

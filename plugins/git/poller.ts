@@ -168,7 +168,7 @@ export class Poller {
       )) ?? '';
     member.tokens.sessionOf(token);
     const directory = join(this.#checkouts(), project);
-    let [commit, error] = [head, ''];
+    let [commit, error, warnings] = [head, '', [] as readonly string[]];
     // An error stays visible while its cause is tried again, because it is not resolved yet.
     const earlier = this.#work.get(project);
     const step = (verb: string): void =>
@@ -184,7 +184,13 @@ export class Poller {
         await this.#builds.run(async () => {
           commit = await new Remote(options).checkOut(directory, head);
           step('building and applying');
-          await applyCommit(git, { directory, commit, socket, token, signal: options.signal });
+          warnings = await applyCommit(git, {
+            directory,
+            commit,
+            socket,
+            token,
+            signal: options.signal,
+          });
         });
       }
       step('waiting for the services of');
@@ -197,7 +203,7 @@ export class Poller {
     const client = makeClient(socket, undefined, undefined, token) as TypedClient;
     await client.call(
       'git/finish',
-      { project, commit, request, error },
+      { project, hash: commit, request, error, warnings },
       { signal: options.signal },
     );
   }

@@ -41,6 +41,9 @@ const recordShape = z.object({
   isPending: flagOrFalse,
   /** The last attempt: its commit, the request that it answers, its time, and its error or ''. */
   outcome: orNull(z.tuple([z.string(), z.string(), z.iso.datetime(), z.string()])),
+  /** The first of the commits that have failed since the last success. */
+  firstFailure: textOrNull,
+  warnings: orNull(z.array(z.string())),
   /** A new value asks for a deployment, even of the same commit. */
   request: textOrEmpty,
   /** Why deployments are paused. */

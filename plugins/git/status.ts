@@ -125,6 +125,7 @@ export function gitRow(node: NodeApi, git: GitProject): GitRow {
     attemptedAt: outcome?.[2] ?? null,
     host: deployerOf(node)?.name ?? null,
     problem: hold ?? stall ?? failure,
+    warnings: git.warnings ?? [],
     deployKey: source.deployKey || null,
   };
 }

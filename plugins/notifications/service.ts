@@ -57,5 +57,7 @@ export function announce(
   subject: string,
   text: string,
 ): void {
-  node.emit({ kind, severity: 'info', text, details: { announce: subject } });
+  // The event log would cut a longer text anywhere, even inside a command.
+  const short = text.length > 400 ? `${text.slice(0, 398).replace(/; [^;]*$/, '')} …` : text;
+  node.emit({ kind, severity: 'info', text: short, details: { announce: subject } });
 }

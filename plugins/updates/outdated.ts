@@ -65,7 +65,12 @@ async function checkImage(
     const registry = new RegistryClient(image, { ...access, memory, clock, signal });
     const [digest, [, pinned]] = [await registry.digest(), imageVersion.split('@')];
     const stored = nodeOf(context).envView().images.get(image);
-    if (stored !== undefined) {
+    const planned = nodeOf(context)
+      .committedPlan()
+      ?.inputs.images?.find(({ reference }) => reference === image);
+    if (stored !== undefined && planned !== undefined && planned.imageId !== stored.imageId)
+      row = { ...row, error: 'another version is saved but not deployed; see `trellis plan`' };
+    else if (stored !== undefined) {
       if ((await registry.imageId(digest, stored.platform ?? 'linux/amd64')) !== stored.imageId)
         row = { ...row, movedTo: digest, isFromRegistry: await registry.hasImage(stored.imageId) };
     } else if (pinned === undefined)

@@ -22,7 +22,7 @@ import { namesIn } from '../../crdt/file/project-origin.ts';
 
 type Params = ParamsOf<(typeof commands)['image update']>;
 
-const snapshotLabel = 'before-update';
+const labelPrefix = 'before-update-';
 const snapshotsMax = 3;
 const triedMax = 50;
 
@@ -122,7 +122,8 @@ export async function takeSnapshot(
   dryRun = false,
 ): Promise<string | null> {
   try {
-    const call = callOf('storage/snapshot', { name, label: snapshotLabel, dryRun });
+    const label = labelPrefix + Math.floor(context.clock.wallMs() / 1_000);
+    const call = callOf('storage/snapshot', { name, label, dryRun });
     return (await context.remote(nodeOf(context).self.host, call)).snapshot?.id ?? null;
   } catch (error) {
     refuse(`an update of ${name} needs a snapshot, but ${reasonOf(error)}`, 'or add --no-snapshot');
@@ -134,7 +135,7 @@ async function removeOldSnapshots(context: OperationContext, name: string): Prom
   try {
     const { snapshots } = await context.remote(host, callOf('storage/snapshots', { name }));
     const own = snapshots
-      .filter(({ label }) => label === snapshotLabel)
+      .filter(({ label }) => label?.replace(/\d{10}$/, '') === labelPrefix)
       .toSorted((a, b) => compareText(b.at, a.at));
     for (const { id } of own.slice(snapshotsMax))
       await context.remote(host, callOf('storage/snapshot', { name, rm: id }));

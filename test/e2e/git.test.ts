@@ -22,7 +22,7 @@ const compose = `services:
     volumes: ['data:/var/lib/postgresql/data']
 volumes: { data: }
 `;
-const patience = { withinMs: 180_000, everyMs: 300 };
+const patience = { withinMs: 120_000, everyMs: 300 };
 let cluster: TestCluster;
 let forge: Forge;
 let webhook: Webhook;
@@ -214,7 +214,7 @@ describe('a project from Git', { timeout: 480_000 }, () => {
       await eventually(() => forge.httpLog().length > polls, patience);
       expect(await row()).toMatchObject({ state: 'deployed', host: `h${index + 1}` });
       expect(await applies(commit)).toHaveLength(1);
-      expect(await json('conflicts')).toEqual([]);
+      expect(await json('conflicts ls')).toEqual([]);
       expect(await sql('SELECT id FROM orders')).toBe('42\n');
     },
   );

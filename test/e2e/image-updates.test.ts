@@ -15,10 +15,10 @@ const json = (line: string) => cluster.json(0, line.split(' '));
 const version = (service: string) =>
   cluster.bed.host(0).mustExec(`trellis exec ${service} -- cat /version`);
 const notified = (pattern: RegExp) =>
-  eventually(
-    () => forge.received('webhook').find(({ text }) => pattern.test(text ?? '')),
-    patience,
-  );
+  eventually(() => {
+    const texts = forge.received('webhook').map(({ text }) => text ?? '');
+    return texts.find((text) => pattern.test(text)) ?? expect.fail(texts.join('\n'));
+  }, patience);
 /** A change of the settings makes the next update due at once. */
 const updateNow = async () => [
   await json('image auto-update shop --off'),
@@ -81,7 +81,7 @@ describe('image updates', { timeout: 240_000 }, () => {
   test('deploys a moved tag after a snapshot, but no other major version', async () => {
     await publish('tool:latest', '4.0');
     await updateNow();
-    expect((await notified(/updated \S+web:1.4 in shop/))?.text).toContain('another major version');
+    expect(await notified(/updated \S+web:1.4 in shop/)).toContain('another major version');
     expect([await version('web'), await version('tool')]).toEqual(['1.4.1', '3.0']);
     expect(JSON.stringify(await json('storage snapshots shop'))).toContain('before-update');
   });

@@ -64,11 +64,11 @@ describe('a token', { timeout: 240_000 }, () => {
 volumes: { data: }`,
     );
     expect(await job('trellis apply --init-on h2 --watch 1s')).not.toMatch(/not allowed|blog/);
-    expect(await job('trellis exec app -- printenv LEAK')).toBe('none\n');
+    expect(await job("trellis exec app -- sh -c 'echo $LEAK'")).toBe('none\n');
     expect(await job('trellis logs app')).toContain('started');
     await job('echo second-password | trellis secret put shop.app.DB_PASSWORD --watch 0s');
     await job('trellis service rollback shop-app --watch 0s');
-    expect(await job('trellis exec app -- printenv DB_PASSWORD')).toBe('first-password\n');
+    expect(await job("trellis exec app -- sh -c 'echo $DB_PASSWORD'")).toBe('first-password\n');
     await job('trellis project restart shop --watch 0s');
     expect(await job('trellis history')).toMatch(/ci +apply shop/);
     await eventually(async () => (await job('trellis logs app --stored')).includes('started'), {
@@ -124,7 +124,7 @@ volumes: { data: }`,
   });
 
   test('does not deploy what another operator has only saved', async () => {
-    await cluster.json(0, ['service', 'stop', 'blog-tool', '--no-plan']);
+    await cluster.ask(0, 'service/stop', { service: 'blog-tool', noPlan: true });
     expect((await call('project/restart', { project: 'shop' })).body).toContain(
       'saved but not deployed',
     );
@@ -159,26 +159,44 @@ describe('a repository', { timeout: 120_000 }, () => {
     await forge.push(
       'shop',
       { 'compose.yaml': text.replaceAll('REGISTRY', forge.registry), Dockerfile: `FROM ${image}` },
-      `rm -f link .env big; ${script}`,
+      `rm -f link .env; ${script}`,
     );
     return await cluster.ask(0, 'git/sync', { project: 'shop' }).then(() => 'deployed', String);
   };
 
-  test("sees none of the host's variables", async () => {
+  test('neither sees nor sets the variables of the host', async () => {
     await forge.push('shop', {
-      'compose.yaml': file('environment: { SEEN: "[$PATH$HOME$TRELLIS_TOKEN]" }'),
+      'compose.yaml': file('environment: { SEEN: "[$PATH$HOME${TRELLIS_TOKEN:-}]" }'),
+      'prod.env': 'NODE_OPTIONS=--require /root/host.env\nDB_PASSWORD=changeme',
     });
     await cluster.ask(0, 'git/add', {
       project: 'shop',
       url: forge.httpUrl('shop'),
       credentials: forgeLogin,
+      envFiles: ['prod.env'],
     });
-    expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- printenv SEEN')).toBe(
+    expect(await cluster.bed.host(0).mustExec("trellis exec shop-app -- sh -c 'echo $SEEN'")).toBe(
       '[]\n',
     );
   });
 
+  test('neither replaces nor deletes a stored password, and warns about data that it leaves', async () => {
+    await cluster.ask(0, 'secret/put', { name: 'shop.DB_PASSWORD', secretValue: 'stored-value' });
+    expect(await sync(file('environment: [DB_PASSWORD]\n    volumes: [/anonymous]'))).toBe(
+      'deployed',
+    );
+    expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).toContain(
+      '=stored-value',
+    );
+    expect(await sync(file('init: true'))).toBe('deployed');
+    expect(JSON.stringify(await cluster.ask(0, 'secret/ls'))).toContain('shop.DB_PASSWORD');
+    expect(await cluster.bed.host(0).mustExec('trellis git ls')).toMatch(
+      /no longer mounted.*DB_PASSWORD in .env is ignored/s,
+    );
+  });
+
   test.each<[fields: string, refusal: string, top?: string, script?: string]>([
+    ['environment: { X: $API_TOKEN }', 'trellis secret put shop.API_TOKEN'],
     ['env_file: /root/host.env', outside],
     [`env_file: ${up}root/host.env`, outside],
     ['init: true', outside, 'include: [/root/blog/compose.yaml]'],
@@ -208,7 +226,6 @@ describe('a repository', { timeout: 120_000 }, () => {
     ],
     ["volumes: ['blog_data:/x']", 'blog_data', 'volumes: { blog_data: { external: true } }'],
     ["ports: ['80:80']", 'use port 80'],
-    ['init: true', 'exceeds the limit of 256 MiB', '', 'truncate -s 257M big'],
   ])('is refused with %s: %s', async (fields, refusal, top, script) => {
     const before = await cluster.ask(0, 'desired/export', { format: 'json' });
     const result = await sync(file(fields, top), script);

@@ -14,6 +14,8 @@ export interface SecretOptions {
   readonly stored: Readonly<Record<string, string>>;
   /** With `--keep-secrets`, the applied services. Missing values then keep what is stored. */
   readonly keepFrom?: Readonly<Record<string, Fields>>;
+  /** For a file that nobody watches being applied: stored secrets override its variables, and outlive its services. */
+  readonly protectsStored?: boolean;
   /** Reads `.env` again with some variables overridden, which reveals the variables that are built from them. */
   readonly variablesWith?: (overrides: Variables) => Variables;
 }
@@ -58,6 +60,8 @@ export class ProjectSecrets {
   /** Sets the project's name, and reserves the names that its top-level `secrets` section uses. */
   begin(project: string, declared: ReadonlyMap<string, { readonly external?: string }>): void {
     this.#project = project;
+    for (const [name, source] of Object.entries(this.options.stored))
+      if (this.options.protectsStored === true && source === project) this.keep(name);
     for (const { external } of declared.values())
       if (external !== undefined) this.#taken.add(external);
     for (const [name, { external }] of declared)
@@ -80,10 +84,10 @@ export class ProjectSecrets {
 
   /** Adds markers for the variables that are unset or empty and stand for a stored secret. */
   withStored(variables: Variables): Variables {
-    const { stored, keepFrom } = this.options;
+    const { stored, keepFrom, protectsStored = false } = this.options;
     const kept = keepFrom === undefined ? [] : Object.keys(stored).map(withoutProject);
     const missing = [...this.#bound.keys(), ...kept]
-      .filter((name) => !Object.hasOwn(variables, name) || variables[name] === '')
+      .filter((name) => !Object.hasOwn(variables, name) || variables[name] === '' || protectsStored)
       .map((name) => [name, this.markers.add(name, null, { isVariable: true })]);
     return { ...variables, ...this.#derived(Object.fromEntries(missing) as Variables) };
   }

@@ -54,6 +54,7 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
   );
   return {
     ...made,
+    ...(confinement && { report: (answer) => ({ ...made.report!(answer), notes: made.notes }) }),
     ...(images && { images: { ...images, builds } }),
     send: async () => {
       for (const directory of confinement ? [] : (made.directories ?? [])) makeDirectory(directory);

@@ -30,13 +30,13 @@ export async function waitOrUndo(
   if (failure === null || hash === null) return failure;
   // That setting protects data that the new version has migrated.
   if (changed.some(({ update }) => update?.onFailure === 'halt'))
-    return `${failure}. The project's update settings forbid a rollback`;
+    return `its update settings forbid a rollback. Cause: ${failure}`;
   try {
     await context.remote(node.self.host, callOf('history/undo', { hash }));
     const again = await failureOf();
-    return `${failure}. The previous version ${again === null ? 'runs again' : `fails too: ${again}`}`;
+    return `the previous version ${again === null ? 'runs again' : `fails too: ${again}`}. Cause: ${failure}`;
   } catch (error) {
     context.signal.throwIfAborted();
-    return `${failure}. The rollback failed: ${reasonOf(error)}`;
+    return `the rollback failed too: ${reasonOf(error)}. Cause: ${failure}`;
   }
 }

@@ -13,6 +13,7 @@ import type { ImagePulls } from './image-pulls.ts';
 import { isReference, type LocalImages, type ImageParts } from './local-images.ts';
 import { type ImageManifest, encodeManifest, hashOf } from './manifest.ts';
 import { inspectImage, listImages } from '../engine/calls.ts';
+import { KeyedQueue } from '../queues.ts';
 
 /**
  * The maximum number of local images to search for a layer. With more, the search would take longer than downloading
@@ -27,13 +28,19 @@ type Parts = ImageParts & { readonly local: LocalImages; readonly pulls: ImagePu
 
 export class ImagePushes {
   readonly #parts: Parts;
+  /** A push removes the name that it has pulled, which another push may be about to use. */
+  readonly #inTurn = new KeyedQueue();
 
   constructor(parts: Parts) {
     this.#parts = parts;
   }
 
   /** Implements `ContainerRuntime.pushImage`. Pushing the same image again exports nothing. */
-  async push(reference: string, options: PushOptions): Promise<Push> {
+  push(reference: string, options: PushOptions): Promise<Push> {
+    return this.#inTurn.run(reference, () => this.#push(reference, options));
+  }
+
+  async #push(reference: string, options: PushOptions): Promise<Push> {
     const { names, local, pulls } = this.#parts;
     if (!isReference(reference)) throw imageUnavailable(reference, 'invalid image reference');
     const { mayPull = false } = options;

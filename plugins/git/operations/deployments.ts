@@ -111,11 +111,11 @@ async function finish(
   context: OperationContext,
   given: ParamsOf<(typeof commands)['git finish']>,
 ): Promise<null> {
-  const [node, { project, commit: hash }] = [nodeOf(context), given];
+  const [node, { project, hash, warnings = [] }] = [nodeOf(context), given];
   const before = findGitProject(node, project);
   if (!isAutomation(context))
     refuse('only a deployment itself can finish', `run \`trellis git sync ${project}\``);
-  const isApplied = before.isPending && before.commit === hash;
+  const isApplied = given.error === '' && before.isPending && before.commit === hash;
   const error = isApplied
     ? ((await runApplied(context, project)) ?? '').slice(0, errorCharsMax)
     : given.error;
@@ -127,12 +127,23 @@ async function finish(
   const message = `commit ${shortCommit(hash)} of ${project} ${error === '' ? 'is deployed' : 'failed to deploy'}`;
   await editDocument(context, {
     message,
-    puts: recordPuts(project, { outcome, isPending: false }),
+    puts: recordPuts(project, {
+      outcome,
+      isPending: false,
+      ...(error === '' && { warnings: warnings.length === 0 ? null : warnings }),
+      firstFailure: error === '' ? null : (before.firstFailure ?? hash),
+    }),
   });
   // The first failure is a finding, which stays open through further ones.
   const isNews = before.outcome?.[0] !== hash && failureOf(before) !== null;
-  if (error === '') announce(node, 'git.deployed', project, message);
-  else if (isNews) announce(node, 'git.failed', project, `${message}: ${error}`.slice(0, 500));
+  if (error === '')
+    announce(
+      node,
+      'git.deployed',
+      project,
+      [message, ...warnings.filter((one) => !before.warnings?.includes(one))].join('; warning: '),
+    );
+  else if (isNews) announce(node, 'git.failed', project, `${message}: ${error}`);
   return null;
 }
 

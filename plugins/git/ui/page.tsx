@@ -119,6 +119,9 @@ function Repository({ row, onWebhook }: RepositoryProps) {
         <code>{shortCommit(row.commit ?? '')}</code>,
         <>
           {row.url} ({row.branch}){problem && <Reason {...problem} />}
+          {row.warnings.map((text) => (
+            <Reason key={text} text={text} />
+          ))}
           {state === 'stalled' && deployKey && <Reason text={`Deploy key: \`${deployKey}\``} />}
         </>,
         row.attemptedAt && <Age of={row.attemptedAt} />,

@@ -45,7 +45,7 @@ volumes: { data: {} }
 
 /** These need a part that the simulated hosts lack: processes, the lease guard, or a plugin. Only end-to-end tests can run them. */
 const needRealHost =
-  /^(daemon|dev|context|lock|link add|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|storage verify|hw (open|install|clone|rescue)|system build|mirror|pool add|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert|move) shop)\b/;
+  /^(daemon|dev|context|lock|link add|git add|image auto-update shop --window|channel (add|test|rm)|ssh|prepare-image|host (reid|static-ip)|storage verify|hw (open|install|clone|rescue)|system build|mirror|pool add|backup|repository (add|init|rm)|lb (config|adopt)|firewall (show|keep)|storage (snapshot|rollback|convert|move) shop)\b/;
 
 /** Examples that do not exit with 0 here, with their expected exit code or error code. The first match applies. */
 const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
@@ -57,6 +57,8 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   // Simulated hosts run no commands.
   [/^(task run --role|check run)/, 1],
   [/^task (log|stop)/, 'NOT_FOUND'],
+  // Simulated engines have no registry.
+  [/^image (outdated|update)/, 1],
   [/^init/, 'ALREADY_MEMBER'],
   [/^plan (approve|withdraw)/, 'CONFLICT'],
   // Simulated hosts are not installed from a bundle.
@@ -85,7 +87,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
     /^(conflicts pick|volume rm|image rm demo|cert (renew|rm)|alert ack daemon|map --lane|service rm)/,
     'NOT_FOUND',
   ],
-  [/^storage (files|cat|cp|clone)/, 'NOT_FOUND'],
+  [/^(storage (files|cat|cp|clone)|git \w+ shop)/, 'NOT_FOUND'],
   [/^(storage (init|restore|discard|rm)|operator (revert ann|rm ben --yes))/, 'NOT_FOUND'],
 ];
 

@@ -30,6 +30,7 @@ const recomputed = new Set([
   'plugins/registry/uploads.ts digestsState',
   'plugins/sites/certificates/store.ts triesState',
   'plugins/tasks/runner.ts loggedState',
+  'plugins/updates/schedule.ts checkState',
   'plugins/upgrade/agent/installation.ts manifestState',
 ]);
 /** Add a state here only if every timer and constructor that reads it handles the error. */
