@@ -27,3 +27,4 @@ export {
   wordsOf,
 } from '../ui/parts/forms.tsx';
 export { Menu } from '../ui/parts/menu.tsx';
+export { closeDialog, openDialog } from '../ui/parts/open-dialog.ts';

@@ -5,8 +5,14 @@ export { base64, fromBase64, save } from '../ui/data/bytes.ts';
 export { nowMs } from '../ui/data/clock.ts';
 export { discard, draft } from '../ui/data/drafts.ts';
 export { missingPermission } from '../ui/data/permissions.ts';
-export { useAbortable, useAnswer, usePolled, useRequest } from '../ui/data/requests.ts';
-export { store } from '../ui/data/store.ts';
+export {
+  useAbortable,
+  useAnswer,
+  useLifetime,
+  usePolled,
+  useRequest,
+} from '../ui/data/requests.ts';
+export { namesOf, rolesNow, store } from '../ui/data/store.ts';
 export { stripAnsi } from '../ui/log/ansi.ts';
 export { dayOf, formatTime } from '../ui/log/times.ts';
 export { at, go, route, setQuery } from '../ui/route.ts';

@@ -7,7 +7,6 @@ import { ActionDialog } from './actions/action-dialog.tsx';
 import { NoticeBar } from './actions/notice-bar.tsx';
 import { Connection } from './frame/connection.tsx';
 import { Header } from './frame/header.tsx';
-import { KeyList } from './frame/key-list.tsx';
 import { Login } from './frame/login.tsx';
 import { Navigation } from './frame/navigation.tsx';
 import { Palette } from './frame/palette.tsx';
@@ -20,6 +19,7 @@ import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
 import { Problem } from './parts/status.tsx';
 import { ChainWarningDialog } from './actions/chain-warning.tsx';
+import { openDialog } from './parts/open-dialog.ts';
 
 /** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
@@ -60,10 +60,10 @@ export function App() {
         </main>
         <NoticeBar />
       </div>
+      {openDialog.value}
       <ActionDialog />
       <ChainWarningDialog />
       <Palette />
-      <KeyList />
       {hasEnded.value && <Login />}
     </>
   );

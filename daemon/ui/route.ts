@@ -1,6 +1,7 @@
 /** Client-side routing. Every view, filter and log line has a URL whose path works on any host. */
 import { signal } from '@preact/signals';
 import { page as base } from './data/base-path.ts';
+import { closeDialog } from './parts/open-dialog.ts';
 
 export interface Route {
   /** The path segments, such as ['services', 'mail']. Empty for the overview. */
@@ -9,6 +10,8 @@ export interface Route {
 }
 
 export const route = signal(routeOf(location.href));
+// A dialog belongs to the page that opened it.
+route.subscribe(closeDialog);
 
 function routeOf(address: string): Route {
   const { pathname, searchParams } = new URL(address);

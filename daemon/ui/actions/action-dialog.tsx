@@ -8,7 +8,7 @@ import { useEffect, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem, Paragraph } from '../parts/status.tsx';
+import { Paragraphs, Problem } from '../parts/status.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { executeAction, currentLabels, callAction } from './execute.ts';
 import {
@@ -76,9 +76,7 @@ function Confirmation({ action }: { readonly action: Action }) {
   return (
     <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
       <form onSubmit={submitting(make)}>
-        {action.about?.map((line) => (
-          <Paragraph key={line} text={line} />
-        ))}
+        <Paragraphs texts={action.about} hasCode />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />

@@ -3,7 +3,7 @@ import { useSignal } from '@preact/signals';
 import { Field } from '../parts/forms.tsx';
 import { chainWarning, type ChainWarning } from '../data/chain-warnings.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import { Warning } from '../parts/status.tsx';
+import { Paragraphs, Warning } from '../parts/status.tsx';
 import { capitalize } from '../parts/format.ts';
 import { Button } from '../parts/buttons.tsx';
 
@@ -17,11 +17,7 @@ function Step({ step, env, warning, lines, answer }: ChainWarning) {
   return (
     <Dialog title={`Untested change: warning ${step} of 2`} onClose={() => answer(false)}>
       <Warning>{capitalize(warning)}</Warning>
-      {lines.map((line) => (
-        <p key={line} class="mono">
-          {line}
-        </p>
-      ))}
+      <Paragraphs texts={lines} class="mono" />
       {step === 2 && <Field label={`Type ${env} to confirm`} text={typed} />}
       <div class="buttons">
         <Button

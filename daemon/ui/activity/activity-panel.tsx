@@ -1,5 +1,4 @@
 /** A side panel next to the log that shows the activity on all hosts around a given time. */
-import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { call } from '../data/api.ts';
 import { formatTime } from '../log/times.ts';
@@ -8,7 +7,8 @@ import { at as addressOf } from '../route.ts';
 import type { ActivityPage, ActivityQuery } from './entry.ts';
 import { MinuteList, UnreachableHosts } from './minute-list.tsx';
 import { CloseButton } from '../parts/buttons.tsx';
-import { useRequest, useAbortable } from '../data/requests.ts';
+import { matchesFilter, type ActivityFilter } from './minutes.ts';
+import { useLoaded, type Loaded } from '../data/requests.ts';
 
 interface ActivityPanelProps {
   readonly at: string;
@@ -16,12 +16,12 @@ interface ActivityPanelProps {
 }
 
 export function ActivityPanel({ at, onClose }: ActivityPanelProps) {
-  const { found, problem } = useActivityAround(at);
+  const loaded = useLoaded((signal) => fetchActivity({ at }, signal), [at]);
   const place = useRef<HTMLElement>(null);
   const heading = useRef<HTMLHeadingElement>(null);
   useEffect(() => heading.current?.focus({ preventScroll: true }), [at]);
   // Scroll the panel into view. On small screens it appears below the log, and it grows when its content loads.
-  useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [at, found]);
+  useEffect(() => place.current?.scrollIntoView({ block: 'nearest' }), [loaded]);
   return (
     <aside ref={place} class="moment" aria-label={`Activity around ${formatTime(at)}`}>
       <div class="title">
@@ -30,37 +30,25 @@ export function ActivityPanel({ at, onClose }: ActivityPanelProps) {
         </h3>
         <CloseButton onClick={onClose} />
       </div>
-      <ActivityRows found={found} problem={problem} />
+      <ActivityRows {...loaded} />
       <a href={addressOf(['activity'], { at })}>View in Activity</a>
     </aside>
   );
 }
 
-export function useActivityAround(at: string) {
-  const found = useSignal<ActivityPage | null>(null);
-  const { problem, attempt } = useRequest();
-  const load = (signal: AbortSignal): Promise<void> => {
-    found.value = null;
-    problem.value = null;
-    return attempt(async () => (found.value = await fetchActivity({ at }, signal)), signal);
-  };
-  useAbortable(load, [at]);
-  return { found: found.value, problem: problem.value };
-}
+/** The message to show when the filters hide all entries. */
+export const noMatches = 'No activity matches the filters.';
 
-interface ActivityRowsProps extends ReturnType<typeof useActivityAround> {
-  /** The message to show when there are no entries. */
-  readonly none?: string | undefined;
-}
-
-export function ActivityRows(props: ActivityRowsProps) {
-  const { found, problem, none = 'No activity was recorded in this minute.' } = props;
+export function ActivityRows(props: Loaded<ActivityPage> & { readonly filter?: ActivityFilter }) {
+  const { data: found, problem, filter } = props;
   if (problem !== null) return <Problem text={problem} />;
   if (found === null) return <p class="muted">Loading activity…</p>;
+  const rows = found.rows.filter((row) => filter === undefined || matchesFilter(row, filter));
+  const none = found.rows.length === 0 ? 'No activity was recorded in this minute.' : noMatches;
   return (
     <>
-      {found.rows.length === 0 && <p class="muted">{none}</p>}
-      <MinuteList rows={found.rows} />
+      {rows.length === 0 && <p class="muted">{none}</p>}
+      <MinuteList rows={rows} />
       {found.leftOut > 0 && <p class="muted">{found.leftOut} more entries are not shown</p>}
       <UnreachableHosts hosts={found.unheard} />
     </>

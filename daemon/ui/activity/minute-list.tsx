@@ -4,12 +4,12 @@ import { dayOf, formatDay, formatTime } from '../log/times.ts';
 import { keyOf, type ActivityEntry } from './entry.ts';
 import { groupByMinute, type Minute, type MergedEntry } from './minutes.ts';
 import { Undo } from '../actions/undo.tsx';
-import { formatChanges } from '../parts/format-changes.ts';
 import { Icon } from '../parts/icon.tsx';
 import { capitalizeMessage } from '../parts/format.ts';
 import { StatusIcon, Warning } from '../parts/status.tsx';
 import { count } from '../../../crdt/listed.ts';
 import type { UnheardHost } from '../../operations/unreachable-host.ts';
+import { ChangedFields } from '../parts/edits.tsx';
 
 export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {
   const minutes = groupByMinute(rows);
@@ -42,8 +42,6 @@ function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) 
     </div>
   );
 }
-
-const changesShown = 3;
 
 /** One entry in the activity list. A configuration change also shows the old and new values and an Undo button. */
 function EntryLine({ told }: { readonly told: MergedEntry }) {
@@ -82,8 +80,6 @@ function Event({ row, hosts, again }: MergedEntry) {
 
 function Edit({ row }: { readonly row: ActivityEntry }) {
   const { operator, text, edit } = row;
-  const words = formatChanges(edit?.changes ?? []);
-  const more = Math.max(0, words.length - changesShown) + (edit?.more ?? 0);
   return (
     <>
       <span class="sign tone-busy">
@@ -91,12 +87,7 @@ function Edit({ row }: { readonly row: ActivityEntry }) {
       </span>
       <div class="what">
         <b>{operator}</b> {text}
-        {words.slice(0, changesShown).map((change) => (
-          <p key={change} class="muted">
-            {change}
-          </p>
-        ))}
-        {more > 0 && <p class="muted">and {count(more, 'more change')}</p>}
+        {edit !== null && <ChangedFields edit={edit} />}
       </div>
       {edit !== null && <Undo edit={edit} />}
     </>

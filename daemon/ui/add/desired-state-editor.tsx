@@ -5,13 +5,14 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { discard, draft } from '../data/drafts.ts';
-import { go } from '../route.ts';
+import { at, go } from '../route.ts';
 import { FilePlan, type PreparedFile, type ApplyOptions } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import { PlanPart, missingSecrets } from './plan-part.tsx';
 import { restoreSecrets, withoutSecrets } from './secrets.ts';
-import { Warning } from '../parts/status.tsx';
+import { Problem, Warning } from '../parts/status.tsx';
 import { submitting } from '../parts/forms.tsx';
+import { useLoaded } from '../data/requests.ts';
 
 interface DesiredStateEditorProps {
   /** The name of the service or project. */
@@ -19,8 +20,10 @@ interface DesiredStateEditorProps {
   readonly label: string;
   /** The file name that error messages use for this text. */
   readonly fileName: string;
-  readonly was: string;
-  readonly bring: (text: string) => Promise<PreparedFile>;
+  /** Loads the current text. If it resolves to null, `missing` is shown as the error. */
+  readonly load: (signal: AbortSignal) => Promise<string | null>;
+  readonly missing: string;
+  readonly bring: (text: string, was: string) => Promise<PreparedFile>;
   /** The URL to open after the change is applied. */
   readonly next: string;
   readonly onPasted?: (pasted: string, before: string) => string | null;
@@ -29,6 +32,20 @@ interface DesiredStateEditorProps {
 }
 
 export function DesiredStateEditor(props: DesiredStateEditorProps) {
+  const { name, load, missing, next } = props;
+  const { data, problem } = useLoaded(async (signal) => ({ was: await load(signal) }), []);
+  return (
+    <>
+      <h1>
+        <a href={at(['services'])}>Services</a> / <a href={next}>{name}</a> / Edit
+      </h1>
+      <Problem text={data?.was === null ? missing : problem} />
+      {data?.was && <Editor {...props} was={data.was} />}
+    </>
+  );
+}
+
+function Editor(props: DesiredStateEditorProps & { readonly was: string }) {
   const { name, label, fileName, was, bring, next, onPasted, children } = props;
   const begin = `edit ${label}.`;
   const { text, isOlder } = useMemo(() => {
@@ -42,7 +59,7 @@ export function DesiredStateEditor(props: DesiredStateEditorProps) {
   }, []);
   const plan = useMemo(() => new FilePlan(), []);
   const look = (more?: ApplyOptions): void =>
-    void plan.look(text.peek(), () => bring(text.peek()), more);
+    void plan.look(text.peek(), () => bring(text.peek(), was), more);
   return (
     <form class="add" onSubmit={submitting(look)}>
       <section class="card file">

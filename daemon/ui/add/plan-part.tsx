@@ -5,7 +5,7 @@ import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { notifyFailure, notice } from '../actions/action.ts';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
-import { Problem, MessageText, Warning, Paragraph } from '../parts/status.tsx';
+import { Paragraph, Paragraphs, Problem, Warning, Warnings } from '../parts/status.tsx';
 import { formatValue } from '../parts/format.ts';
 import { sourceOf, type FilePlan, type Preview, type ApplyOptions } from './file-plan.ts';
 import { replaceCliFlags } from './cli-flags.ts';
@@ -29,7 +29,7 @@ import { count, firstOf } from '../../../crdt/listed.ts';
 import { submitting } from '../parts/forms.tsx';
 import { Button } from '../parts/buttons.tsx';
 import { useLifetime } from '../data/requests.ts';
-import { ListTable } from '../parts/page.tsx';
+import { Table } from '../parts/page.tsx';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -131,9 +131,7 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
         </Warning>
       )}
       <Notes notes={brought.notes} />
-      {notes.map((note) => (
-        <p key={note}>{note}.</p>
-      ))}
+      <Paragraphs texts={notes.map((note) => `${note}.`)} />
       <Absent looked={looked} look={look} />
       {answer.plan !== null && (
         <Plan plan={report === undefined ? answer.plan : briefPlan(answer.plan)} />
@@ -142,9 +140,7 @@ function PlanPreview({ looked, look }: PlanPreviewProps) {
       {details.length > 0 && (
         <details>
           <summary>Secrets, images and replication</summary>
-          {details.map((note) => (
-            <p key={note}>{note}.</p>
-          ))}
+          <Paragraphs texts={details.map((note) => `${note}.`)} />
         </details>
       )}
       <Changes looked={looked} />
@@ -165,15 +161,7 @@ function applyLabel({ plan, changes, more, secrets = [] }: ApplyAnswer): string 
 
 /** Shows warnings about parts of the file that cannot be applied as written. */
 export function Notes({ notes }: { readonly notes: readonly string[] }) {
-  return (
-    <>
-      {notes.map((note) => (
-        <Warning key={note} word="Note">
-          <MessageText text={replaceCliFlags(note)} />
-        </Warning>
-      ))}
-    </>
-  );
+  return <Warnings texts={notes.map(replaceCliFlags)} word="Note" hasCode />;
 }
 
 /**
@@ -274,27 +262,22 @@ export function missingSecrets(text: string): string | undefined {
   return `Enter ${missing.join(', ')} again: secrets are not saved in drafts`;
 }
 
-const dataColumns = ['Mount', 'Data', 'Services'];
-
 /** Shows a Compose project's data, whether it survives the loss of a host, and its differences from Docker Compose. */
 function ProjectReportPart({ report }: { readonly report: ProjectReport }) {
+  const obstacles = report.survival.obstacles.map(({ message, remedy }) => `${message} ${remedy}`);
   return (
     <>
-      <ListTable label="Data" columns={dataColumns} rows={report.data} by={['handling', 'mount']}>
-        {(row) => [<b>{row.mount}</b>, describeHandling(row), firstOf(row.services)]}
-      </ListTable>
+      <Table label="Data" rows={report.data} by={['handling', 'mount']}>
+        {(row) => ({
+          Mount: <b>{row.mount}</b>,
+          Data: describeHandling(row),
+          Services: firstOf(row.services),
+        })}
+      </Table>
       <Paragraph text={describeSurvival(report)} />
-      {report.survival.obstacles.map(({ message, remedy }) => (
-        <Warning key={message}>
-          <MessageText text={`${message} ${remedy}`} />
-        </Warning>
-      ))}
+      <Warnings texts={obstacles} hasCode />
       {report.differences.length > 0 && <p>Differences from Docker Compose:</p>}
-      {report.differences.map((difference) => (
-        <Warning key={difference.message} word="Note">
-          <MessageText text={describeDifference(difference)} />
-        </Warning>
-      ))}
+      <Warnings texts={report.differences.map(describeDifference)} word="Note" hasCode />
     </>
   );
 }

@@ -4,6 +4,7 @@ import { useMemo, useEffect } from 'preact/hooks';
 import { ApiError, call, type Operation, type ExactParams, type Answer } from './api.ts';
 import { hasEnded } from './session.ts';
 import { nowMs } from './clock.ts';
+import { notice } from '../actions/action.ts';
 
 /** The delays between retries. The last one is used for all further attempts. */
 const retryDelaysMs = [500, 1_000, 2_000, 5_000, 15_000, 30_000] as const;
@@ -78,15 +79,18 @@ export function sleep(ms: number, ended: AbortSignal): Promise<void> {
   });
 }
 
-export interface Polled<Data> {
+export interface Loaded<Data> {
   /** The response, or null until it arrives. */
   readonly data: Data | null;
   readonly problem: string | null;
+}
+
+interface Polled<Data> extends Loaded<Data> {
   /** Changes with every refresh, so that related requests can be repeated at the same time. */
   readonly refresh: string;
 }
 
-/** Calls an operation at a fixed interval, and also whenever `because` changes. */
+/** Calls an operation at a fixed interval, after each action, and whenever `because` changes. */
 export function usePolled<Name extends Operation, Given>(
   name: Name,
   params: ExactParams<Name, Given>,
@@ -94,7 +98,7 @@ export function usePolled<Name extends Operation, Given>(
   because = '',
 ): Polled<Answer<Name>> {
   const period = useComputed(() => Math.floor(nowMs.value / intervalMs));
-  const refresh = `${period.value} ${because}`;
+  const refresh = `${period.value} ${notice.value?.hash ?? notice.value?.text} ${because}`;
   const { answer, problem } = useAnswer<Name, Given>(name, params, refresh);
   return { data: answer.value, problem: problem.value, refresh };
 }
@@ -141,33 +145,20 @@ export function useEditableList<List>(load: () => Promise<List>, because: string
   return { list: list.value, problem: problem.value, change };
 }
 
-interface Loaded<T> {
-  /** The value, or null until it has loaded. */
-  readonly value: T | null;
-  readonly problem: string | null;
-}
-
-/**
- * Loads a value, and reloads it whenever the key `of` changes. If `load` resolves to null, the `missing` text is
- * reported as the error.
- */
-export function useLoaded<T>(
-  of: string,
-  missing: string,
-  load: (signal: AbortSignal) => Promise<T | null>,
-): Loaded<T> {
-  const found = useSignal<Loaded<T>>({ value: null, problem: null });
+/** Loads data without retrying, and again whenever the inputs change. The previous data stays until it is replaced. */
+export function useLoaded<T>(load: (signal: AbortSignal) => Promise<T | null>, inputs: unknown[]) {
+  const found = useSignal<Loaded<T>>({ data: null, problem: null });
   const reload = async (signal: AbortSignal): Promise<void> => {
     try {
-      const value = await load(signal);
-      found.value = { value, problem: value === null ? missing : null };
+      const data = await load(signal);
+      if (!signal.aborted) found.value = { data, problem: null };
     } catch (error) {
       if (signal.aborted) return;
       if (!(error instanceof Error && 'code' in error)) throw error;
-      found.value = { value: null, problem: error.message };
+      found.value = { ...found.peek(), problem: error.message };
     }
   };
-  useAbortable(reload, [of]);
+  useAbortable(reload, inputs);
   return found.value;
 }
 

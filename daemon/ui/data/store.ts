@@ -58,3 +58,7 @@ export function openFindings(): readonly Finding[] {
 export function rolesNow(): readonly string[] {
   return [...new Set(store.hosts.all().flatMap((host) => host.roles))].toSorted();
 }
+
+export function namesOf(topic: 'hosts' | 'services'): readonly string[] {
+  return store[topic].all().map(({ name }) => name);
+}

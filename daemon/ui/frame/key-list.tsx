@@ -1,21 +1,20 @@
 /** The dialog that lists the keyboard shortcuts. The '?' key opens it. */
-import { signal } from '@preact/signals';
 import { addKeys, areKeysOn, keys } from '../keys.ts';
 import { Dialog } from '../parts/dialog.tsx';
-import type { ComponentChildren } from 'preact';
 import { Switch } from '../parts/forms.tsx';
+import { openDialog } from '../parts/open-dialog.ts';
 
-const isShown = signal(false);
 const searchKey = { keys: 'Ctrl K', word: 'Search, even from a text field' };
 
 export function followKeyListKey(): void {
-  addKeys([{ keys: '?', word: 'Show keyboard shortcuts', act: () => (isShown.value = true) }]);
+  addKeys([
+    { keys: '?', word: 'Show keyboard shortcuts', act: () => (openDialog.value = <KeyList />) },
+  ]);
 }
 
-export function KeyList() {
-  if (!isShown.value) return null;
+function KeyList() {
   return (
-    <Dialog title="Keyboard shortcuts" onClose={() => (isShown.value = false)}>
+    <Dialog title="Keyboard shortcuts">
       <dl class="keys">
         {[searchKey, ...keys.value].map(({ keys: pressed, word }) => (
           <div key={pressed}>
@@ -26,11 +25,7 @@ export function KeyList() {
           </div>
         ))}
       </dl>
-      <KeysSwitch>Enable single-key shortcuts</KeysSwitch>
+      <Switch word="Enable single-key shortcuts" isOn={areKeysOn} />
     </Dialog>
   );
-}
-
-export function KeysSwitch({ children }: { readonly children: ComponentChildren }) {
-  return <Switch word={children} isOn={areKeysOn} />;
 }

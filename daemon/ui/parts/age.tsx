@@ -28,3 +28,8 @@ export function Clock({ of }: { readonly of: string }) {
 export function timeOfDay(date: Date): string {
   return date.toLocaleTimeString('en-GB', { hour: '2-digit', minute: '2-digit' });
 }
+
+/** A phrase such as 'Last seen 5 min ago'. Returns null if there is no time. */
+export function ago(what: string, at: string | null | undefined) {
+  return at ? [`${what} `, <Age of={at} />, ' ago'] : null;
+}

@@ -1,17 +1,21 @@
 /** Buttons, including those that require a permission or open an action. */
 import x from 'icon:x';
-import type { ButtonHTMLAttributes } from 'preact';
+import type { ButtonHTMLAttributes, VNode } from 'preact';
 import { missingPermission } from '../data/permissions.ts';
 import { Icon } from './icon.tsx';
 import { confirmAction, type Action } from '../actions/action.ts';
 import type { Signal } from '@preact/signals';
+import { openDialog } from './open-dialog.ts';
 
 interface ButtonProps extends Omit<ButtonHTMLAttributes, 'title'> {
   /** If set, the button is disabled and shows this reason as a tooltip. */
   readonly not?: string | undefined;
+  /** The dialog that the button opens. */
+  readonly opens?: VNode;
 }
 
-export function Button({ not, disabled = false, ...rest }: ButtonProps) {
+export function Button({ not, opens, disabled = false, ...rest }: ButtonProps) {
+  if (opens !== undefined) rest.onClick = () => (openDialog.value = opens);
   return <button type="button" {...rest} disabled={disabled || not !== undefined} title={not} />;
 }
 

@@ -2,7 +2,7 @@
 import { usePolled } from '../data/requests.ts';
 import { Badge, MessageText } from './status.tsx';
 import { capitalize } from './format.ts';
-import { Card, ListTable } from './page.tsx';
+import { Card, Table } from './page.tsx';
 
 const tones = { direct: 'ok', relayed: 'idle', unreachable: 'bad', unknown: 'unknown' } as const;
 
@@ -18,19 +18,13 @@ export function Connections() {
             {name} <Badge tone="bad" label="No tunnel" /> <MessageText text={details} />
           </p>
         ))}
-      <ListTable
-        label="Pairs of hosts"
-        columns={['Hosts', 'Path', 'Details']}
-        rows={data.pairs}
-        by={['from', 'to']}
-      >
-        {({ from, to, path, pathMtu, details }) => [
-          `${from} and ${to}`,
-          <Badge tone={pathMtu === null ? tones[path] : 'warn'} label={capitalize(path)} />,
-          details,
-        ]}
-      </ListTable>
-      {data.omittedPairs > 0 && <p class="muted">{data.omittedPairs} more pairs are not shown.</p>}
+      <Table label="Pairs of hosts" rows={data.pairs} total={data.pairs.length + data.omittedPairs}>
+        {({ from, to, path, pathMtu, details }) => ({
+          Hosts: `${from} and ${to}`,
+          Path: <Badge tone={pathMtu === null ? tones[path] : 'warn'} label={capitalize(path)} />,
+          Details: details,
+        })}
+      </Table>
     </Card>
   );
 }

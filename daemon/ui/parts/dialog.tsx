@@ -3,19 +3,20 @@ import type { ComponentChildren } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
 import { rememberFocus } from './view-focus.ts';
 import { CloseButton } from './buttons.tsx';
+import { closeDialog } from './open-dialog.ts';
 
 export interface Closable {
   readonly onClose: () => void;
 }
 
-export interface DialogProps extends Closable {
+export interface DialogProps extends Partial<Closable> {
   readonly title: string;
   readonly children: ComponentChildren;
   /** Whether to use the wide layout, which fits a plan or a file. */
   readonly isWide?: boolean;
 }
 
-export function Dialog({ title, children, isWide = false, onClose }: DialogProps) {
+export function Dialog({ title, children, isWide = false, onClose = closeDialog }: DialogProps) {
   const element = useRef<HTMLDialogElement>(null);
   // Open the dialog synchronously, so that it receives the next keystrokes.
   useLayoutEffect(() => {

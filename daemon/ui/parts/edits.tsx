@@ -8,15 +8,13 @@ import { Undo } from '../actions/undo.tsx';
 import { useAnswer, type Answered } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
 import { Clock } from './age.tsx';
-import { DataTable, Row } from './page.tsx';
 import { formatChanges } from './format-changes.ts';
-import { Problem } from './status.tsx';
+import { Paragraphs, Problem } from './status.tsx';
 import { capitalizeMessage } from './format.ts';
+import { Table } from './page.tsx';
 
 const editsShown = 20;
 const changesShown = 3;
-
-export const editColumns = ['Time', 'Source', 'Details', 'Actions'];
 
 interface EditsProps {
   /** The object whose changes to list, such as 'service mail'. Omit it to list all changes. */
@@ -33,37 +31,27 @@ export function Edits({ object, max = editsShown }: EditsProps) {
   const { answer: rows, problem } = useEdits(max, object);
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (rows.value === null) return <p class="muted">Loading…</p>;
-  if (rows.value.length === 0) return <p class="muted">No changes yet.</p>;
   return (
-    <DataTable label="Changes" columns={editColumns} class="edits">
-      {rows.value.map((row) => (
-        <EditRow key={row.hash} row={row} />
-      ))}
-    </DataTable>
+    <Table label="Changes" class="edits" rows={rows.value} by="hash" empty="No changes yet.">
+      {editCells}
+    </Table>
   );
 }
 
-export function EditRow({ row }: { readonly row: HistoryRow }) {
-  const { operator, at, message, changes = [], more = 0 } = row;
+export function editCells(row: HistoryRow) {
+  return {
+    Time: <Clock of={row.at} />,
+    Source: <b>{row.operator}</b>,
+    Details: [capitalizeMessage(row.message), <ChangedFields edit={row} />],
+    Actions: <Undo edit={row} />,
+  };
+}
+
+/** Lists the first fields of a configuration change with their old and new values, and counts the others. */
+export function ChangedFields({ edit: { changes = [], more = 0 } }: { readonly edit: HistoryRow }) {
   const words = formatChanges(changes);
   const shown = words.slice(0, changesShown);
   const left = words.length - shown.length + more;
-  return (
-    <Row
-      cells={[
-        <Clock of={at} />,
-        <b>{operator}</b>,
-        <>
-          {capitalizeMessage(message)}
-          {shown.map((text) => (
-            <p key={text} class="muted">
-              {text}
-            </p>
-          ))}
-          {left > 0 && <p class="muted">and {count(left, 'more field')}</p>}
-        </>,
-        <Undo edit={row} />,
-      ]}
-    />
-  );
+  if (left > 0) shown.push(`and ${count(left, 'more field')}`);
+  return <Paragraphs texts={shown} class="muted" />;
 }

@@ -1,8 +1,8 @@
 /** The filters of a list. */
 import { route, setQuery } from '../route.ts';
 import { matches } from './matches.ts';
-import { store } from '../data/store.ts';
 import { Select } from './forms.tsx';
+import { namesOf } from '../data/store.ts';
 
 /** A text field that filters a list. Its value is stored in the URL. */
 export function Filter({ label, hint }: { readonly label: string; readonly hint: string }) {
@@ -49,8 +49,7 @@ export function Choice({ name, all, choices }: ChoiceProps) {
 
 /** Filters by one of the cluster's hosts or services. */
 export function NameChoice({ of, all = `All ${of}s` }: { of: 'host' | 'service'; all?: string }) {
-  const names = store[`${of}s`].all().map(({ name }) => name);
-  return <Choice name={of} all={all} choices={choicesOf(names)} />;
+  return <Choice name={of} all={all} choices={choicesOf(namesOf(`${of}s`))} />;
 }
 
 /** Builds sorted, unique options. By default, their labels equal their values. */

@@ -4,6 +4,7 @@ import { useId } from 'preact/hooks';
 import { confirmAction, type Action } from '../actions/action.ts';
 import { Dialog, type DialogProps } from './dialog.tsx';
 import type { ComponentChildren } from 'preact';
+import { closeDialog } from './open-dialog.ts';
 
 /** Returns the attributes that keep a text field and a signal in sync. */
 export function bound(text: Signal<string>) {
@@ -150,14 +151,18 @@ interface FormDialogProps extends DialogProps {
   /** The label of the submit button. */
   readonly word?: string;
   readonly disabled?: boolean;
-  readonly onSubmit: () => unknown;
+  readonly onSubmit: (event: Event) => unknown;
 }
 
 export function FormDialog(props: FormDialogProps) {
   const { word = 'Show plan', disabled, onSubmit, children, ...dialog } = props;
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    void onSubmit(event);
+  };
   return (
     <Dialog {...dialog}>
-      <form onSubmit={submitting(onSubmit)}>
+      <form onSubmit={submit}>
         {children}
         <div class="buttons">
           <button type="submit" class="main" disabled={disabled}>
@@ -177,7 +182,7 @@ interface ActionFormProps extends Omit<FormDialogProps, 'title' | 'onSubmit'> {
 /** Collects the parameters of an action, and then shows its plan. By default, no parameter may be an empty text. */
 export function ActionForm({ action, ...form }: ActionFormProps) {
   const submit = (): void => {
-    form.onClose();
+    (form.onClose ?? closeDialog)();
     confirmAction(action);
   };
   const disabled = Object.values(action.params).includes('');

@@ -1,9 +1,9 @@
 /** The status badge of a host. For an offline host, it also shows when the host was last seen. */
 import type { LiveHost } from '../../live/topics.ts';
-import { Age } from './age.tsx';
 import { Badge } from './status.tsx';
 import { statusLabel, toneOfHost } from './tone.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { ago } from './age.tsx';
 
 export function HostBadge({ host }: { readonly host: LiveHost }) {
   const { state, silentSince, engineFault } = host;
@@ -18,11 +18,7 @@ export function HostBadge({ host }: { readonly host: LiveHost }) {
       ))}
       {isWitness(host) && <small>Witness</small>}
       {isHung && <small>Container engine is not responding</small>}
-      {silentSince !== null && (
-        <small>
-          Last seen <Age of={silentSince} /> ago
-        </small>
-      )}
+      {silentSince !== null && <small>{ago('Last seen', silentSince)}</small>}
     </>
   );
 }

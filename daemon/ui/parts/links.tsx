@@ -1,6 +1,6 @@
 /** Links to other views, and to sections of a view. */
 import { at, route } from '../route.ts';
-import type { RefObject, ComponentChildren } from 'preact';
+import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 
 /** A comma-separated list of links to services. */
@@ -17,8 +17,8 @@ export function ServiceLinks({ names }: { readonly names: readonly string[] }) {
   );
 }
 
-/** Makes a URL such as '?to=log' focus a section. Returns the ref for the section, which must have a `tabIndex`. */
-export function useLinkTarget(name: string): RefObject<HTMLElement | null> {
+/** Makes a URL such as '?to=log' focus a section. Returns the attributes for the section. */
+export function useLinkTarget(name: string | undefined) {
   const element = useRef<HTMLElement>(null);
   const isMeant = route.value.query.get('to') === name;
   useEffect(() => {
@@ -26,7 +26,7 @@ export function useLinkTarget(name: string): RefObject<HTMLElement | null> {
     element.current?.scrollIntoView({ block: 'start' });
     element.current?.focus({ preventScroll: true });
   }, [isMeant]);
-  return element;
+  return { ref: element, tabIndex: isMeant ? -1 : undefined };
 }
 
 /** A link that looks like a button. */

@@ -1,16 +1,12 @@
 /** Shows resource usage over the last hour as sparklines, each with its current value. */
-import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
 import type {
   HostLoadAnswer,
   LoadSeries,
   ServiceLoadAnswer,
 } from '../../operations/hosts/load-answers.ts';
-import { call } from '../data/api.ts';
-import { useRequest } from '../data/requests.ts';
 import { size } from './format.ts';
-import { isPageActive } from '../data/visibility.ts';
 import { lazy } from './lazy.tsx';
+import { usePolled } from '../data/requests.ts';
 
 const refreshMs = 30_000;
 const [width, height] = [120, 24];
@@ -29,36 +25,14 @@ type LoadProps = { readonly host: string } | { readonly service: string };
 export const UsageGraphs = lazy(() => import('./usage-graphs.tsx'));
 
 export function Load(subject: LoadProps) {
-  const lines = useSignal<readonly LoadLine[]>([]);
-  const isSeen = isPageActive.value;
-  const isHost = 'host' in subject;
   // API errors are not shown. The view works without usage data, and older hosts do not provide it.
-  const { attempt } = useRequest();
-  const load = async (signal: AbortSignal): Promise<void> => {
-    lines.value = isHost
-      ? hostLines(await call('host/load', subject, { signal }))
-      : serviceLines(await call('service/load', subject, { signal }));
-  };
-  useEffect(() => {
-    if (!isSeen) return;
-    let ending = new AbortController();
-    const refresh = (): void => {
-      // Cancel the previous request, so that requests to an unresponsive host do not pile up.
-      ending.abort();
-      ending = new AbortController();
-      void attempt(() => load(ending.signal), ending.signal);
-    };
-    refresh();
-    const timer = setInterval(refresh, refreshMs);
-    return () => {
-      clearInterval(timer);
-      ending.abort();
-    };
-  }, [JSON.stringify(subject), isSeen]);
-  if (lines.value.length === 0) return null;
+  const { data } = usePolled('host' in subject ? 'host/load' : 'service/load', subject, refreshMs);
+  if (data === null) return null;
+  const lines = 'total' in data ? hostLines(data) : serviceLines(data);
+  if (lines.length === 0) return null;
   return (
     <dl class="load">
-      {lines.value.map((line) => (
+      {lines.map((line) => (
         <div key={line.word}>
           <dt>{line.word}</dt>
           <dd>

@@ -1,33 +1,41 @@
 /** The layout that pages share: headings, cards and tables. */
 import { createContext, type ComponentChildren } from 'preact';
-import type { Polled } from '../data/requests.ts';
 import { Problem } from './status.tsx';
-import { useContext } from 'preact/hooks';
+import { useContext, useRef } from 'preact/hooks';
+import type { Loaded } from '../data/requests.ts';
+import { signal, type Signal } from '@preact/signals';
+import { at } from '../route.ts';
+import { useLinkTarget } from './links.tsx';
 
 interface PageHeadProps {
   readonly title: string;
-  readonly of: Pick<Polled<unknown>, 'data' | 'problem'>;
+  /** The section that the page belongs to. The title links back to it. */
+  readonly under?: 'Hosts' | 'Services';
+  readonly of?: Loaded<unknown>;
   /** The filters and buttons next to the title. */
   readonly children?: ComponentChildren;
 }
 
 /** The title of a page, followed by the error or the loading message of its request. */
-export function PageHead({ title, of: { data, problem }, children }: PageHeadProps) {
+export function PageHead({ title, under, of, children }: PageHeadProps) {
   return (
     <>
       <div class="over-list">
-        <h1>{title}</h1>
+        <h1>
+          {under && <a href={at([under.toLowerCase()])}>{under}</a>}
+          {under ? ` / ${title}` : title}
+        </h1>
         {children}
       </div>
-      <Problem text={problem} />
-      {data === null && problem === null && <p class="muted">Loading…</p>}
+      {of && <Problem text={of.problem} />}
+      {of?.data === null && of.problem === null && <p class="muted">Loading…</p>}
     </>
   );
 }
 
 interface CardProps {
   readonly title: string;
-  /** The ID of the heading. */
+  /** The ID of the heading. A URL with '?to=ID' focuses the card. */
   readonly id?: string;
   readonly class?: string;
   /** Content to show next to the heading. */
@@ -37,10 +45,11 @@ interface CardProps {
 
 /** A section that is named after its heading. */
 export function Card({ title, id, class: kind, beside, children }: CardProps) {
+  const target = useLinkTarget(id);
   const heading = <h2 id={id}>{title}</h2>;
   const name = id === undefined ? { 'aria-label': title } : { 'aria-labelledby': id };
   return (
-    <section class={kind === undefined ? 'card' : `card ${kind}`} {...name}>
+    <section class={kind === undefined ? 'card' : `card ${kind}`} {...name} {...target}>
       {beside === undefined ? (
         heading
       ) : (
@@ -137,9 +146,58 @@ interface ListTableProps<Item> extends Omit<DataTableProps, 'children'> {
   readonly children: (row: Item) => RowProps['cells'];
 }
 
-/** A table whose rows have no state of their own. */
+/** A table with fixed columns, which shows its headings even if it has no rows. */
 export function ListTable<Item>({ rows, by, children, ...table }: ListTableProps<Item>) {
-  const keyOf = (row: Item) => JSON.stringify((Array.isArray(by) ? by : [by]).map((f) => row[f]));
-  const lines = rows?.map((row) => <Row key={keyOf(row)} cells={children(row)} />);
+  const lines = rows?.map((row) => <Row key={keyOf(row, by)} cells={children(row)} />);
   return <DataTable {...table}>{lines}</DataTable>;
+}
+
+/** The cells of a row by column heading. `expanded` is not a column: it is shown below the row while that is open. */
+type Cells = Readonly<Record<string, ComponentChildren>>;
+
+interface TableProps<Item> extends Pick<DataTableProps, 'label' | 'class' | 'isCard'> {
+  /** Nothing is shown until the rows have loaded. */
+  readonly rows: readonly Item[] | null | undefined;
+  /** The fields that identify a row. Without them, its position does. */
+  readonly by?: NoInfer<keyof Item | (keyof Item)[]>;
+  /** The message to show instead of a table without rows. */
+  readonly empty?: string;
+  /** Rows beyond this number are only counted. */
+  readonly max?: number;
+  /** The full number of rows, if the host has left some out. */
+  readonly total?: number;
+  readonly children: (row: Item, isOpen: Signal<boolean>) => Cells;
+}
+
+/** A table that takes its column headings from the cells of its rows. */
+export function Table<Item>({ rows, by, empty, max, total, children, ...table }: TableProps<Item>) {
+  const opened = useRef(new Map<string, Signal<boolean>>());
+  const lines = (rows ?? []).slice(0, max).map((row, i) => {
+    const key = by === undefined ? String(i) : keyOf(row, by);
+    const isOpen = opened.current.get(key) ?? signal(false);
+    const { expanded, ...cells } = children(row, isOpen);
+    return { key, isOpen, expanded, cells };
+  });
+  opened.current = new Map(lines.map(({ key, isOpen }) => [key, isOpen]));
+  if (lines[0] === undefined) return rows && empty ? <p class="muted">{empty}</p> : null;
+  const omitted = (total ?? rows?.length ?? 0) - lines.length;
+  return (
+    <>
+      <DataTable {...table} columns={Object.keys(lines[0].cells)}>
+        {lines.map(({ key, isOpen, expanded, cells }) => (
+          <Row key={key} cells={Object.values(cells)} expanded={isOpen.value && expanded} />
+        ))}
+      </DataTable>
+      {omitted > 0 && <p class="muted">{omitted} more not shown</p>}
+    </>
+  );
+}
+
+function keyOf<Item>(row: Item, by: keyof Item | (keyof Item)[]): string {
+  return JSON.stringify((Array.isArray(by) ? by : [by]).map((field) => row[field]));
+}
+
+/** The content of a cell, with a smaller line below it unless `note` is empty. */
+export function withNote(main: ComponentChildren, note: ComponentChildren) {
+  return [main, Boolean(note) && <small>{note}</small>];
 }

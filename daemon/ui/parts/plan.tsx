@@ -6,14 +6,12 @@ import { count } from '../../../crdt/listed.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import type { PlanAnswer } from '../../operations/edit-answers.ts';
 import { stepVerb } from '../../operations/planning/format-steps.ts';
-import { Warning, Badge } from './status.tsx';
+import { Badge, Warning, Warnings } from './status.tsx';
 import { capitalize, capitalizeMessage, sentence } from './format.ts';
-import { ListTable } from './page.tsx';
+import { Table } from './page.tsx';
 
 const stepsShown = 100;
 const servicesShown = 100;
-const serviceColumns = ['Service', 'Change', 'Details'];
-const stepColumns = ['Step', 'Host', 'Reason'];
 
 type Step = PlanAnswer['steps'][number];
 
@@ -26,21 +24,13 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
   const { steps, warnings, unplaceable, summary, powers = [] } = plan;
   return (
     <div class="plan">
-      {powers.map((privilege) => (
-        <Warning key={privilege} tone="bad" word="Privileged">
-          {capitalizeMessage(privilege)}
-        </Warning>
-      ))}
-      {effects.map((effect) => (
-        <Warning key={effect}>{effect}</Warning>
-      ))}
+      <Warnings texts={powers.map(capitalizeMessage)} tone="bad" word="Privileged" />
+      <Warnings texts={effects} />
       {steps.length + effects.length + (plan.services?.length ?? 0) === 0 && (
         <p>No instances will be started, stopped or moved.</p>
       )}
       {steps.length > 0 && Boolean(summary) && <p>{sentence(summary)}</p>}
-      {warnings.map((warning) => (
-        <Warning key={warning}>{capitalizeMessage(warning)}</Warning>
-      ))}
+      <Warnings texts={warnings.map(capitalizeMessage)} />
       <Changed plan={plan} />
       {unplaceable.map(({ service, slot, perHost }) => (
         <Warning key={`${service}-${slot}`} tone="bad" word="Cannot be placed">
@@ -60,23 +50,17 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
   const still = new Set(interrupts.flatMap((one) => (one.standsStill ? one.service : [])));
   return (
     <>
-      <ListTable
-        label="Changed services"
-        columns={serviceColumns}
-        rows={services.slice(0, servicesShown)}
-        by="name"
-      >
-        {({ name, what, how }) => [
-          <b>{name}</b>,
-          <>
-            {capitalize(what)} {still.has(name) && <Badge tone="warn" label="Causes downtime" />}
-          </>,
-          capitalizeMessage(how),
-        ]}
-      </ListTable>
-      {services.length > servicesShown && (
-        <p class="muted">{services.length - servicesShown} more services</p>
-      )}
+      <Table label="Changed services" rows={services} max={servicesShown} by="name">
+        {({ name, what, how }) => ({
+          Service: <b>{name}</b>,
+          Change: (
+            <>
+              {capitalize(what)} {still.has(name) && <Badge tone="warn" label="Causes downtime" />}
+            </>
+          ),
+          Details: capitalizeMessage(how),
+        })}
+      </Table>
       {unchanged > 0 && (
         <p class="muted">{count(unchanged, 'service is', 'services are')} unchanged.</p>
       )}
@@ -92,23 +76,17 @@ function Changed({ plan: { steps, services, unchanged = 0, interrupts } }: PlanP
 
 function Steps({ steps }: Pick<PlanAnswer, 'steps'>) {
   return (
-    <>
-      <ListTable
-        label="Steps"
-        columns={stepColumns}
-        rows={steps.slice(0, stepsShown)}
-        by={['kind', 'service', 'slot', 'host']}
-      >
-        {(step) => [
+    <Table label="Steps" rows={steps} max={stepsShown}>
+      {(step) => ({
+        Step: (
           <>
             <b>{capitalize(stepVerb(step))}</b> {nameOf(step)}
-          </>,
-          formatStepHost(step),
-          capitalizeMessage(step.reason),
-        ]}
-      </ListTable>
-      {steps.length > stepsShown && <p class="muted">{steps.length - stepsShown} more steps</p>}
-    </>
+          </>
+        ),
+        Host: formatStepHost(step),
+        Reason: capitalizeMessage(step.reason),
+      })}
+    </Table>
   );
 }
 

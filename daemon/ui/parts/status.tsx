@@ -124,3 +124,21 @@ export function Reason({ text, todo = null }: ReasonProps) {
     </details>
   );
 }
+
+interface ListProps {
+  readonly texts: readonly string[] | undefined;
+  /** Whether to format text between backticks as code. */
+  readonly hasCode?: boolean;
+}
+
+/** Shows one paragraph for each text. */
+export function Paragraphs({ texts, hasCode, ...rest }: ListProps & { readonly class?: string }) {
+  return texts?.map((text) => <p {...rest}>{hasCode ? <MessageText text={text} /> : text}</p>);
+}
+
+/** Shows one warning for each text. */
+export function Warnings({ texts, hasCode, ...rest }: ListProps & Omit<WarningProps, 'children'>) {
+  return texts?.map((text) => (
+    <Warning {...rest}>{hasCode ? <MessageText text={text} /> : text}</Warning>
+  ));
+}

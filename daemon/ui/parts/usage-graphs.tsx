@@ -6,6 +6,7 @@ import { useAnswer } from '../data/requests.ts';
 import { size } from './format.ts';
 import { Problem } from './status.tsx';
 import { Select } from './forms.tsx';
+import { Card } from './page.tsx';
 
 const dayMs = 86_400_000;
 const periods = { '24 hours': dayMs, '7 days': 7 * dayMs, '30 days': 30 * dayMs };
@@ -24,20 +25,19 @@ export default function UsageGraphs(
     sinceMs: sinceMs.value,
   });
   const history = answer.value?.history;
+  const period = (
+    <Select
+      label="Period"
+      value={String(sinceMs.value)}
+      choices={Object.entries(periods).map(([label, ms]) => [String(ms), label] as const)}
+      onChange={(ms) => (sinceMs.value = Number(ms))}
+    />
+  );
   return (
-    <section class="card usage" aria-labelledby="usage">
-      <div class="over-list">
-        <h2 id="usage">Usage and availability</h2>
-        <Select
-          label="Period"
-          value={String(sinceMs.value)}
-          choices={Object.entries(periods).map(([label, ms]) => [String(ms), label] as const)}
-          onChange={(ms) => (sinceMs.value = Number(ms))}
-        />
-      </div>
+    <Card id="usage" title="Usage and availability" class="usage" beside={period}>
       <Problem text={problem.value} />
       {history !== undefined && <Graphs history={history} />}
-    </section>
+    </Card>
   );
 }
 

@@ -4,7 +4,6 @@
  */
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import { ActionButton } from '../parts/buttons.tsx';
-import { Age } from '../parts/age.tsx';
 import { Badge, StatusIcon, MessageText, Reason } from '../parts/status.tsx';
 import { sentence } from '../parts/format.ts';
 import { at } from '../route.ts';
@@ -19,10 +18,10 @@ import {
   slotTone,
 } from './rollout-format.ts';
 import { updateNow, keepPrevious, rollback } from './service-actions.ts';
-import { ListTable } from '../parts/page.tsx';
+import { Table } from '../parts/page.tsx';
+import { ago } from '../parts/age.tsx';
 
 const slotsShown = 50;
-const columns = ['Instance', 'Status', 'Host', 'Version', 'Details'];
 
 interface ProgressProps {
   readonly change: ChangeAnswer;
@@ -43,29 +42,22 @@ export function Progress({ change }: ProgressProps) {
         </p>
       )}
       <p class="muted">
-        Changes: {what}
-        {since !== null && (
-          <>
-            {' '}
-            · started <Age of={since} /> ago
-          </>
-        )}
+        Changes: {what} {ago('· started', since)}
       </p>
-      <ListTable
+      <Table
         label="Rollout"
-        columns={columns}
         class="slots"
         rows={slots.slice(0, slotsShown)}
         by={['instance', 'host']}
       >
-        {(slot) => [
-          <b>{slot.instance}</b>,
-          <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
-          <a href={at(['hosts', slot.host])}>{slot.host}</a>,
-          slot.version ?? 'Not running',
-          <Reason text={slotDetails(slot, change)} />,
-        ]}
-      </ListTable>
+        {(slot) => ({
+          Instance: <b>{slot.instance}</b>,
+          Status: <Badge tone={slotTone(slot)} label={slotLabel(slot, change)} />,
+          Host: <a href={at(['hosts', slot.host])}>{slot.host}</a>,
+          Version: slot.version ?? 'Not running',
+          Details: <Reason text={slotDetails(slot, change)} />,
+        })}
+      </Table>
       {slots.length > slotsShown && (
         <p class="muted">
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated

@@ -5,11 +5,11 @@
 import { effect, useComputed, useSignal } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ActivityFeed, entriesMax } from '../activity/activity-feed.ts';
-import { ActivityRows, useActivityAround, fetchActivity } from '../activity/activity-panel.tsx';
+import { ActivityRows, fetchActivity, noMatches } from '../activity/activity-panel.tsx';
 import { MinuteList, UnreachableHosts } from '../activity/minute-list.tsx';
 import { matchesFilter, type ActivityFilter } from '../activity/minutes.ts';
 import { nowMs } from '../data/clock.ts';
-import { useRequest, useLifetime } from '../data/requests.ts';
+import { useLifetime, useLoaded, useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { isPageActive } from '../data/visibility.ts';
 import { formatDay, formatTime } from '../log/times.ts';
@@ -19,6 +19,7 @@ import { ButtonLink } from '../parts/links.tsx';
 import { Button } from '../parts/buttons.tsx';
 import { Filter, NameChoice } from '../parts/filters.tsx';
 import { Check } from '../parts/forms.tsx';
+import { PageHead } from '../parts/page.tsx';
 
 export default function Activity() {
   const { query } = route.value;
@@ -29,13 +30,8 @@ export default function Activity() {
 }
 
 function SingleMinute({ at }: { readonly at: string }) {
-  const { found, problem } = useActivityAround(at);
   const { query } = route.value;
   const filter = filterIn(query);
-  const shown =
-    found === null
-      ? null
-      : { ...found, rows: found.rows.filter((row) => matchesFilter(row, filter)) };
   // Keep the filters when moving to another minute.
   const step = (minutes: number): string =>
     addressOf(['activity'], {
@@ -55,14 +51,15 @@ function SingleMinute({ at }: { readonly at: string }) {
       </div>
       <ActivityFilters filter={filter} />
       <section class="card activity">
-        <ActivityRows
-          found={shown}
-          problem={problem}
-          none={found?.rows.length === 0 ? undefined : noMatches}
-        />
+        <MinuteActivity key={at} at={at} filter={filter} />
       </section>
     </>
   );
+}
+
+function MinuteActivity({ at, filter }: { readonly at: string; readonly filter: ActivityFilter }) {
+  const loaded = useLoaded((signal) => fetchActivity({ at }, signal), []);
+  return <ActivityRows {...loaded} filter={filter} />;
 }
 
 function List({ until }: { readonly until: string | null }) {
@@ -78,15 +75,14 @@ function List({ until }: { readonly until: string | null }) {
   const rows = feed.rows.value.filter((row) => matchesFilter(row, filter));
   return (
     <>
-      <div class="over-list">
-        <h1>Activity</h1>
+      <PageHead title="Activity">
         {until !== null && (
           <span class="muted">
             Up to {formatTime(until)}, {formatDay(until)}
           </span>
         )}
         {until !== null && <a href={addressOf(['activity'])}>Jump to latest</a>}
-      </div>
+      </PageHead>
       <ActivityFilters filter={filter} />
       <section class="card activity">
         <UnreachableHosts hosts={feed.unheard.value} />
@@ -165,9 +161,6 @@ function End({ feed, count, isFailed, onMore }: EndProps) {
     </div>
   );
 }
-
-/** The message to show when the filters hide all entries. */
-const noMatches = 'No activity matches the filters.';
 
 function endOfListMessage(all: number, shown: number): string {
   if (all === 0) return 'No activity yet.';

@@ -14,7 +14,7 @@ import { useRequest } from '../data/requests.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem } from '../parts/status.tsx';
-import { DataTable, ListTable, Row, Card } from '../parts/page.tsx';
+import { Card, Table } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { Plan, formatStepCount } from '../parts/plan.tsx';
 import { sentence, formatValue } from '../parts/format.ts';
@@ -26,7 +26,6 @@ import { session } from '../data/session.ts';
 
 /** A conflicting value that is longer than this is not repeated in the label of the button that selects it. */
 const wordCharsMax = 24;
-const conflictColumns = ['Value', 'Status', 'Operator', 'Time', 'Actions'];
 
 export default function Changes() {
   const steps = cluster()?.stepsWaiting ?? 0;
@@ -117,19 +116,19 @@ function Conflict({ row }: { readonly row: ConflictRow }) {
         This field was set to {values.length} different values at the same time. Choose one to see
         its plan.
       </p>
-      <ListTable label="Conflicting values" columns={conflictColumns} rows={values} by="n">
+      <Table label="Conflicting values" rows={values} by="n">
         {({ n, value, operator, at, inForce: active }) => {
           const text = formatValue(value);
           const word = `${active ? 'Keep' : 'Use'} ${text.length > wordCharsMax ? 'this value' : text}`;
-          return [
-            <code>{text}</code>,
-            <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
-            operator,
-            <Clock of={at} />,
-            <ActionButton of={pick(n, text, word)} />,
-          ];
+          return {
+            Value: <code>{text}</code>,
+            Status: <Badge tone={active ? 'ok' : 'idle'} label={active ? 'Active' : 'Inactive'} />,
+            Operator: operator,
+            Time: <Clock of={at} />,
+            Actions: <ActionButton of={pick(n, text, word)} />,
+          };
         }}
-      </ListTable>
+      </Table>
     </Card>
   );
 }
@@ -198,8 +197,6 @@ function Remedy({ command, onDone }: { readonly command: string; readonly onDone
   );
 }
 
-const pendingColumns = ['Change', 'Operator', 'Time'];
-
 interface PendingApprovalProps {
   readonly pending: Pending;
   readonly isBusy: boolean;
@@ -220,15 +217,13 @@ function PendingApproval({ pending, isBusy, onApprove }: PendingApprovalProps) {
   };
   return (
     <>
-      <DataTable label="Changes that await approval" columns={pendingColumns}>
-        {changes.map((change) => (
-          <Row
-            key={`${change.object} ${change.field}`}
-            cells={[formatUndoChange(change), change.operator, <Clock of={change.at} />]}
-          />
-        ))}
-      </DataTable>
-      {more > 0 && <p class="muted">{more} more changes</p>}
+      <Table label="Changes that await approval" rows={changes} total={changes.length + more}>
+        {(change) => ({
+          Change: formatUndoChange(change),
+          Operator: change.operator,
+          Time: <Clock of={change.at} />,
+        })}
+      </Table>
       <p>
         {signedBy.length === 0
           ? 'Two operators must each approve this plan.'

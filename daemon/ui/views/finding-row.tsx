@@ -1,8 +1,7 @@
 /** One row of the "Needs attention" table: a problem, its age, the last log line and the suggested fix. */
-import { useSignal } from '@preact/signals';
 import type { Finding } from '../../health/findings/finding.ts';
-import { ApiError, call } from '../data/api.ts';
-import { useRequest, useAbortable } from '../data/requests.ts';
+import { call } from '../data/api.ts';
+import { useLoaded, useRequest } from '../data/requests.ts';
 import { store } from '../data/store.ts';
 import { isEnd } from '../log/rows.ts';
 import { readPast } from '../log/source.ts';
@@ -104,16 +103,12 @@ const linesAsked = 5;
  * the reported problem changes.
  */
 function LastLine({ service, of }: { readonly service: string; readonly of: string }) {
-  const line = useSignal<string | null>(null);
-  const load = async (signal: AbortSignal): Promise<void> => {
-    const found = await lastLineOf(service, signal);
-    if (!signal.aborted) line.value = found;
-  };
-  useAbortable(load, [service, of]);
-  return line.value === null ? null : <p class="output">{line.value}</p>;
+  // Ignore API errors here. The service's page explains why the log is unavailable.
+  const { data, problem } = useLoaded((signal) => lastLineOf(service, signal), [service, of]);
+  return data === null || problem !== null ? null : <p class="output">{data}</p>;
 }
 
-/** Returns the last log line of the failing instance, or null if there is no output or the log is unavailable. */
+/** Returns the last log line of the failing instance, or null if there is no output. */
 async function lastLineOf(service: string, signal: AbortSignal): Promise<string | null> {
   const { marks = [] } = store.services.row(service) ?? {};
   const tones = marks.map(({ condition }) => toneOfWork(condition));
@@ -126,16 +121,10 @@ async function lastLineOf(service: string, signal: AbortSignal): Promise<string 
   const choice = { service, instance: failing?.slot ?? null };
   const read = async (attempt: number | null) =>
     (await readPast({ ...choice, attempt }, { tail: linesAsked }, signal)).rows;
-  try {
-    const newest = await read(null);
-    // An instance in a crash loop may have written more lines since its restart, so read the log of its previous run
-    // instead.
-    const hasRestarted =
-      failing !== undefined && toneOfWork(failing.condition) === 'bad' && !newest.some(isEnd);
-    return (hasRestarted ? lastLineBeforeExit(await read(1)) : null) ?? lastLineBeforeExit(newest);
-  } catch (error) {
-    // Ignore API errors here. The service's page explains why the log is unavailable.
-    if (signal.aborted || error instanceof ApiError) return null;
-    throw error;
-  }
+  const newest = await read(null);
+  // An instance in a crash loop may have written more lines since its restart, so read the log of its previous run
+  // instead.
+  const hasRestarted =
+    failing !== undefined && toneOfWork(failing.condition) === 'bad' && !newest.some(isEnd);
+  return (hasRestarted ? lastLineBeforeExit(await read(1)) : null) ?? lastLineBeforeExit(newest);
 }

@@ -19,11 +19,11 @@ import { useInstancesOf } from '../data/live.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { size, shortenCause, sentence } from '../parts/format.ts';
 import { store, rolesNow } from '../data/store.ts';
-import { Age } from '../parts/age.tsx';
-import { Badge, WorkBadge, StatusIcon, Reason, Paragraph } from '../parts/status.tsx';
-import { ListTable, Card } from '../parts/page.tsx';
+import { Age, ago } from '../parts/age.tsx';
+import { Badge, Paragraph, Reason, Warning, WorkBadge } from '../parts/status.tsx';
+import { Card, PageHead, Table } from '../parts/page.tsx';
 import { Dialog } from '../parts/dialog.tsx';
-import { bound, submitting } from '../parts/forms.tsx';
+import { ActionForm, bound, Field, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
@@ -32,9 +32,6 @@ import { at, go, route, setQuery } from '../route.ts';
 import type { HostNote } from '../../operations/hosts/host-answers.ts';
 import type { Params } from '../client/api.ts';
 import { NameLink } from '../parts/links.tsx';
-
-const instanceColumns = ['Instance', 'Status', 'Details', 'Image', 'Since'];
-const drainColumns = ['Instance', 'Status', 'Details'];
 
 export function HostPage({ name }: { readonly name: string }) {
   useInstancesOf({ host: name });
@@ -62,10 +59,7 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
   ].filter((part) => part !== null && part !== undefined);
   return (
     <>
-      <div class="over-list">
-        <h1>
-          <a href={at(['hosts'])}>Hosts</a> / {name}
-        </h1>
+      <PageHead under="Hosts" title={name}>
         <span class="state">
           <HostBadge host={host} />
         </span>
@@ -76,7 +70,7 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
           </ActionButton>
           <Menu label={`More actions for ${name}`} entries={entriesFor(host)} />
         </div>
-      </div>
+      </PageHead>
       <section class="card about">
         <p>{about.join(' · ')}</p>
         {silentSince === null && <Load host={name} />}
@@ -95,15 +89,12 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
           </p>
         )}
         {silentSince !== null && (
-          <p class="warning">
-            <StatusIcon tone="warn" />
-            <span>
-              {state === 'dead'
-                ? 'Check the host’s power and network connection. Services that can run elsewhere move to other hosts, and return automatically when this host is back online.'
-                : 'The host may just be slow. Its services are not moved until it is considered offline.'}{' '}
-              The data below was reported <Age of={silentSince} /> ago.
-            </span>
-          </p>
+          <Warning>
+            {state === 'dead'
+              ? 'Check the host’s power and network connection. Services that can run elsewhere move to other hosts, and return automatically when this host is back online.'
+              : 'The host may just be slow. Its services are not moved until it is considered offline.'}{' '}
+            The data below was reported <Age of={silentSince} /> ago.
+          </Warning>
         )}
       </section>
       {host.notes?.map((note) => (
@@ -144,23 +135,19 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
     >
       <p>
         No new instances are placed on {name} until {endsWithBoot ? 'it reboots' : 'you undrain it'}
-        .
-        {since !== null && (
-          <span class="muted">
-            {' '}
-            The drain started <Age of={since} /> ago.
-          </span>
-        )}
+        .{since !== null && <span class="muted"> {ago('The drain started', since)}.</span>}
       </p>
-      {left.length > 0 && (
-        <ListTable label="Remaining instances" columns={drainColumns} rows={left} by="instance">
-          {({ instance, reason, stays, code }) => [
-            <b>{instance}</b>,
-            <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />,
-            <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />,
-          ]}
-        </ListTable>
-      )}
+      <Table label="Remaining instances" rows={left} by="instance">
+        {({ instance, reason, stays, code }) => ({
+          Instance: <b>{instance}</b>,
+          Status: (
+            <Badge tone={stays ? 'warn' : 'busy'} label={stays ? 'Not moving' : 'Draining'} />
+          ),
+          Details: (
+            <Reason text={code === 'window' ? reason.slice(0, -nowSuffix.length) : reason} />
+          ),
+        })}
+      </Table>
       {isHeld && (
         <div class="buttons">
           <ActionButton of={drainNow(name, { endsWithBoot })} />
@@ -177,6 +164,7 @@ function Drained({ name, drain }: { readonly name: string; readonly drain: LiveD
 const nowSuffix = ' (--now)';
 
 function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
+  const not = missingPermission('operator');
   const isOffline = state === 'dead';
   const notSelf =
     store.hosts.all().length === 1
@@ -204,24 +192,22 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
   return [
     {
       word: 'Drain until next reboot',
-      not: missingPermission('operator') ?? (isOffline ? 'The host is offline' : notDrained),
+      not: not ?? (isOffline ? 'The host is offline' : notDrained),
       act: () => confirmAction(drainUntilBoot(name)),
     },
     {
       word: 'Reconnect at a new address…',
-      not: missingPermission('operator') ?? (isOffline ? undefined : 'The host is online'),
+      not: not ?? (isOffline ? undefined : 'The host is online'),
       act: () => setQuery({ do: 'reconnect' }),
     },
     {
       word: 'Drain and remove…',
-      not:
-        missingPermission('operator') ??
-        (isSelf ? notSelf : isOffline ? 'The host is offline' : undefined),
+      not: not ?? (isSelf ? notSelf : isOffline ? 'The host is offline' : undefined),
       act: () => remove({ drain: true }),
     },
     {
       word: 'Remove…',
-      not: missingPermission('operator') ?? (isSelf ? notSelf : undefined),
+      not: not ?? (isSelf ? notSelf : undefined),
       act: () => remove(isOffline ? {} : { force: true }),
     },
   ];
@@ -229,21 +215,12 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
 
 function Instances({ host: { silentSince, instances } }: { readonly host: LiveHost }) {
   const rows = store.instances.all();
+  const empty = instances > 0 ? 'Loading instances…' : 'No instances.';
   return (
     <Card id="instances" title={silentSince === null ? 'Instances' : 'Last known instances'}>
-      {rows.length === 0 && (
-        <p class="muted">{instances > 0 ? 'Loading instances…' : 'No instances.'}</p>
-      )}
-      {rows.length > 0 && (
-        <ListTable
-          label="Instances"
-          columns={instanceColumns}
-          rows={rows}
-          by={['instance', 'host']}
-        >
-          {instanceCells}
-        </ListTable>
-      )}
+      <Table label="Instances" rows={rows} empty={empty} by={['instance', 'host']}>
+        {instanceCells}
+      </Table>
     </Card>
   );
 }
@@ -265,32 +242,28 @@ const up: ReadonlySet<string> = new Set(['running', 'done', 'unhealthy', 'outdat
 function instanceCells(row: InstanceRow) {
   const { service, instance, condition, cause, image, since, epoch } = row;
   const reason = currentLocation(row) ?? (cause === null ? null : shortenCause(cause, row));
-  return [
-    <NameLink href={at(['services', service])}>{instance}</NameLink>,
-    <WorkBadge condition={condition} />,
-    <>
-      {reason !== null && <Reason text={reason} />}
-      {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
-    </>,
-    <code>{image}</code>,
-    since !== null && <Age of={since} />,
-  ];
+  return {
+    Instance: <NameLink href={at(['services', service])}>{instance}</NameLink>,
+    Status: <WorkBadge condition={condition} />,
+    Details: (
+      <>
+        {reason !== null && <Reason text={reason} />}
+        {epoch !== null && <small>Exclusive (epoch {epoch})</small>}
+      </>
+    ),
+    Image: <code>{image}</code>,
+    Since: since !== null && <Age of={since} />,
+  };
 }
 
 /** Asks for the new address of a host that is offline. */
 function HostAddress({ name }: { readonly name: string }) {
   const address = useSignal('');
-  const submit = (): void => closeAndConfirm(reconnect(name, address.value.trim()));
+  const action = reconnect(name, address.value.trim());
   return (
-    <Dialog title={`Reconnect to ${name}`} onClose={closeDialog}>
-      <form class="inline" onSubmit={submitting(submit)}>
-        <label>
-          New IP address
-          <input required {...bound(address)} />
-        </label>
-        <button type="submit">Continue</button>
-      </form>
-    </Dialog>
+    <ActionForm action={action} title={`Reconnect to ${name}`} onClose={closeDialog}>
+      <Field label="New IP address" text={address} />
+    </ActionForm>
   );
 }
 

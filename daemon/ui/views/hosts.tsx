@@ -7,6 +7,7 @@ import { HostPage } from './host-page.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { ButtonLink } from '../parts/links.tsx';
+import { PageHead } from '../parts/page.tsx';
 
 const InviteHost = lazy(() => import('./invite-host.tsx'));
 
@@ -23,14 +24,13 @@ function HostList() {
   const shown = filtered(all, searchTerms).toSorted(byHealth);
   return (
     <>
-      <div class="over-list">
-        <h1>Hosts</h1>
+      <PageHead title="Hosts">
         <Filter label="Filter hosts" hint="name, status, role, address" />
         <ButtonLink href={at(['machines'])}>Add machines</ButtonLink>
         <a class="button main" href={at(['hosts', 'invite'])}>
           Invite host
         </a>
-      </div>
+      </PageHead>
       {shown.length > 0 && (
         <section class="card">
           <HostTable hosts={shown} />

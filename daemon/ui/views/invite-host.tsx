@@ -1,22 +1,19 @@
 /** Creates the command that joins a new host to the cluster, and shows that host's progress. */
 import { useSignal } from '@preact/signals';
-import { useEffect } from 'preact/hooks';
 import { formatInviteProgress } from '../../operations/cluster/format-invite-progress.ts';
 import type { InviteAnswer, InvitedHost } from '../../operations/cluster/invite-answers.ts';
-import { Warning, Problem, StatusIcon } from '../parts/status.tsx';
+import { Problem, StatusIcon, Warning, Warnings } from '../parts/status.tsx';
 import { Field, bound, submitting, wordsOf, Switch } from '../parts/forms.tsx';
-import { useAnswer, useRequest, useEditableList } from '../data/requests.ts';
+import { useAnswer, useEditableList, usePolled, useRequest } from '../data/requests.ts';
 import { call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { draft } from '../data/drafts.ts';
 import { duration, capitalizeMessage } from '../parts/format.ts';
 import { firstRole } from '../data/first-role.ts';
-import { isPageActive } from '../data/visibility.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
 import type { Tone } from '../parts/tone.ts';
-import { at } from '../route.ts';
-import { Card, ListTable } from '../parts/page.tsx';
+import { Card, PageHead, Table } from '../parts/page.tsx';
 
 const pollIntervalMs = 1_500;
 
@@ -24,9 +21,7 @@ export default function InviteHost() {
   const made = useSignal<InviteAnswer | null>(null);
   return (
     <>
-      <h1>
-        <a href={at(['hosts'])}>Hosts</a> / Invite host
-      </h1>
+      <PageHead under="Hosts" title="Invite host" />
       {made.value === null ? (
         <InviteForm onMade={(invitation) => (made.value = invitation)} />
       ) : (
@@ -92,21 +87,10 @@ interface JoinCommandProps {
 
 function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
   const { id, command, expiresAt, roles, notes = [] } = invitation;
-  const progress = useSignal<readonly InvitedHost[]>([]);
-  const isSeen = isPageActive.value;
   // API errors are not shown, and the last known join progress stays. The connection bar already reports that the host
   // is not responding.
-  const { attempt } = useRequest();
-  const poll = async (): Promise<void> => {
-    const rows = await call('invite/ls', {});
-    progress.value = rows.find((row) => row.id === id)?.progress ?? [];
-  };
-  useEffect(() => {
-    if (!isSeen) return undefined;
-    void attempt(poll);
-    const timer = setInterval(() => void attempt(poll), pollIntervalMs);
-    return () => clearInterval(timer);
-  }, [id, isSeen]);
+  const { data } = usePolled('invite/ls', {}, pollIntervalMs);
+  const progress = data?.find((row) => row.id === id)?.progress ?? [];
   const leftMs = Date.parse(expiresAt) - nowMs.value;
   return (
     <section class="card form">
@@ -128,22 +112,18 @@ function JoinCommand({ invitation, onAgain }: JoinCommandProps) {
           ? 'The host will join without a role.'
           : `Roles of the new host: ${roles.join(', ')}`}
       </p>
-      {notes.map((note) => (
-        <p key={note} class="warning">
-          <StatusIcon tone="warn" /> <span>{capitalizeMessage(note)}</span>
-        </p>
-      ))}
+      <Warnings texts={notes.map(capitalizeMessage)} />
       <div class="buttons">
         <Button onClick={onAgain}>Create another</Button>
         <CopyButton text={command} />
       </div>
       <ul aria-live="polite" class="progress">
-        {progress.value.length === 0 && (
+        {progress.length === 0 && (
           <li>
             <StatusIcon tone="busy" /> <span>Waiting for the new host…</span>
           </li>
         )}
-        {progress.value.map((host) => (
+        {progress.map((host) => (
           <li key={`${host.host} ${host.address}`}>
             <StatusIcon tone={tones[host.step]} /> <span>{formatInviteProgress(host)}</span>
           </li>
@@ -161,8 +141,6 @@ const tones: Readonly<Record<InvitedHost['step'], Tone>> = {
   ready: 'ok',
 };
 
-const columns = ['ID', 'Roles', 'Uses', 'Expires in', 'Created by', 'Actions'];
-
 /** Lists the active invitations. The list reloads when `newest`, the ID of the most recently created one, changes. */
 function Invitations({ newest }: { readonly newest: string | null }) {
   const { list, problem, change } = useEditableList(() => call('invite/ls', {}), newest);
@@ -173,21 +151,23 @@ function Invitations({ newest }: { readonly newest: string | null }) {
   return (
     <Card id="invitations" title="Active invitations" class="form">
       <Problem text={problem} />
-      <ListTable label="Invitations" columns={columns} rows={open} by="id">
-        {(row) => [
-          <code>{row.id.slice(0, 8)}</code>,
-          row.roles.join(', ') || 'None',
-          `${row.used} of ${row.uses}`,
-          duration(Date.parse(row.expiresAt) - nowMs.value),
-          row.madeBy,
-          <OperatorButton
-            aria-label={`Revoke ${row.id.slice(0, 8)}`}
-            onClick={() => change(() => call('invite/revoke', { id: row.id }))}
-          >
-            Revoke
-          </OperatorButton>,
-        ]}
-      </ListTable>
+      <Table label="Invitations" rows={open} by="id">
+        {(row) => ({
+          ID: <code>{row.id.slice(0, 8)}</code>,
+          Roles: row.roles.join(', ') || 'None',
+          Uses: `${row.used} of ${row.uses}`,
+          'Expires in': duration(Date.parse(row.expiresAt) - nowMs.value),
+          'Created by': row.madeBy,
+          Actions: (
+            <OperatorButton
+              aria-label={`Revoke ${row.id.slice(0, 8)}`}
+              onClick={() => change(() => call('invite/revoke', { id: row.id }))}
+            >
+              Revoke
+            </OperatorButton>
+          ),
+        })}
+      </Table>
     </Card>
   );
 }

@@ -12,7 +12,7 @@ import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem, Reason } from '../parts/status.tsx';
-import { DataTable, ListTable, Row, Empty } from '../parts/page.tsx';
+import { DataTable, Empty, Row, Table } from '../parts/page.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { ServiceLinks } from '../parts/links.tsx';
@@ -24,7 +24,6 @@ import { Button } from '../parts/buttons.tsx';
 type Lease = LiveRows['leases'];
 
 const columns = ['Lease', 'Status', 'Holder', 'Failover order', 'Details', 'Actions'];
-const candidateColumns = ['Candidate', 'Status', 'Details'];
 const termsShown = 12;
 
 export default function Leases() {
@@ -195,14 +194,9 @@ function Details({ row }: { readonly row: Lease }) {
     <>
       <Problem text={problem.value} />
       <Timeline history={history} />
-      <ListTable
-        label={`Candidates for ${row.title}`}
-        columns={candidateColumns}
-        rows={candidates}
-        by="host"
-      >
+      <Table label={`Candidates for ${row.title}`} rows={candidates} by="host">
         {(candidate) => candidateCells(candidate, next.indexOf(candidate) + 1)}
-      </ListTable>
+      </Table>
     </>
   );
 }
@@ -214,11 +208,11 @@ function candidateCells({ host, isHolder, mayTake, reasons }: CandidateRow, posi
   const details = mayTake
     ? `Number ${position} in the failover order`
     : reasons.map(({ text }) => text).join('; ');
-  return [
-    <b>{host}</b>,
-    <Badge tone={tone} label={label} />,
-    !isHolder && <Reason text={details} />,
-  ];
+  return {
+    Candidate: <b>{host}</b>,
+    Status: <Badge tone={tone} label={label} />,
+    Details: !isHolder && <Reason text={details} />,
+  };
 }
 
 /**

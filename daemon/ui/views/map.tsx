@@ -1,14 +1,14 @@
 /** The cluster map. Its layout is stable, so an offline host keeps its position. Selecting a box shows its connections. */
-import { computed, useSignal } from '@preact/signals';
+import { computed } from '@preact/signals';
 import type { MapAnswer, MapBox } from '../../map/response.ts';
 import { boxShapes, headerShapes, laneShapes } from '../../map/scene.ts';
 import { selectionOf } from '../../map/selection.ts';
 import { fittedLength, type Shape } from '../../map/shapes.ts';
 import { call } from '../data/api.ts';
-import { useAbortable, useRequest } from '../data/requests.ts';
+import { useLoaded, useRequest } from '../data/requests.ts';
 import { save, fromBase64 } from '../data/bytes.ts';
 import { store } from '../data/store.ts';
-import { Problem } from '../parts/status.tsx';
+import { Paragraphs, Problem } from '../parts/status.tsx';
 import { at, go, route, setQuery } from '../route.ts';
 import { Connections } from '../parts/connections.tsx';
 import { Button } from '../parts/buttons.tsx';
@@ -23,29 +23,23 @@ const seen = computed(() =>
 );
 
 export default function ClusterMap() {
-  const map = useSignal<MapAnswer | null>(null);
   const { problem, attempt } = useRequest();
   const { query } = route.value;
   const lane = query.get('lane');
   const selected = query.get('box');
-  const load = async (signal: AbortSignal): Promise<void> => {
-    const asked = {
-      ...(lane === null ? {} : { lane }),
-      ...(selected === null ? {} : { select: selected }),
-    };
+  const load = async (signal: AbortSignal): Promise<MapAnswer | null> => {
+    const asked = { lane: lane ?? undefined, select: selected ?? undefined };
     const answer = await call('cluster/map', asked, { signal });
-    if ('boxes' in answer) map.value = answer;
+    return 'boxes' in answer ? answer : null;
   };
-  useAbortable((signal) => attempt(() => load(signal), signal), [seen.value, lane, selected]);
-  const savePdf = (): void => void attempt(() => download(map.value?.cluster ?? 'cluster'));
+  const { data: map, problem: loadError } = useLoaded(load, [seen.value, lane, selected]);
+  const savePdf = (): void => void attempt(() => download(map?.cluster ?? 'cluster'));
   return (
     <>
-      {map.value !== null && <PrintHeading map={map.value} />}
+      {map !== null && <PrintHeading map={map} />}
       <div class="over-list on-screen">
         <h1>Map</h1>
-        <span class="muted">
-          {map.value !== null && `${map.value.hosts} · ${map.value.services}`}
-        </span>
+        <span class="muted">{map !== null && `${map.hosts} · ${map.services}`}</span>
         <div class="buttons">
           {lane !== null && (
             <Button onClick={() => setQuery({ lane: null, box: null })}>Show full map</Button>
@@ -54,12 +48,8 @@ export default function ClusterMap() {
           <Button onClick={savePdf}>Download PDF</Button>
         </div>
       </div>
-      <Problem text={problem.value} />
-      {map.value === null ? (
-        <p class="muted">Loading…</p>
-      ) : (
-        <Diagram map={map.value} selected={selected} />
-      )}
+      <Problem text={loadError ?? problem.value} />
+      {map === null ? <p class="muted">Loading…</p> : <Diagram map={map} selected={selected} />}
       <p class="muted on-screen">
         Click a box to show its connections. Click it again to open its page.
       </p>
@@ -79,9 +69,7 @@ function PrintHeading({ map }: { readonly map: MapAnswer }) {
   return (
     <div class="on-paper">
       <h1>{name}</h1>
-      {about.map((line) => (
-        <p key={line}>{line}</p>
-      ))}
+      <Paragraphs texts={about} />
     </div>
   );
 }

@@ -8,23 +8,21 @@ import { duration } from '../parts/format.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { forget, session } from '../data/session.ts';
-import { KeysSwitch } from '../frame/key-list.tsx';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { ListTable, Card } from '../parts/page.tsx';
-import { bound, submitting, Select } from '../parts/forms.tsx';
-import { useLinkTarget } from '../parts/links.tsx';
+import { Card, Table } from '../parts/page.tsx';
+import { bound, Select, submitting, Switch } from '../parts/forms.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { Problem } from '../parts/status.tsx';
 import { theme } from '../theme.ts';
 import { SecondFactor } from './second-factor.tsx';
+import { areKeysOn } from '../keys.ts';
 
 const themes = [
   ['system', 'System default'],
   ['light', 'Light'],
   ['dark', 'Dark'],
 ] as const;
-const loginColumns = ['Operator', 'Host', 'Expires in', 'Details', 'Actions'];
 
 export default function Me() {
   const own = session.value;
@@ -48,16 +46,13 @@ export default function Me() {
 
 function Preferences() {
   return (
-    <section class="card form" aria-labelledby="look" ref={useLinkTarget('look')} tabIndex={-1}>
-      <h2 id="look">Preferences</h2>
+    <Card id="look" title="Preferences" class="form">
       <label>
         Theme
         <Select value={theme.value} choices={themes} onChange={(one) => (theme.value = one)} />
       </label>
-      <KeysSwitch>
-        Enable single-key shortcuts (press <kbd>?</kbd> to list them)
-      </KeysSwitch>
-    </section>
+      <Switch word="Enable single-key shortcuts (press ? to list them)" isOn={areKeysOn} />
+    </Card>
   );
 }
 
@@ -80,9 +75,9 @@ function Logins() {
       <p class="muted">Revoking a session also closes its shells and log streams.</p>
       <Problem text={problem} />
       {list === null && problem === null && <p class="muted">Loading…</p>}
-      <ListTable label="Sessions" columns={loginColumns} rows={sorted} by={['id', 'host']}>
+      <Table label="Sessions" rows={sorted} by={['id', 'host']}>
         {(login) => loginCells(login, (id) => change(() => call('operator/logout', { login: id })))}
-      </ListTable>
+      </Table>
       {unheard.map(({ host, reason }) => (
         <p key={host} class="muted">
           {host} {reason}, so its sessions may not be listed.
@@ -102,18 +97,18 @@ function loginCells({ id, operator, host, until, isHeard }: LoginRow, onEnd: (id
   const notAllowed = isOwn ? undefined : missingPermission('admin');
   const not = isThis ? 'Use Log out to end this session' : notAllowed;
   const left = duration(Date.parse(until) - nowMs.value);
-  return [
-    <b>{operator}</b>,
-    host,
-    left,
-    isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
-    <Button not={not} onClick={() => onEnd(id)}>
-      Revoke
-    </Button>,
-  ];
+  return {
+    Operator: <b>{operator}</b>,
+    Host: host,
+    'Expires in': left,
+    Details: isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
+    Actions: (
+      <Button not={not} onClick={() => onEnd(id)}>
+        Revoke
+      </Button>
+    ),
+  };
 }
-
-const displayColumns = ['Display', 'Added', 'Added by', 'Actions'];
 
 /**
  * Manages wall displays, which are read-only status screens. Each one has a URL that shows the cluster status without a
@@ -129,35 +124,29 @@ function Displays() {
   };
   const remove = (row: DisplayRow): void => change(() => call('display/rm', { name: row.name }));
   return (
-    <section
-      class="card form"
-      aria-labelledby="displays"
-      ref={useLinkTarget('displays')}
-      tabIndex={-1}
-    >
-      <h2 id="displays">Wall displays</h2>
+    <Card id="displays" title="Wall displays" class="form">
       <p class="muted">
         Each display gets a read-only link that shows the cluster status without a login.
       </p>
       <Problem text={problem} />
-      {list !== null && list.length > 0 && (
-        <ListTable label="Wall displays" columns={displayColumns} rows={list} by="name">
-          {(row) => [
-            <b>{row.name}</b>,
-            <Clock of={row.since} />,
-            row.operator,
+      <Table label="Wall displays" rows={list} by="name">
+        {(row) => ({
+          Display: <b>{row.name}</b>,
+          Added: <Clock of={row.since} />,
+          'Added by': row.operator,
+          Actions: (
             <OperatorButton aria-label={`Remove ${row.name}`} onClick={() => remove(row)}>
               Remove
-            </OperatorButton>,
-          ]}
-        </ListTable>
-      )}
+            </OperatorButton>
+          ),
+        })}
+      </Table>
       {made.value !== null && <DisplayLink {...made.value} />}
       <form class="buttons" onSubmit={submitting(() => change(add))}>
         <input aria-label="Name of the new display" placeholder="hall" required {...bound(name)} />
         <OperatorButton type="submit">Add display</OperatorButton>
       </form>
-    </section>
+    </Card>
   );
 }
 

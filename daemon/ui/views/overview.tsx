@@ -4,12 +4,12 @@
  */
 import { useSignal } from '@preact/signals';
 import type { Finding } from '../../health/findings/finding.ts';
-import { keyOf } from '../activity/entry.ts';
+import { keyOf, type ActivityEntry } from '../activity/entry.ts';
 import { recentActivity } from '../activity/minutes.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
-import { DataTable, Row, Card } from '../parts/page.tsx';
-import { editColumns, EditRow, useEdits } from '../parts/edits.tsx';
+import { Card, DataTable, Table } from '../parts/page.tsx';
+import { editCells, useEdits } from '../parts/edits.tsx';
 import { Marks } from '../parts/marks.tsx';
 import { Problem, StatusIcon } from '../parts/status.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
@@ -193,6 +193,7 @@ const activityShown = 7;
 function RecentActivity() {
   const { answer, problem } = useEdits(activityShown);
   const reported = recentActivity(store.events.all(), answer.value ?? [], activityShown);
+  const rows = reported.map((one) => ({ ...one, key: keyOf(one.row) }));
   return (
     <Card
       id="recent-activity"
@@ -200,22 +201,14 @@ function RecentActivity() {
       beside={<a href={at(['activity'])}>View all</a>}
     >
       <Problem text={problem.value} />
-      {reported.length === 0 ? (
-        <p class="muted">No activity yet.</p>
-      ) : (
-        <DataTable label="Recent activity" columns={editColumns} class="edits">
-          {reported.map(({ row, hosts }) =>
-            row.edit === null ? (
-              <Row
-                key={keyOf(row)}
-                cells={[<Clock of={row.at} />, hosts.join(', '), capitalizeMessage(row.text)]}
-              />
-            ) : (
-              <EditRow key={keyOf(row)} row={row.edit} />
-            ),
-          )}
-        </DataTable>
-      )}
+      <Table label="Recent activity" class="edits" rows={rows} by="key" empty="No activity yet.">
+        {({ row, hosts }) => (row.edit === null ? eventCells(row, hosts) : editCells(row.edit))}
+      </Table>
     </Card>
   );
+}
+
+function eventCells({ at, text }: ActivityEntry, hosts: readonly string[]) {
+  const details = capitalizeMessage(text);
+  return { Time: <Clock of={at} />, Source: hosts.join(', '), Details: details, Actions: null };
 }

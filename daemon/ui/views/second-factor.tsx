@@ -7,7 +7,7 @@ import { useEditableList } from '../data/requests.ts';
 import { CopyButton } from '../parts/copy-button.tsx';
 import { bound, submitting, Select } from '../parts/forms.tsx';
 import { Problem } from '../parts/status.tsx';
-import { Card, ListTable } from '../parts/page.tsx';
+import { Card, Table } from '../parts/page.tsx';
 import { Button } from '../parts/buttons.tsx';
 
 export function SecondFactor({ operator }: { readonly operator: string }) {
@@ -117,20 +117,17 @@ function Policy({ required, operators, change }: PolicyProps) {
           onChange={(who) => change(() => call('totp/require', { who }))}
         />
       </label>
-      <ListTable
-        label="Second factors"
-        columns={['Operator', 'Second factor', 'Actions']}
-        rows={operators}
-        by="name"
-      >
-        {({ name, isEnabled, isRequired }) => [
-          <b>{name}</b>,
-          isEnabled ? 'On' : isRequired ? 'Off; cannot log in over HTTPS' : 'Off',
-          <Button disabled={!isEnabled} onClick={() => reset(name)}>
-            Reset
-          </Button>,
-        ]}
-      </ListTable>
+      <Table label="Second factors" rows={operators} by="name">
+        {({ name, isEnabled, isRequired }) => ({
+          Operator: <b>{name}</b>,
+          'Second factor': isEnabled ? 'On' : isRequired ? 'Off; cannot log in over HTTPS' : 'Off',
+          Actions: (
+            <Button disabled={!isEnabled} onClick={() => reset(name)}>
+              Reset
+            </Button>
+          ),
+        })}
+      </Table>
     </>
   );
 }

@@ -2,38 +2,25 @@
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
 import { pastedIntoFile } from '../add/pasted.ts';
 import { store } from '../data/store.ts';
-import { useLoaded } from '../data/requests.ts';
-import { Problem } from '../parts/status.tsx';
 import { at, route } from '../route.ts';
 import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';
 
 export default function ServiceEdit() {
   const name = route.value.path[1] ?? '';
-  const { value: was, problem } = useLoaded(name, `Service not found: ${name}`, (signal) =>
-    exportService(name, signal),
-  );
   return (
-    <>
-      <h1>
-        <a href={at(['services'])}>Services</a> / <a href={at(['services', name])}>{name}</a> / Edit
-      </h1>
-      <Problem text={problem} />
-      {was !== null && (
-        <DesiredStateEditor
-          key={was}
-          name={name}
-          label={`Desired state of ${name}`}
-          fileName={name}
-          was={was}
-          bring={(text) => Promise.resolve({ params: { text, was, fileName: name }, notes: [] })}
-          next={at(['services', name])}
-          onPasted={pastedIntoFile}
-        >
-          <Origin name={name} />
-        </DesiredStateEditor>
-      )}
-    </>
+    <DesiredStateEditor
+      name={name}
+      label={`Desired state of ${name}`}
+      fileName={name}
+      load={(signal) => exportService(name, signal)}
+      missing={`Service not found: ${name}`}
+      bring={(text, was) => Promise.resolve({ params: { text, was, fileName: name }, notes: [] })}
+      next={at(['services', name])}
+      onPasted={pastedIntoFile}
+    >
+      <Origin name={name} />
+    </DesiredStateEditor>
   );
 }
 

@@ -66,7 +66,7 @@ export function ServiceLog({ service }: { readonly service: string }) {
         <div class={then.value === null ? 'log-parts' : 'log-parts two'}>
           <LogLines feed={feed} look={look} />
           {then.value !== null && (
-            <ActivityPanel at={then.value} onClose={() => (then.value = null)} />
+            <ActivityPanel key={then.value} at={then.value} onClose={() => (then.value = null)} />
           )}
         </div>
       </div>

@@ -2,6 +2,7 @@
 import { AddByFile } from '../add/add-by-file.tsx';
 import { AddByForm } from '../add/add-by-form.tsx';
 import { at, route } from '../route.ts';
+import { PageHead } from '../parts/page.tsx';
 
 const ways = [
   { by: 'image', word: 'From an image' },
@@ -12,10 +13,7 @@ export default function ServiceNew() {
   const by = route.value.query.get('by') === 'file' ? 'file' : 'image';
   return (
     <>
-      <div class="over-list">
-        <h1>
-          <a href={at(['services'])}>Services</a> / Add service
-        </h1>
+      <PageHead under="Services" title="Add service">
         <div class="ways" role="group" aria-label="How to add the service">
           {ways.map((way) => (
             <a
@@ -28,7 +26,7 @@ export default function ServiceNew() {
             </a>
           ))}
         </div>
-      </div>
+      </PageHead>
       {by === 'file' ? <AddByFile /> : <AddByForm />}
     </>
   );

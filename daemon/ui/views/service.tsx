@@ -4,9 +4,8 @@ import { useEffect } from 'preact/hooks';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { store } from '../data/store.ts';
-import { Age } from '../parts/age.tsx';
+import { Age, ago } from '../parts/age.tsx';
 import { WorkBadge, MessageText, Reason } from '../parts/status.tsx';
-import { ListTable } from '../parts/page.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
 import { Load, UsageGraphs } from '../parts/load.tsx';
@@ -20,6 +19,7 @@ import { ServiceButtons } from '../services/service-buttons.tsx';
 import { countsOf } from '../services/status-format.ts';
 import { ServiceLog } from './service-log.tsx';
 import { shownCondition } from '../parts/tone.ts';
+import { PageHead, Table, withNote } from '../parts/page.tsx';
 
 export function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
@@ -32,15 +32,12 @@ export function Service({ name }: { readonly name: string }) {
   const last = change === undefined ? details?.change : undefined;
   return (
     <>
-      <div class="over-list">
-        <h1>
-          <a href={at(['services'])}>Services</a> / {name}
-        </h1>
+      <PageHead under="Services" title={name}>
         <span class="state">
           <WorkBadge condition={shownCondition(row)} /> {countsOf(row)}
         </span>
         <ServiceButtons row={row} details={details} />
-      </div>
+      </PageHead>
       {change !== undefined && <Progress change={change} />}
       {details?.job !== undefined && <Runs job={name} />}
       <section class="card about" aria-label="Service details">
@@ -108,7 +105,7 @@ function UnpublishedPorts({ details }: { readonly details: Details }) {
 
 function LogSection({ service }: { readonly service: string }) {
   return (
-    <section id="log" class="card" ref={useLinkTarget('log')} tabIndex={-1} aria-label="Logs">
+    <section id="log" class="card" {...useLinkTarget('log')} aria-label="Logs">
       <ServiceLog service={service} />
     </section>
   );
@@ -139,8 +136,6 @@ function internalAddress({ address, ports }: Details): string {
   return numbers.length === 0 ? address : `${address}:${numbers.join(', ')}`;
 }
 
-const columns = ['Instance', 'Status', 'Host', 'Details', 'Since', 'Restarts', 'Last exit'];
-
 /** The table of a service's instances, with their hosts and status. */
 function Instances({ service }: { readonly service: string }) {
   const rows = store.instances
@@ -154,39 +149,28 @@ function Instances({ service }: { readonly service: string }) {
     return <p class="muted">{isPlaced ? 'Loading instances…' : 'No instances on any host.'}</p>;
   }
   return (
-    <ListTable
-      label="Instances"
-      columns={columns}
-      class="instances"
-      rows={rows}
-      by={['instance', 'host']}
-    >
+    <Table label="Instances" class="instances" rows={rows} by={['instance', 'host']}>
       {instanceCells}
-    </ListTable>
+    </Table>
   );
 }
 
 function instanceCells(row: InstanceRow) {
   const { instance, host, condition, cause, since, restarts, lastEnd, epoch } = row;
-  return [
-    <b>{instance}</b>,
-    <WorkBadge condition={condition} />,
-    <a href={at(['hosts', host])}>{host}</a>,
-    <>
-      {cause !== null && <Reason text={shortenCause(cause, row)} />}
-      {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
-    </>,
-    since === null ? 'Never started' : <Age of={since} />,
-    restarts,
-    lastEnd !== null && (
+  return {
+    Instance: <b>{instance}</b>,
+    Status: <WorkBadge condition={condition} />,
+    Host: <a href={at(['hosts', host])}>{host}</a>,
+    Details: (
       <>
-        {lastEnd.text}
-        {lastEnd.atMs > 0 && (
-          <small>
-            <Age of={new Date(lastEnd.atMs).toISOString()} /> ago
-          </small>
-        )}
+        {cause !== null && <Reason text={shortenCause(cause, row)} />}
+        {epoch !== null && <small>Lease holder (epoch {epoch})</small>}
       </>
     ),
-  ];
+    Since: since === null ? 'Never started' : <Age of={since} />,
+    Restarts: restarts,
+    'Last exit':
+      lastEnd !== null &&
+      withNote(lastEnd.text, lastEnd.atMs > 0 && ago('', new Date(lastEnd.atMs).toISOString())),
+  };
 }

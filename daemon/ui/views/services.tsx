@@ -25,6 +25,7 @@ import { Service } from './service.tsx';
 import { serviceTotals } from '../../health/services/health-classes.ts';
 import { Button } from '../parts/buttons.tsx';
 import { ButtonLink } from '../parts/links.tsx';
+import { PageHead } from '../parts/page.tsx';
 
 const ServiceNew = lazy(() => import('./service-new.tsx'));
 const ServiceEdit = lazy(() => import('./service-edit.tsx'));
@@ -44,8 +45,7 @@ function List() {
   if (all.length === 0) return <FirstSteps />;
   return (
     <>
-      <div class="over-list">
-        <h1>Services</h1>
+      <PageHead title="Services">
         <span class="muted">
           {all.length} total: {serviceTotals(all)}
         </span>
@@ -53,7 +53,7 @@ function List() {
           <Icon shapes={plus} />
           Add service
         </a>
-      </div>
+      </PageHead>
       <FilterBar filter={filter} />
       <Groups filter={filter} />
     </>

@@ -5,29 +5,25 @@ import {
   AdminAction,
   AdminButton,
   Field,
-  notice,
   optional,
   Switch,
   type Action,
   type ActionCall,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { rolesNow, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
-  DataTable,
+  Card,
   Empty,
-  ListTable,
   PageHead,
   Reason,
-  Row,
+  Table,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { AccountRow } from '../operations/answers.ts';
 import { parseKeys } from '../schema/keys.ts';
 
 const pollIntervalMs = 5_000;
-const keyColumns = ['Comment', 'Fingerprint', 'Actions'];
-const hostColumns = ['Hosts', 'Status', 'Details'];
 
 const badges = {
   ready: { tone: 'ok', label: 'Ready' },
@@ -36,14 +32,11 @@ const badges = {
 } as const;
 
 export default function Accounts() {
-  const newest = notice.value?.hash ?? '';
-  const accounts = usePolled('account/ls', {}, pollIntervalMs, newest);
-  /** The account to add keys to, '' for a new account, or null while the form is closed. */
-  const adding = useSignal<string | null>(null);
+  const accounts = usePolled('account/ls', {}, pollIntervalMs);
   return (
     <>
       <PageHead title="Accounts" of={accounts}>
-        <AdminButton label="Add account" onClick={() => (adding.value = '')} />
+        <AdminButton label="Add account" opens={<AddDialog account="" />} />
       </PageHead>
       {accounts.data?.length === 0 && (
         <Empty title="No accounts yet">
@@ -51,58 +44,43 @@ export default function Accounts() {
         </Empty>
       )}
       {accounts.data?.map((row) => (
-        <Account key={row.name} row={row} onAddKey={() => (adding.value = row.name)} />
+        <Account key={row.name} row={row} />
       ))}
-      {adding.value !== null && (
-        <AddDialog account={adding.value} onClose={() => (adding.value = null)} />
-      )}
     </>
   );
 }
 
-function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKey: () => void }) {
+function Account({ row }: { readonly row: AccountRow }) {
   const { name, role, hasSudo, keys, hosts, source } = row;
   const isEditable = source === 'command';
   const button = (word: string, call: ActionCall<'account/rm' | 'account/set'>) => {
     const [title, done] = [`${word}: ${name}`, `Updated the access of ${name}`];
     return <AdminAction {...call} title={title} word={word} done={done} isToldInLines />;
   };
-  const groups = [...Map.groupBy(hosts, ({ state, reason }) => `${state} ${reason}`)];
+  const groups = [...Map.groupBy(hosts, ({ state, reason }) => `${state} ${reason}`).values()];
+  const scope = role === null ? 'All hosts' : `Hosts with role ${role}`;
+  const about = `${scope} · ${hasSudo ? 'Sudo' : 'No sudo'}${isEditable ? '' : ` · Declared in ${source}`}`;
   return (
-    <section class="card" aria-labelledby={`account-${name}`}>
-      <div class="over-list">
-        <h2 id={`account-${name}`}>{name}</h2>
-        <span class="muted">
-          {role === null ? 'All hosts' : `Hosts with role ${role}`} · {hasSudo ? 'Sudo' : 'No sudo'}
-          {!isEditable && ` · Declared in ${source}`}
-        </span>
-      </div>
-      <ListTable label={`Keys of ${name}`} columns={keyColumns} rows={keys} by="fingerprint">
-        {({ fingerprint, comment, options }) => [
-          comment,
-          <>
-            <code>{fingerprint}</code>
-            {options !== '' && <small>{options}</small>}
-          </>,
-          isEditable &&
+    <Card title={name} beside={<span class="muted">{about}</span>}>
+      <Table label={`Keys of ${name}`} rows={keys} by="fingerprint">
+        {({ fingerprint, comment, options }) => ({
+          Comment: comment,
+          Fingerprint: withNote(<code>{fingerprint}</code>, options),
+          Actions:
+            isEditable &&
             button('Remove key', { call: 'account/rm', params: { name, key: fingerprint } }),
-        ]}
-      </ListTable>
-      <DataTable label={`Hosts of ${name}`} columns={hostColumns}>
-        {groups.map(([key, own]) => (
-          <Row
-            key={key}
-            cells={[
-              own.map((host) => host.name).join(', '),
-              <Badge {...badges[own[0]!.state]} />,
-              own[0]!.reason !== '' && <Reason text={own[0]!.reason} todo={own[0]!.todo} />,
-            ]}
-          />
-        ))}
-      </DataTable>
+        })}
+      </Table>
+      <Table label={`Hosts of ${name}`} rows={groups}>
+        {(own) => ({
+          Hosts: own.map((host) => host.name).join(', '),
+          Status: <Badge {...badges[own[0]!.state]} />,
+          Details: own[0]!.reason !== '' && <Reason text={own[0]!.reason} todo={own[0]!.todo} />,
+        })}
+      </Table>
       {isEditable && (
         <div class="buttons">
-          <AdminButton label="Add key" onClick={onAddKey} />
+          <AdminButton label="Add key" opens={<AddDialog account={name} />} />
           {button(hasSudo ? 'Revoke sudo' : 'Allow sudo', {
             call: 'account/set',
             params: { name, sudo: hasSudo ? 'off' : 'on' },
@@ -110,11 +88,11 @@ function Account({ row, onAddKey }: { readonly row: AccountRow; readonly onAddKe
           {button('Remove account', { call: 'account/rm', params: { name } })}
         </div>
       )}
-    </section>
+    </Card>
   );
 }
 
-function AddDialog({ account, onClose }: Closable & { readonly account: string }) {
+function AddDialog({ account }: { readonly account: string }) {
   // The form is not saved as a draft, because people paste private keys by mistake.
   const [name, role, text] = [useSignal(account), useSignal(''), useSignal('')];
   const sudo = useSignal(false);
@@ -129,9 +107,8 @@ function AddDialog({ account, onClose }: Closable & { readonly account: string }
   };
   const done = `Updated the access of ${params.name}`;
   const action: Action = { title, call: 'account/add', params, word: 'Grant access', done };
-  const roles = [...new Set(store.hosts.all().flatMap((host) => host.roles))];
   return (
-    <ActionForm action={action} disabled={!isComplete} isWide onClose={onClose}>
+    <ActionForm action={action} disabled={!isComplete} isWide>
       {account === '' && <Field label="User name" text={name} />}
       <Field
         label="Public keys"
@@ -143,7 +120,7 @@ function AddDialog({ account, onClose }: Closable & { readonly account: string }
       />
       {account === '' && (
         <>
-          <Field label="Role" text={role} choices={roles} hint="Leave empty for all hosts" />
+          <Field label="Role" text={role} choices={rolesNow()} hint="Leave empty for all hosts" />
           <Switch word="Allow sudo without a password" isOn={sudo} />
         </>
       )}

@@ -1,19 +1,17 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton, Button, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, Button, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import { useAnswer, usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
   Badge,
   Card,
   Clock,
-  DataTable,
   Empty,
-  ListTable,
   PageHead,
   Problem,
   Reason,
-  Row,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
@@ -21,8 +19,6 @@ import { versionText } from '../data-version.ts';
 const pollIntervalMs = 5_000;
 const shownMax = 200;
 const liveNote = '. Reads live files without a snapshot, so a database may be inconsistent';
-const columns = ['Name', 'Status', 'Last success', 'Details', 'Actions'];
-const backupColumns = ['Storage', 'Time', 'Data as of', 'Version', 'ID', 'Made by', 'Actions'];
 
 const badges = {
   ok: { tone: 'ok', label: 'OK' },
@@ -35,8 +31,7 @@ const badges = {
 } as const;
 
 export default function Backups() {
-  const because = notice.value?.text ?? '';
-  const all = usePolled('repository/ls', {}, pollIntervalMs, because);
+  const all = usePolled('repository/ls', {}, pollIntervalMs);
   const cluster = useAnswer('backup/copies', {}, all.refresh);
   const { isDaily = true, targets = [] } = cluster.answer.value ?? {};
   const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
@@ -62,16 +57,9 @@ export default function Backups() {
             Daily backups are off. Turn them on with <code>trellis env set backup.daily on</code>.
           </p>
         )}
-        {targets.length > 0 && (
-          <ListTable
-            label="Copies of the cluster backup"
-            columns={columns.slice(0, -1)}
-            rows={targets}
-            by="target"
-          >
-            {(one) => [one.target, ...statusCells(one, '')]}
-          </ListTable>
-        )}
+        <Table label="Copies of the cluster backup" rows={targets} by="target">
+          {(one) => ({ Name: one.target, ...statusCells(one, '') })}
+        </Table>
       </Card>
     </>
   );
@@ -101,11 +89,11 @@ function statusCells(
   status: Omit<TaskStatus, 'state'> & { readonly state: keyof typeof badges },
   schedule: string,
 ) {
-  return [
-    <Badge {...badges[status.state]} />,
-    status.lastGoodAt === null ? 'Never' : <Age of={status.lastGoodAt} />,
-    status.error === null ? schedule : <Reason text={status.error} />,
-  ];
+  return {
+    Status: <Badge {...badges[status.state]} />,
+    'Last success': status.lastGoodAt === null ? 'Never' : <Age of={status.lastGoodAt} />,
+    Details: status.error === null ? schedule : <Reason text={status.error} />,
+  };
 }
 
 function Repository({ row: { name, url, check, storage } }: { readonly row: RepositoryRow }) {
@@ -114,34 +102,28 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
   const checkNow = run(`Check ${name}`, 'backup/check', { name }, `${name} has no errors`);
   const backUp = (one: string) =>
     run(`Back up ${one}`, 'backup/run', { storage: one }, `Backed up ${one}`);
+  const rows = storage.map((one) => ({
+    Name: one.name,
+    ...statusCells(
+      one.isPaused ? { ...one, state: 'paused' } : one,
+      `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`,
+    ),
+    Actions: one.isPaused ? (
+      <ActionButton of={resume(one.name)}>Resume…</ActionButton>
+    ) : (
+      <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>
+    ),
+  }));
+  rows.push({
+    Name: 'Repository check',
+    ...statusCells(check, 'Weekly'),
+    Actions: <ActionButton of={checkNow}>Check now…</ActionButton>,
+  });
   return (
     <Card id={`repository-${name}`} title={name} beside={<span class="muted">{url}</span>}>
-      <DataTable label={`Status of ${name}`} columns={columns}>
-        {storage.map((one) => (
-          <Row
-            key={one.name}
-            cells={[
-              one.name,
-              ...statusCells(
-                one.isPaused ? { ...one, state: 'paused' } : one,
-                `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`,
-              ),
-              one.isPaused ? (
-                <ActionButton of={resume(one.name)}>Resume…</ActionButton>
-              ) : (
-                <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>
-              ),
-            ]}
-          />
-        ))}
-        <Row
-          cells={[
-            'Repository check',
-            ...statusCells(check, 'Weekly'),
-            <ActionButton of={checkNow}>Check now…</ActionButton>,
-          ]}
-        />
-      </DataTable>
+      <Table label={`Status of ${name}`} rows={rows} by="Name">
+        {(cells) => cells}
+      </Table>
       <div class="buttons">
         <Button onClick={() => (isListed.value = !isListed.value)}>
           {isListed.value ? 'Hide backups' : 'Show backups'}
@@ -159,14 +141,9 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
   if (!backups?.length) return <p class="muted">{backups ? 'No backups yet.' : 'Loading…'}</p>;
   return (
     <>
-      <ListTable
-        label={`Backups in ${name}`}
-        columns={backupColumns}
-        rows={backups.slice(0, shownMax)}
-        by="id"
-      >
+      <Table label={`Backups in ${name}`} rows={backups.slice(0, shownMax)} by="id">
         {backupCells}
-      </ListTable>
+      </Table>
       {backups.length > shownMax && (
         <p class="muted">
           List older backups with <code>trellis backup ls</code>.
@@ -185,13 +162,13 @@ function backupCells(backup: BackupRow) {
     word: 'Restore',
     done: `Restored ${storage}. Its previous data is on the Storage page`,
   });
-  return [
-    storage ?? 'Configuration and secrets',
-    <Clock of={at} />,
-    data === undefined ? '-' : <Clock of={data.at} />,
-    versionText(data),
-    <code>{id}</code>,
-    isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
-    storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
-  ];
+  return {
+    Storage: storage ?? 'Configuration and secrets',
+    Time: <Clock of={at} />,
+    'Data as of': data === undefined ? '-' : <Clock of={data.at} />,
+    Version: versionText(data),
+    ID: <code>{id}</code>,
+    'Made by': isOwn ? 'This cluster' : `Cluster ${cluster.slice(0, 8)}`,
+    Actions: storage !== null && <ActionButton of={restore(storage)}>Restore…</ActionButton>,
+  };
 }

@@ -6,14 +6,12 @@ import {
   AdminButton,
   confirmAction,
   Field,
-  notice,
   OperatorButton,
   optional,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, ListTable, Empty, PageHead, Reason } from '../../../daemon/sdk/ui-parts.ts';
+import { namesOf, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { Badge, Card, Empty, PageHead, Reason, Table } from '../../../daemon/sdk/ui-parts.ts';
 import type { PoolRow, IscsiVolumeRow } from '../answers.ts';
 import { formatCopy, formatSize } from '../format.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
@@ -28,13 +26,12 @@ const tones = {
 } as const;
 
 export default function Pools() {
-  const polled = usePolled('pool/ls', {}, 3_000, notice.value?.text ?? '');
-  const [isAdding, growing] = [useSignal(false), useSignal('')];
+  const polled = usePolled('pool/ls', {}, 3_000);
   const { pools = [], volumes = [] } = polled.data ?? {};
   return (
     <>
       <PageHead title="Pools" of={polled}>
-        <AdminButton label="Add pool" onClick={() => (isAdding.value = true)} />
+        <AdminButton label="Add pool" opens={<AddPoolDialog />} />
       </PageHead>
       {polled.data && pools.length === 0 && (
         <Empty title="No pools yet">
@@ -42,32 +39,16 @@ export default function Pools() {
           database can fail over without losing a write.
         </Empty>
       )}
-      {pools.length > 0 && (
-        <ListTable
-          label="Pools"
-          columns={['Pool', 'Status', 'Directory', 'Size', 'Reserved', 'Free', 'Actions']}
-          isCard
-          rows={pools}
-          by="name"
-        >
-          {poolCells}
-        </ListTable>
-      )}
+      <Table label="Pools" isCard rows={pools} by="name">
+        {poolCells}
+      </Table>
       {volumes.length > 0 && (
-        <section class="card">
-          <h2>Volumes</h2>
-          <ListTable
-            label="Volumes"
-            columns={['Volume', 'Status', 'Size', 'Used by', 'Copies', 'Actions']}
-            rows={volumes}
-            by="name"
-          >
-            {(one) => volumeCells(one, () => (growing.value = one.name))}
-          </ListTable>
-        </section>
+        <Card title="Volumes">
+          <Table label="Volumes" rows={volumes} by="name">
+            {volumeCells}
+          </Table>
+        </Card>
       )}
-      {isAdding.value && <AddPoolDialog onClose={() => (isAdding.value = false)} />}
-      {growing.value && <GrowDialog name={growing.value} onClose={() => (growing.value = '')} />}
     </>
   );
 }
@@ -81,19 +62,23 @@ function poolCells(row: PoolRow) {
     word: `Remove ${name}`,
     done: `Removed pool ${name}`,
   };
-  return [
-    name,
-    <>
-      <Badge tone={problem ? 'warn' : 'ok'} label={problem ? 'Unavailable' : 'Ready'} />
-      <Reason text={problem} />
-    </>,
-    <code>{path}</code>,
-    ...[sizeBytes, reservedBytes, freeBytes].map(formatSize),
-    <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
-  ];
+  return {
+    Pool: name,
+    Status: (
+      <>
+        <Badge tone={problem ? 'warn' : 'ok'} label={problem ? 'Unavailable' : 'Ready'} />
+        <Reason text={problem} />
+      </>
+    ),
+    Directory: <code>{path}</code>,
+    Size: formatSize(sizeBytes),
+    Reserved: formatSize(reservedBytes),
+    Free: formatSize(freeBytes),
+    Actions: <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
+  };
 }
 
-function volumeCells(row: IscsiVolumeRow, onGrow: () => void) {
+function volumeCells(row: IscsiVolumeRow) {
   const { name, state, details, sizeBytes, host, copies } = row;
   const params = { name };
   const repair: Action = {
@@ -111,28 +96,34 @@ function volumeCells(row: IscsiVolumeRow, onGrow: () => void) {
     typed: name,
     done: `Deleted the unused copies of ${name}`,
   };
-  return [
-    name,
-    <>
-      <Badge tone={tones[state]} label={capitalize(state)} />
-      <Reason text={details} />
-    </>,
-    formatSize(sizeBytes),
-    host,
-    copies.map(formatCopy).join(', '),
-    <div class="buttons">
-      {state === 'in sync' && <OperatorButton onClick={onGrow}>Grow</OperatorButton>}
-      {(state === 'degraded' || (state === 'in sync' && copies.length === 1)) && (
-        <ActionButton of={repair} />
-      )}
-      {(state === 'unused' || copies.some((one) => one.state === 'left')) && (
-        <ActionButton of={discard} />
-      )}
-    </div>,
-  ];
+  return {
+    Volume: name,
+    Status: (
+      <>
+        <Badge tone={tones[state]} label={capitalize(state)} />
+        <Reason text={details} />
+      </>
+    ),
+    Size: formatSize(sizeBytes),
+    'Used by': host,
+    Copies: copies.map(formatCopy).join(', '),
+    Actions: (
+      <div class="buttons">
+        {state === 'in sync' && (
+          <OperatorButton opens={<GrowDialog name={name} />}>Grow</OperatorButton>
+        )}
+        {(state === 'degraded' || (state === 'in sync' && copies.length === 1)) && (
+          <ActionButton of={repair} />
+        )}
+        {(state === 'unused' || copies.some((one) => one.state === 'left')) && (
+          <ActionButton of={discard} />
+        )}
+      </div>
+    ),
+  };
 }
 
-function AddPoolDialog({ onClose }: Closable) {
+function AddPoolDialog() {
   const [host, size, path, disk] = [useSignal(''), useSignal(''), useSignal(''), useSignal('')];
   const action: Action = {
     title: 'Add a pool',
@@ -147,8 +138,8 @@ function AddPoolDialog({ onClose }: Closable) {
     done: 'Added the pool',
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
-      <Field label="Host" text={host} choices={store.hosts.all().map(({ name }) => name)} />
+    <ActionForm action={action}>
+      <Field label="Host" text={host} choices={namesOf('hosts')} />
       <Field label="Size" text={size} hint="Such as 100Gi. Optional for a whole disk" />
       <Field label="Directory" text={path} placeholder="/var/lib/trellis-pool" />
       <Field label="Disk" text={disk} hint="An empty disk to format instead, such as sdb" />
@@ -156,7 +147,7 @@ function AddPoolDialog({ onClose }: Closable) {
   );
 }
 
-function GrowDialog({ name, onClose }: Closable & { readonly name: string }) {
+function GrowDialog({ name }: { readonly name: string }) {
   const size = useSignal('');
   const action: Action = {
     title: `Grow ${name}`,
@@ -166,7 +157,7 @@ function GrowDialog({ name, onClose }: Closable & { readonly name: string }) {
     done: `Grew ${name}`,
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
+    <ActionForm action={action}>
       <Field label="Size" text={size} hint="The new size, or an increase such as +10Gi" />
     </ActionForm>
   );

@@ -1,21 +1,14 @@
 /** The Capacity view: autoscaled services, rented machines, and moving services. */
 import { useSignal } from '@preact/signals';
-import { store, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import {
-  ActionForm,
-  Field,
-  notice,
-  OperatorButton,
-  type Action,
-  type Closable,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { namesOf, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { ActionForm, Field, OperatorButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
   Card,
-  ListTable,
   MessageText,
   PageHead,
-  Paragraph,
+  Paragraphs,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { RentingRole } from '../answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
@@ -30,35 +23,29 @@ const tones = {
 } as const;
 
 export default function Capacity() {
-  const polled = usePolled('capacity/show', {}, 3_000, notice.value?.hash ?? '');
-  const dialog = useSignal<'move' | 'split' | null>(null);
-  const onClose = (): void => void (dialog.value = null);
+  const polled = usePolled('capacity/show', {}, 3_000);
   const { services, roles } = polled.data ?? {};
   return (
     <>
       <PageHead title="Capacity" of={polled}>
         <div class="buttons">
-          <OperatorButton onClick={() => (dialog.value = 'move')}>Move instance</OperatorButton>
-          <OperatorButton onClick={() => (dialog.value = 'split')}>Split service</OperatorButton>
+          <OperatorButton opens={<MoveDialog />}>Move instance</OperatorButton>
+          <OperatorButton opens={<SplitDialog />}>Split service</OperatorButton>
         </div>
       </PageHead>
       {services && (
         <Card title="Autoscaling">
-          {services.length === 0 ? (
+          {services.length === 0 && (
             <p>
               To make a service follow its load, give it a range in <code>count</code> and a target
               in <code>scale</code>.
             </p>
-          ) : (
-            <ListTable
-              label="Autoscaled services"
-              columns={serviceColumns}
-              rows={services}
-              by="service"
-            >
-              {serviceCells}
-            </ListTable>
           )}
+          <Table label="Autoscaled services" rows={services} by="service">
+            {(row) =>
+              Object.fromEntries(serviceCells(row).map((cell, i) => [serviceColumns[i], cell]))
+            }
+          </Table>
           {roles?.length === 0 && (
             <p>
               To rent hosts when instances do not fit, give their role a <code>provider</code>.
@@ -69,8 +56,6 @@ export default function Capacity() {
       {roles?.map((one) => (
         <Machines key={one.role} role={one} />
       ))}
-      {dialog.value === 'move' && <MoveDialog onClose={onClose} />}
-      {dialog.value === 'split' && <SplitDialog onClose={onClose} />}
     </>
   );
 }
@@ -79,28 +64,19 @@ function Machines({ role }: { readonly role: RentingRole }) {
   const title = `Rented machines of ${role.role}`;
   return (
     <Card title={title}>
-      {[describeProvider(role), ...roleNotes(role)].map((text) => (
-        <Paragraph key={text} text={capitalize(text)} />
-      ))}
-      {role.machines.length > 0 && (
-        <ListTable
-          label={`Machines of ${role.role}`}
-          columns={['Machine', 'State', 'Reason']}
-          rows={role.machines}
-          by="name"
-        >
-          {({ name, state, reason, todo }) => [
-            name,
-            <Badge tone={tones[state]} label={capitalize(state)} />,
-            <MessageText text={capitalize(reason) + (todo && `; ${todo}`)} />,
-          ]}
-        </ListTable>
-      )}
+      <Paragraphs texts={[describeProvider(role), ...roleNotes(role)].map(capitalize)} hasCode />
+      <Table label={`Machines of ${role.role}`} rows={role.machines} by="name">
+        {({ name, state, reason, todo }) => ({
+          Machine: name,
+          State: <Badge tone={tones[state]} label={capitalize(state)} />,
+          Reason: <MessageText text={capitalize(reason) + (todo && `; ${todo}`)} />,
+        })}
+      </Table>
     </Card>
   );
 }
 
-function MoveDialog({ onClose }: Closable) {
+function MoveDialog() {
   const [instance, to] = [useSignal(''), useSignal('')];
   const params = { instance: instance.value.trim(), to: to.value.trim() };
   const action: Action = {
@@ -112,14 +88,14 @@ function MoveDialog({ onClose }: Closable) {
     isToldInLines: true,
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
+    <ActionForm action={action}>
       <Field label="Instance" text={instance} hint="For example, shop-1" />
-      <Field label="Host" text={to} choices={store.hosts.all().map(({ name }) => name)} />
+      <Field label="Host" text={to} choices={namesOf('hosts')} />
     </ActionForm>
   );
 }
 
-function SplitDialog({ onClose }: Closable) {
+function SplitDialog() {
   const [service, role] = [useSignal(''), useSignal('')];
   const params = { service: service.value.trim(), role: role.value.trim() };
   const action: Action = {
@@ -131,12 +107,8 @@ function SplitDialog({ onClose }: Closable) {
     isToldInLines: true,
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
-      <Field
-        label="Service"
-        text={service}
-        choices={store.services.all().map(({ name }) => name)}
-      />
+    <ActionForm action={action}>
+      <Field label="Service" text={service} choices={namesOf('services')} />
       <Field label="New role" text={role} />
     </ActionForm>
   );

@@ -1,31 +1,36 @@
 /** The Checks view: the latest results with failures first, their changes, and the state of each host's system. */
 import { useSignal } from '@preact/signals';
 import { firstOf } from '../../../crdt/listed.ts';
-import { call, useAnswer, usePolled, useRequest } from '../../../daemon/sdk/ui-data.ts';
+import {
+  call,
+  useAnswer,
+  useLifetime,
+  usePolled,
+  useRequest,
+} from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
   Badge,
   Card,
   DataTable,
-  ListTable,
   PageHead,
   Problem,
   Row,
   statusLabel,
+  Table,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import {
   AdminButton,
-  Button,
-  Dialog,
+  closeDialog,
+  FormDialog,
+  openDialog,
   OperatorButton,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
 import type { HostCheckRow } from '../answers.ts';
 import { groupHosts, kindOf, shorten } from '../format.ts';
 
 const checkColumns = ['Check', 'Status', 'Details', 'Last run', 'Actions'];
-const systemColumns = ['Host', 'Hardware hash', 'Installed', 'Updates'];
-const changeColumns = ['Item', 'Change', 'Accepted', 'Current'];
 
 const tones = {
   failing: 'bad',
@@ -39,8 +44,7 @@ const tones = {
 
 export default function Checks() {
   const revision = useSignal(0);
-  const reviewed = useSignal<string | null>(null);
-  const list = usePolled('check/ls', {}, 5_000, `${revision.value} ${reviewed.value}`);
+  const list = usePolled('check/ls', {}, 5_000, `${revision.value} ${openDialog.value === null}`);
   return (
     <>
       <PageHead title="Checks" of={list}>
@@ -50,38 +54,24 @@ export default function Checks() {
       </PageHead>
       <DataTable label="Checks" columns={checkColumns} isCard>
         {list.data?.checks.map((row) => (
-          <CheckLine
-            key={row.name}
-            row={row}
-            onRan={() => revision.value++}
-            onReview={() => (reviewed.value = row.name)}
-          />
+          <CheckLine key={row.name} row={row} onRan={() => revision.value++} />
         ))}
       </DataTable>
       <Card id="systems" title="Systems">
-        <ListTable label="Systems" columns={systemColumns} rows={list.data?.systems} by="host">
-          {({ host, details }) => [
-            <b>{host}</b>,
-            ...['hardware', 'installed', 'updates'].map((key) => details[key] ?? 'Unknown'),
-          ]}
-        </ListTable>
+        <Table label="Systems" rows={list.data?.systems} by="host">
+          {({ host, details }) => ({
+            Host: <b>{host}</b>,
+            'Hardware hash': details['hardware'] ?? 'Unknown',
+            Installed: details['installed'] ?? 'Unknown',
+            Updates: details['updates'] ?? 'Unknown',
+          })}
+        </Table>
       </Card>
-      {reviewed.value !== null && (
-        <Changes name={reviewed.value} onClose={() => (reviewed.value = null)} />
-      )}
     </>
   );
 }
 
-function CheckLine({
-  row,
-  onRan,
-  onReview,
-}: {
-  readonly row: HostCheckRow;
-  readonly onRan: () => void;
-  readonly onReview: () => void;
-}) {
+function CheckLine({ row, onRan }: { readonly row: HostCheckRow; readonly onRan: () => void }) {
   const { name, form, state, isRequired, hosts } = row;
   const { problem, isBusy, attempt } = useRequest();
   const output = useSignal('');
@@ -94,7 +84,7 @@ function CheckLine({
   };
   const review = (): void => {
     output.value = '';
-    onReview();
+    openDialog.value = <Changes name={name} />;
   };
   const groups = groupHosts(hosts);
   return (
@@ -107,10 +97,7 @@ function CheckLine({
         )
       }
       cells={[
-        <>
-          <b>{name}</b>
-          <small>{isRequired ? `${form}, required` : form}</small>
-        </>,
+        withNote(<b>{name}</b>, isRequired ? `${form}, required` : form),
         <Badge tone={tones[state]} label={state === 'ok' ? 'Passing' : statusLabel(state)} />,
         groups.map((group) => (
           <div key={group.host}>
@@ -133,37 +120,37 @@ function CheckLine({
   );
 }
 
-function Changes({ name, onClose }: Closable & { readonly name: string }) {
+function Changes({ name }: { readonly name: string }) {
   const { answer, problem } = useAnswer('check/diff', { name });
   const request = useRequest();
-  const accept = (id: string): void =>
-    void request.attempt(() => call('check/accept', { name, id }).then(onClose));
+  const lifetime = useLifetime();
+  const accept = async (): Promise<void> => {
+    await call('check/accept', { name, id: answer.value!.id });
+    if (!lifetime.aborted) closeDialog();
+  };
   return (
-    <Dialog title={`Changes found by ${name}`} isWide onClose={onClose}>
+    <FormDialog
+      title={`Changes found by ${name}`}
+      word="Accept changes"
+      disabled={answer.value === null || request.isBusy.value}
+      onSubmit={() => request.attempt(accept)}
+      isWide
+    >
       {answer.value?.hosts.map(({ host, changes, note }) => (
         <section key={host}>
           <h3>{host}</h3>
-          <ListTable label={`Changes on ${host}`} columns={changeColumns} rows={changes} by="item">
-            {(one) => [
-              <code>{shorten(one.item)}</code>,
-              statusLabel(kindOf(one)),
-              shorten(one.accepted),
-              shorten(one.current),
-            ]}
-          </ListTable>
+          <Table label={`Changes on ${host}`} rows={changes} by="item">
+            {(one) => ({
+              Item: <code>{shorten(one.item)}</code>,
+              Change: statusLabel(kindOf(one)),
+              Accepted: shorten(one.accepted),
+              Current: shorten(one.current),
+            })}
+          </Table>
           {note !== '' && <p class="warning">{note}</p>}
         </section>
       ))}
       <Problem text={problem.value ?? request.problem.value} />
-      <div class="buttons">
-        <Button
-          class="main"
-          disabled={answer.value === null || request.isBusy.value}
-          onClick={() => accept(answer.value!.id)}
-        >
-          Accept changes
-        </Button>
-      </div>
-    </Dialog>
+    </FormDialog>
   );
 }

@@ -4,36 +4,32 @@
  */
 import { useSignal } from '@preact/signals';
 import type { FileRow, ValueRow } from '../operations/files-answers.ts';
-import { at, store, useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { store, useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import {
   ActionButton,
   ActionForm,
-  notice,
   OperatorButton,
   Select,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
   Card,
-  DataTable,
   Empty,
   Filter,
   filtered,
   PageHead,
   Problem,
-  Row,
+  ServiceLinks,
+  Table,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 
 /** The polling interval. The live stream does not include values or files. */
 const pollIntervalMs = 10_000;
-const valueColumns = ['Name', 'Value', 'Source', 'Used by', 'Actions'];
-const mountColumns = ['Path', 'Used by'];
 
 export default function Files() {
-  const newest = notice.value?.hash ?? '';
-  const values = usePolled('config/ls', {}, pollIntervalMs, newest);
+  const values = usePolled('config/ls', {}, pollIntervalMs);
   const files = useAnswer('file/ls', {}, values.refresh);
   const problem = values.problem ?? files.problem.value;
   const data = values.data === null ? null : files.answer.value;
@@ -57,11 +53,9 @@ export default function Files() {
       )}
       {shownValues.length > 0 && (
         <Card id="values" title="Values">
-          <DataTable label="Values" columns={valueColumns}>
-            {shownValues.map((row) => (
-              <Value key={row.name} row={row} />
-            ))}
-          </DataTable>
+          <Table label="Values" rows={shownValues} by="name">
+            {valueCells}
+          </Table>
         </Card>
       )}
       {shownFiles.map((row) => (
@@ -81,9 +75,8 @@ const origins = {
   unset: 'Not set (optional)',
 } as const;
 
-function Value({ row }: { readonly row: ValueRow }) {
+function valueCells(row: ValueRow) {
   const { name, value, from, setBy, usedBy, description } = row;
-  const isOpen = useSignal(false);
   const unset: Action = {
     title: `Reset ${name} to its default`,
     call: 'config/unset',
@@ -91,34 +84,26 @@ function Value({ row }: { readonly row: ValueRow }) {
     word: 'Reset to default',
     done: `Reset ${name} to its default`,
   };
-  return (
-    <Row
-      cells={[
-        <>
-          <b>{name}</b>
-          {description !== '' && <small>{description}</small>}
-        </>,
-        value !== null && <code>{value}</code>,
-        <>
-          {from === 'missing' ? <Badge tone="warn" label={origins[from]} /> : origins[from]}
-          {setBy !== null && <small>Set by {setBy.operator}</small>}
-        </>,
-        usedBy.join(', ') || 'Not used',
-        <div class="buttons">
-          <OperatorButton aria-label={`Set ${name}`} onClick={() => (isOpen.value = true)}>
-            Set
-          </OperatorButton>
-          {from === 'environment' && row.default !== null && (
-            <ActionButton of={unset}>Reset</ActionButton>
-          )}
-          {isOpen.value && <SetDialog row={row} onClose={() => (isOpen.value = false)} />}
-        </div>,
-      ]}
-    />
-  );
+  const origin = from === 'missing' ? <Badge tone="warn" label={origins[from]} /> : origins[from];
+  return {
+    Name: withNote(<b>{name}</b>, description),
+    Value: value !== null && <code>{value}</code>,
+    Source: withNote(origin, setBy && `Set by ${setBy.operator}`),
+    'Used by': usedBy.join(', ') || 'Not used',
+    Actions: (
+      <div class="buttons">
+        <OperatorButton aria-label={`Set ${name}`} opens={<SetDialog row={row} />}>
+          Set
+        </OperatorButton>
+        {from === 'environment' && row.default !== null && (
+          <ActionButton of={unset}>Reset</ActionButton>
+        )}
+      </div>
+    ),
+  };
 }
 
-function SetDialog({ row, onClose }: Closable & { readonly row: ValueRow }) {
+function SetDialog({ row }: { readonly row: ValueRow }) {
   const { name, value } = row;
   const text = useSignal(value ?? '');
   const action: Action = {
@@ -131,7 +116,7 @@ function SetDialog({ row, onClose }: Closable & { readonly row: ValueRow }) {
   // Use a text area for multi-line values, because a single-line input would drop the line breaks.
   const Field = value?.includes('\n') === true ? 'textarea' : 'input';
   return (
-    <ActionForm action={action} disabled={false} onClose={onClose}>
+    <ActionForm action={action} disabled={false}>
       <label>
         Value
         <Field
@@ -154,35 +139,21 @@ const changes = {
 function File({ row, turn }: { readonly row: FileRow; readonly turn: string }) {
   const { name, mode, owner, onChange, mounts, onHosts } = row;
   const isOpen = useSignal(false);
-  const heading = `file-${name}`;
+  const about = `Mode ${mode} · Owner ${owner} · ${changes[onChange]}`;
+  const paths = [
+    ...mounts.map(({ service, mount }) => [mount, <ServiceLinks names={[service]} />]),
+    ...(onHosts === null ? [] : [[onHosts.path, `Hosts with role ${onHosts.role}`]]),
+  ];
   return (
-    <section class="card" aria-labelledby={heading}>
-      <div class="over-list">
-        <h2 id={heading}>{name}</h2>
-        <span class="muted">
-          Mode {mode} · Owner {owner} · {changes[onChange]}
-        </span>
-      </div>
-      {mounts.length === 0 && onHosts === null ? (
-        <p class="muted">Not used by any service or host.</p>
-      ) : (
-        <DataTable label={`Paths of ${name}`} columns={mountColumns}>
-          {mounts.map(({ service, mount }) => (
-            <Row
-              key={`${service} ${mount}`}
-              cells={[<code>{mount}</code>, <a href={at(['services', service])}>{service}</a>]}
-            />
-          ))}
-          {onHosts !== null && (
-            <Row cells={[<code>{onHosts.path}</code>, `Hosts with role ${onHosts.role}`]} />
-          )}
-        </DataTable>
-      )}
+    <Card title={name} beside={<span class="muted">{about}</span>}>
+      <Table label={`Paths of ${name}`} rows={paths} empty="Not used by any service or host.">
+        {([path, user]) => ({ Path: <code>{path}</code>, 'Used by': user })}
+      </Table>
       <details onToggle={(event) => (isOpen.value = event.currentTarget.open)}>
         <summary>Contents of {name}</summary>
         {isOpen.value && <Texts name={name} turn={turn} />}
       </details>
-    </section>
+    </Card>
   );
 }
 

@@ -16,14 +16,14 @@ import {
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
-  ListTable,
   Filter,
   filtered,
-  MessageText,
   NameChoice,
   PageHead,
   Paragraph,
-  StatusIcon,
+  Table,
+  Warnings,
+  withNote,
   type Tone,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { route, usePolled } from '../../../daemon/sdk/ui-data.ts';
@@ -33,7 +33,6 @@ import { capitalize, capitalizeMessage, sentence } from '../../../daemon/ui/part
 const pollIntervalMs = 10_000;
 /** The maximum number of ports to list. Users can find the others with the search filter. */
 const rowsShown = 200;
-const columns = ['Port', 'Allowed from', 'Details', 'Traffic', 'Actions'];
 
 const tones: Readonly<Record<FirewallAnswer['state'], Tone>> = {
   'in-force': 'ok',
@@ -76,14 +75,8 @@ function State({ data, isStale }: { readonly data: FirewallAnswer; readonly isSt
       </p>
       {data.outgoing !== undefined && <p>{formatOutgoing(data)}.</p>}
       {reason !== undefined && <Paragraph text={sentence(reason)} />}
-      {[...data.refused.map(formatBlocked), ...data.others.map(formatOtherFirewall)].map((line) => (
-        <p key={line} class="warning">
-          <StatusIcon tone="warn" />{' '}
-          <span>
-            <MessageText text={line} />
-          </span>
-        </p>
-      ))}
+      <Warnings texts={data.refused.map(formatBlocked)} hasCode />
+      <Warnings texts={data.others.map(formatOtherFirewall)} hasCode />
       <div class="buttons">
         {(state === 'trial' || state === 'taken-back') && (
           <ActionButton of={confirmRules(host, state === 'trial')} />
@@ -101,37 +94,30 @@ function Ports({ data: { host, rows } }: { readonly data: FirewallAnswer }) {
   const found = filtered(rows, (row) => [row.port, formatPurpose(row), ...row.from]);
   return (
     <section class="card" aria-label={`Ports of ${host}`}>
-      <ListTable
-        label="Ports"
-        columns={columns}
-        rows={found.slice(0, rowsShown)}
-        by={['kind', 'port', 'at']}
-      >
+      <Table label="Ports" rows={found} max={rowsShown} by={['kind', 'port', 'at']}>
         {(row) => portCells(host, row)}
-      </ListTable>
+      </Table>
       {found.length === 0 && <p class="muted">No ports match the filter.</p>}
-      {found.length > rowsShown && (
-        <p class="muted">{found.length - rowsShown} more not shown. Use the filter to find them.</p>
-      )}
     </section>
   );
 }
 
 function portCells(host: string, row: FirewallRow) {
   const { kind, port, at } = row;
-  return [
-    <>
-      <b>{port}</b>
-      {at !== undefined && <small>{at}</small>}
-    </>,
-    formatSources(row),
-    capitalizeMessage(formatPurpose(row)),
-    formatCounters(row),
-    <>
-      {(kind === 'taken-over' || kind === 'allowed') && <ActionButton of={closePort(host, port)} />}
-      {kind === 'closed' && <ActionButton of={allow(host, port)} />}
-    </>,
-  ];
+  return {
+    Port: withNote(<b>{port}</b>, at),
+    'Allowed from': formatSources(row),
+    Details: capitalizeMessage(formatPurpose(row)),
+    Traffic: formatCounters(row),
+    Actions: (
+      <>
+        {(kind === 'taken-over' || kind === 'allowed') && (
+          <ActionButton of={closePort(host, port)} />
+        )}
+        {kind === 'closed' && <ActionButton of={allow(host, port)} />}
+      </>
+    ),
+  };
 }
 
 const policies: Readonly<Record<FirewallAnswer['policy'], string>> = {

@@ -1,6 +1,6 @@
 /** The Links view: the clusters that this one promotes from, and those that may promote from it. */
 import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { DataTable, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
 
 const pollIntervalMs = 10_000;
 
@@ -25,13 +25,9 @@ export default function Links() {
           <p>
             To promote changes from another cluster, run <code>trellis link add</code>.
           </p>
-          {rows.length > 0 && (
-            <DataTable label="Links" columns={['Name', 'Direction', 'Cluster', 'Details']}>
-              {rows.map((cells) => (
-                <Row key={cells.join()} cells={cells} />
-              ))}
-            </DataTable>
-          )}
+          <Table label="Links" rows={rows}>
+            {([Name, Direction, Cluster, Details]) => ({ Name, Direction, Cluster, Details })}
+          </Table>
         </section>
       )}
     </>

@@ -14,14 +14,14 @@ import {
   Badge,
   Choice,
   choicesOf,
-  ListTable,
   NameChoice,
+  PageHead,
   Problem,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { StoredLogLine } from '../answers.ts';
 import { Button } from '../../../daemon/sdk/ui-actions.ts';
 
-const columns = ['Time', 'Host', 'Boot', 'Source', 'Details'];
 /** Keeps a long message from squeezing the other columns. */
 const unsqueezed = { display: 'inline-block', width: 'max-content', maxWidth: '14rem' };
 const filters: string[] = [
@@ -51,9 +51,7 @@ export default function Logs() {
   };
   return (
     <>
-      <div class="over-list">
-        <h1>Logs</h1>
-      </div>
+      <PageHead title="Logs" />
       <form
         class="filters"
         role="search"
@@ -107,16 +105,9 @@ function Results({ params }: { readonly params: Params<'log/search'> }) {
       {lines.length === 0 && problem.value === null && (
         <p class="muted">{answer.value ? none : 'Searching…'}</p>
       )}
-      {lines.length > 0 && (
-        <ListTable
-          label="Log lines, newest first"
-          columns={columns}
-          rows={lines.toReversed()}
-          by="id"
-        >
-          {lineCells}
-        </ListTable>
-      )}
+      <Table label="Log lines, newest first" rows={lines.toReversed()} by="id">
+        {lineCells}
+      </Table>
       <div class="buttons">
         {cursors.value.length > 0 && (
           <Button onClick={() => (cursors.value = cursors.value.slice(0, -1))}>Newer lines</Button>
@@ -138,15 +129,17 @@ function lineCells(line: StoredLogLine) {
       {line[name]}
     </a>
   );
-  return [
-    <time dateTime={line.at}>{`${dayOf(line.at)} ${formatTime(line.at)}`}</time>,
-    filterBy('host'),
-    filterBy('boot'),
-    filterBy('source'),
-    <span class="wrapped">
-      {line.level === 'error' && <Badge tone="bad" label="Error" />}
-      {line.level === 'warn' && <Badge tone="warn" label="Warning" />}{' '}
-      <samp class="log-said">{stripAnsi(line.text)}</samp>
-    </span>,
-  ];
+  return {
+    Time: <time dateTime={line.at}>{`${dayOf(line.at)} ${formatTime(line.at)}`}</time>,
+    Host: filterBy('host'),
+    Boot: filterBy('boot'),
+    Source: filterBy('source'),
+    Details: (
+      <span class="wrapped">
+        {line.level === 'error' && <Badge tone="bad" label="Error" />}
+        {line.level === 'warn' && <Badge tone="warn" label="Warning" />}{' '}
+        <samp class="log-said">{stripAnsi(line.text)}</samp>
+      </span>
+    ),
+  };
 }

@@ -7,12 +7,11 @@ import {
   Switch,
   wordsOf,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk } from '../format.ts';
 
-export function OpenDialog({ onClose }: Closable) {
+export function OpenDialog() {
   const [macs, range] = [useSignal(''), useSignal('')];
   const isPrivate = useSignal(false);
   const action: Action = {
@@ -28,7 +27,7 @@ export function OpenDialog({ onClose }: Closable) {
     done: 'Network boot is open',
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
+    <ActionForm action={action}>
       <Field label="MAC addresses" text={macs} hint="Leave empty to answer all unknown machines" />
       <Field
         label="Address range"
@@ -43,10 +42,7 @@ export function OpenDialog({ onClose }: Closable) {
   );
 }
 
-export function InstallDialog({
-  machines,
-  onClose,
-}: Closable & { readonly machines: readonly MachineRow[] }) {
+export function InstallDialog({ machines }: { readonly machines: readonly MachineRow[] }) {
   const [roles, system, name] = [useSignal(''), useSignal(''), useSignal('')];
   const [address, chosen] = [useSignal(''), useSignal('')];
   const [diskless, clone] = [useSignal(''), useSignal('')];
@@ -72,7 +68,7 @@ export function InstallDialog({
     ...(disk?.isEmpty === false && { typed: disk.id, word: 'Erase and install' }),
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
+    <ActionForm action={action}>
       <Field label="Roles" text={roles} />
       <Field label="System" text={system} placeholder="default" />
       <Field

@@ -1,21 +1,13 @@
 /** The Machines view: machines that have booted from the network, and the systems that they get. */
-import { useSignal } from '@preact/signals';
 import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { AdminAction, AdminButton, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  Badge,
-  Card,
-  Clock,
-  DataTable,
-  MessageText,
-  PageHead,
-  Row,
-} from '../../../daemon/sdk/ui-parts.ts';
+import { AdminAction, AdminButton, ExpandButton } from '../../../daemon/sdk/ui-actions.ts';
+import { Badge, Card, Clock, PageHead, Table, Warnings } from '../../../daemon/sdk/ui-parts.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatDisk, machineFacts } from '../format.ts';
 import { InstallDialog, OpenDialog } from './dialogs.tsx';
 import { Systems } from './systems.tsx';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import type { Signal } from '@preact/signals';
 
 const tones = {
   booting: 'warn',
@@ -28,9 +20,7 @@ const tones = {
 } as const;
 
 export default function Machines() {
-  const polled = usePolled('hw/ls', {}, 2_000, notice.value?.text ?? '');
-  const dialog = useSignal<'open' | readonly MachineRow[] | null>(null);
-  const onClose = (): void => void (dialog.value = null);
+  const polled = usePolled('hw/ls', {}, 2_000);
   const { openUntil, provisioners = [], warnings = [], machines = [] } = polled.data ?? {};
   const empty = machines.filter(
     ({ state, disks }) =>
@@ -40,12 +30,12 @@ export default function Machines() {
     <>
       <PageHead title="Machines" of={polled}>
         <div class="buttons">
-          <AdminButton label="Open network boot" onClick={() => (dialog.value = 'open')} />
+          <AdminButton label="Open network boot" opens={<OpenDialog />} />
           {openUntil && <CloseBoot />}
           {empty.length > 1 && (
             <AdminButton
               label={`Install ${empty.length} empty machines`}
-              onClick={() => (dialog.value = empty)}
+              opens={<InstallDialog machines={empty} />}
             />
           )}
         </div>
@@ -63,39 +53,24 @@ export default function Machines() {
               disk.
             </p>
           )}
-          {warnings.map((text) => (
-            <p key={text}>
-              <Badge tone="warn" label="Warning" /> <MessageText text={text} />
-            </p>
-          ))}
-          {machines.length > 0 && (
-            <DataTable
-              label="Machines"
-              columns={['Machine', 'Status', 'Hardware', 'Details', 'Actions']}
-            >
-              {machines.map((one) => (
-                <Machine key={one.id} row={one} onInstall={() => (dialog.value = [one])} />
-              ))}
-            </DataTable>
-          )}
+          <Warnings texts={warnings} hasCode />
+          <Table label="Machines" rows={machines} by="id">
+            {machineCells}
+          </Table>
         </Card>
       )}
       <Systems />
-      {dialog.value === 'open' ? (
-        <OpenDialog onClose={onClose} />
-      ) : (
-        dialog.value && <InstallDialog machines={dialog.value} onClose={onClose} />
-      )}
     </>
   );
 }
 
-function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInstall: () => void }) {
-  const isOpen = useSignal(false);
+function machineCells(row: MachineRow, isOpen: Signal<boolean>) {
   const { id, name, state } = row;
   const actions = (
     <div class="buttons">
-      {state === 'waiting' && <AdminButton label="Install" onClick={onInstall} />}
+      {state === 'waiting' && (
+        <AdminButton label="Install" opens={<InstallDialog machines={[row]} />} />
+      )}
       <ExpandButton isOpen={isOpen}>Timeline</ExpandButton>
       {['waiting', 'failed'].includes(state) && (
         <AdminAction
@@ -136,18 +111,14 @@ function Machine({ row, onInstall }: { readonly row: MachineRow; readonly onInst
   const details =
     capitalize(row.details) ||
     row.disks.map((disk) => <div key={disk.name}>{formatDisk(disk)}</div>);
-  return (
-    <Row
-      cells={[
-        name ? `${name} (${id})` : id,
-        <Badge tone={tones[state]} label={capitalize(state)} />,
-        row.hardware,
-        details,
-        actions,
-      ]}
-      expanded={isOpen.value ? <Timeline row={row} /> : undefined}
-    />
-  );
+  return {
+    Machine: name ? `${name} (${id})` : id,
+    Status: <Badge tone={tones[state]} label={capitalize(state)} />,
+    Hardware: row.hardware,
+    Details: details,
+    Actions: actions,
+    expanded: <Timeline row={row} />,
+  };
 }
 
 function CloseBoot() {

@@ -1,24 +1,22 @@
 /** The versions of each system, their package differences, and the progress of an update. */
-import { useSignal } from '@preact/signals';
 import { useAnswer, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { AdminAction, ExpandButton, notice } from '../../../daemon/sdk/ui-actions.ts';
+import { AdminAction, ExpandButton } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Age,
   Badge,
   Card,
-  DataTable,
-  ListTable,
   MessageText,
   Paragraph,
   Problem,
-  Row,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { SystemList } from '../answers.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
+import type { Signal } from '@preact/signals';
 
 export function Systems() {
-  const { data, problem } = usePolled('system/ls', {}, 2_000, notice.value?.text ?? '');
+  const { data, problem } = usePolled('system/ls', {}, 2_000);
   if (data === null) return <Problem text={problem} />;
   const { names, versions, hosts, state, summary } = data;
   return (
@@ -55,27 +53,19 @@ export function Systems() {
           />
         )}
       </div>
-      {versions.length > 0 && (
-        <DataTable
-          label="Versions"
-          columns={['Version', 'Debian', 'Age', 'Size', 'Hosts', 'Actions']}
-        >
-          {versions.map((one) => (
-            <Version key={one.builtAt} version={one} />
-          ))}
-        </DataTable>
-      )}
-      {hosts.length > 0 && <HostSystems hosts={hosts} />}
+      <Table label="Versions" rows={versions} by="builtAt">
+        {versionCells}
+      </Table>
+      <Table label="Systems of hosts" rows={hosts} by="name">
+        {hostCells}
+      </Table>
     </Card>
   );
 }
 
-function Version({ version }: { readonly version: SystemList['versions'][number] }) {
-  const isOpen = useSignal(false);
-  const [title, params] = [
-    `${version.system}:${version.number}`,
-    { name: version.system, to: version.number },
-  ];
+function versionCells(version: SystemList['versions'][number], isOpen: Signal<boolean>) {
+  const title = `${version.system}:${version.number}`;
+  const params = { name: version.system, to: version.number };
   const actions = (
     <div class="buttons">
       <ExpandButton isOpen={isOpen}>Package changes</ExpandButton>
@@ -89,19 +79,15 @@ function Version({ version }: { readonly version: SystemList['versions'][number]
       />
     </div>
   );
-  return (
-    <Row
-      cells={[
-        title,
-        version.release,
-        <Age of={version.builtAt} />,
-        formatBytes(version.sizeBytes),
-        version.hosts,
-        actions,
-      ]}
-      expanded={isOpen.value ? <Differences params={params} /> : undefined}
-    />
-  );
+  return {
+    Version: title,
+    Debian: version.release,
+    Age: <Age of={version.builtAt} />,
+    Size: formatBytes(version.sizeBytes),
+    Hosts: version.hosts,
+    Actions: actions,
+    expanded: <Differences params={params} />,
+  };
 }
 
 function Differences({ params }: { readonly params: Params<'system/diff'> }) {
@@ -110,40 +96,20 @@ function Differences({ params }: { readonly params: Params<'system/diff'> }) {
   if (answer.value.length === 0)
     return <p>The packages are the same as in the previous version.</p>;
   return (
-    <ListTable
-      label="Package changes"
-      columns={['Package', 'Before', 'After']}
-      rows={answer.value}
-      by="name"
-    >
-      {({ name, from, to }) => [name, from, to]}
-    </ListTable>
+    <Table label="Package changes" rows={answer.value} by="name">
+      {({ name, from, to }) => ({ Package: name, Before: from, After: to })}
+    </Table>
   );
 }
 
-function HostSystems({ hosts }: Pick<SystemList, 'hosts'>) {
-  return (
-    <ListTable
-      label="Systems of hosts"
-      columns={['Host', 'Status', 'Running', 'Other partition', 'Details']}
-      rows={hosts}
-      by="name"
-    >
-      {(one) => {
-        const tone =
-          one.state === 'current'
-            ? 'ok'
-            : ['failed', 'rolled-back'].includes(one.state)
-              ? 'bad'
-              : 'warn';
-        return [
-          one.name,
-          <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
-          one.running,
-          one.other,
-          <MessageText text={capitalize(one.details)} />,
-        ];
-      }}
-    </ListTable>
-  );
+function hostCells(one: SystemList['hosts'][number]) {
+  const hasFailed = ['failed', 'rolled-back'].includes(one.state);
+  const tone = one.state === 'current' ? 'ok' : hasFailed ? 'bad' : 'warn';
+  return {
+    Host: one.name,
+    Status: <Badge tone={tone} label={capitalize(one.state.replace('-', ' '))} />,
+    Running: one.running,
+    'Other partition': one.other,
+    Details: <MessageText text={capitalize(one.details)} />,
+  };
 }

@@ -3,6 +3,7 @@ import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
 import {
   AdminButton,
+  closeDialog,
   confirmAction,
   Field,
   FormDialog,
@@ -11,9 +12,14 @@ import {
   Select,
   Switch,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { call, usePolled, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
+import {
+  call,
+  useLifetime,
+  usePolled,
+  useRequest,
+  type Params,
+} from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
   Badge,
@@ -35,13 +41,12 @@ const badges = {
 } as const;
 
 export default function Notifications() {
-  const isAdding = useSignal(false);
-  const all = usePolled('channel/ls', {}, 5_000, notice.value?.text ?? '');
+  const all = usePolled('channel/ls', {}, 5_000);
   const rows = all.data ?? [];
   return (
     <>
       <PageHead title="Notifications" of={all}>
-        <AdminButton onClick={() => (isAdding.value = true)} label="Add channel…" />
+        <AdminButton opens={<AddDialog />} label="Add channel…" />
       </PageHead>
       {all.data?.length === 0 && (
         <Empty title="No channels yet">
@@ -55,7 +60,6 @@ export default function Notifications() {
           ))}
         </DataTable>
       )}
-      {isAdding.value && <AddDialog onClose={() => (isAdding.value = false)} />}
     </>
   );
 }
@@ -104,11 +108,12 @@ function ChannelLine({ row }: { readonly row: ChannelRow }) {
   );
 }
 
-function AddDialog({ onClose }: Closable) {
+function AddDialog() {
   const [name, url, to] = [useSignal(''), useSignal(''), useSignal('')];
   const type = useSignal<ChannelType>('ntfy');
   const isBadOnly = useSignal(false);
   const { problem, isBusy, attempt } = useRequest();
+  const lifetime = useLifetime();
   const add = async (): Promise<void> => {
     const params: Params<'channel/add'> = {
       name: name.value.trim(),
@@ -121,12 +126,11 @@ function AddDialog({ onClose }: Closable) {
     if (test === undefined)
       notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
     else showTest(params.name, test);
-    onClose();
+    if (!lifetime.aborted) closeDialog();
   };
   return (
     <FormDialog
       title="Add channel"
-      onClose={onClose}
       word={isBusy.value ? 'Sending…' : 'Add and send a test'}
       disabled={isBusy.value}
       onSubmit={() => attempt(add)}

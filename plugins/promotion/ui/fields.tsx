@@ -1,23 +1,18 @@
 /** A table of fields with their old and new values. */
 import type { ChangeDetails, FieldRow } from '../answers.ts';
 import { formatValue, isObjectRow } from '../format.ts';
-import { ListTable } from '../../../daemon/sdk/ui-parts.ts';
+import { Table } from '../../../daemon/sdk/ui-parts.ts';
 
-const columns = ['Field', 'Old value', 'New value'];
-
-function cellsOf(row: FieldRow): readonly string[] {
-  if (isObjectRow(row)) return [row.path, '', row.to === null ? '(removed)' : '(created)'];
-  return [row.path, formatValue(row.from), formatValue(row.to)];
+function cellsOf(row: FieldRow) {
+  const change = row.to === null ? '(removed)' : '(created)';
+  const [from, to] = isObjectRow(row) ? ['', change] : [formatValue(row.from), formatValue(row.to)];
+  return { Field: row.path, 'Old value': from, 'New value': to };
 }
 
 export function FieldTable({ fields, fieldCount }: Pick<ChangeDetails, 'fields' | 'fieldCount'>) {
-  if (fieldCount === 0) return null;
   return (
-    <>
-      <ListTable label="Fields" columns={columns} class="fields" rows={fields} by="path">
-        {cellsOf}
-      </ListTable>
-      {fieldCount > fields.length && <p class="muted">And {fieldCount - fields.length} more</p>}
-    </>
+    <Table label="Fields" class="fields" rows={fields} total={fieldCount} by="path">
+      {cellsOf}
+    </Table>
   );
 }

@@ -1,21 +1,16 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
-import { useSignal } from '@preact/signals';
-import {
-  Button,
-  Dialog,
-  notice,
-  OperatorButton,
-  type Closable,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { Button, Dialog, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
 import { useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
+  Card,
   Clock,
   DataTable,
   PageHead,
   Problem,
   Row,
-  Warning,
+  Warnings,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { ChangeList, ListedChange } from '../answers.ts';
 import { FieldTable } from './fields.tsx';
@@ -34,28 +29,19 @@ const badges = {
 } as const;
 
 export default function Promotion() {
-  const polled = usePolled('change/ls', {}, pollIntervalMs, notice.value?.text);
-  const request = useSignal<Request | null>(null);
+  const polled = usePolled('change/ls', {}, pollIntervalMs);
   const list = polled.data;
-  const open = (one: Request): void => void (request.value = one);
   return (
     <>
       <PageHead title="Promotion" of={polled}>
         {list?.previous != null && (
-          <OperatorButton onClick={() => open({ verb: 'Promote', params: {} })}>
+          <OperatorButton opens={<PromoteDialog env={list.env} verb="Promote" params={{}} />}>
             Promote from {list.previous}
           </OperatorButton>
         )}
       </PageHead>
       {list !== null && <Waiting list={list} />}
-      {list !== null && list.changes.length > 0 && <Changes list={list} open={open} />}
-      {list !== null && request.value !== null && (
-        <PromoteDialog
-          env={list.env}
-          request={request.value}
-          onClose={() => (request.value = null)}
-        />
-      )}
+      {list !== null && list.changes.length > 0 && <Changes list={list} />}
     </>
   );
 }
@@ -75,15 +61,12 @@ function Waiting({ list }: { readonly list: ChangeList }) {
       </p>
     );
   return (
-    <section class="card">
-      <h2>Waiting in {previous}</h2>
+    <Card title={`Waiting in ${previous}`}>
       <Problem text={problem.value} />
       {answer.value?.changes.length === 0 && <p class="muted">Nothing to promote</p>}
       {answer.value !== null && <FieldTable {...answer.value} />}
-      {answer.value?.questions.map(({ subject, text }) => (
-        <Warning key={subject}>{text}</Warning>
-      ))}
-    </section>
+      <Warnings texts={answer.value?.questions.map(({ text }) => text)} />
+    </Card>
   );
 }
 
@@ -101,26 +84,14 @@ function requestFor(
   return isOffered ? { verb: 'Promote', params: { what: [id ?? name] } } : null;
 }
 
-function Changes({
-  list,
-  open,
-}: {
-  readonly list: ChangeList;
-  readonly open: (request: Request) => void;
-}) {
-  const shown = useSignal<ListedChange | null>(null);
+function Changes({ list }: { readonly list: ChangeList }) {
   const columns = ['Change', 'Authors', 'Published', ...list.environments, 'Actions'];
   const cellsOf = (change: ListedChange) => {
     const { name, type, origin, authors, at, fieldCount, includes, states } = change;
     const request = requestFor(list, change);
     const parts = [count(fieldCount, 'field'), ...includes].join(', ');
     return [
-      <>
-        {name}
-        <small>
-          {parts}, from {origin}
-        </small>
-      </>,
+      withNote(name, `${parts}, from ${origin}`),
       authors.join(', '),
       at === null ? `No${type === 'waiting' ? '' : ` (${type})`}` : <Clock of={at} />,
       ...list.environments.map(
@@ -128,39 +99,34 @@ function Changes({
       ),
       <>
         {(type !== 'waiting' || origin === list.env) && (
-          <Button onClick={() => (shown.value = change)}>Fields</Button>
+          <Button opens={<Details change={change} />}>Fields</Button>
         )}{' '}
         {request !== null && (
-          <OperatorButton onClick={() => open(request)}>{request.verb}</OperatorButton>
+          <OperatorButton opens={<PromoteDialog env={list.env} {...request} />}>
+            {request.verb}
+          </OperatorButton>
         )}
       </>,
     ];
   };
   return (
-    <section class="card">
-      <h2>Changes</h2>
+    <Card title="Changes">
       <DataTable label="Changes" columns={columns}>
         {list.changes.map((change) => (
           <Row key={change.id ?? `${change.origin} ${change.name}`} cells={cellsOf(change)} />
         ))}
       </DataTable>
-      {shown.value !== null && (
-        <Details change={shown.value} onClose={() => (shown.value = null)} />
-      )}
-    </section>
+    </Card>
   );
 }
 
-function Details({
-  change: { id, name, type },
-  onClose,
-}: Closable & { readonly change: ListedChange }) {
+function Details({ change: { id, name, type } }: { readonly change: ListedChange }) {
   const { answer, problem } = useAnswer(
     'change/show',
     type === 'waiting' ? {} : { name: id ?? name },
   );
   return (
-    <Dialog title={name} isWide onClose={onClose}>
+    <Dialog title={name} isWide>
       <Problem text={problem.value} />
       {answer.value !== null && <FieldTable {...answer.value} />}
     </Dialog>

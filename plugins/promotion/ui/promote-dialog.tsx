@@ -1,9 +1,15 @@
 /** Previews a promotion or a revert, asks its questions, and runs exactly what it showed. */
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
-import { Dialog, isStale, notice, type Closable } from '../../../daemon/sdk/ui-actions.ts';
-import { Problem, Warning } from '../../../daemon/sdk/ui-parts.ts';
-import { call, useAbortable, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { closeDialog, FormDialog, isStale, notice } from '../../../daemon/sdk/ui-actions.ts';
+import { Problem, Warnings } from '../../../daemon/sdk/ui-parts.ts';
+import {
+  call,
+  useAbortable,
+  useLifetime,
+  useRequest,
+  type Params,
+} from '../../../daemon/sdk/ui-data.ts';
 import { Plan } from '../../../daemon/sdk/ui-apply.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
@@ -23,11 +29,8 @@ const choiceLabels = {
   stay: 'Keep it permanently',
 };
 
-export function PromoteDialog({
-  env,
-  request,
-  onClose,
-}: Closable & { readonly env: string; readonly request: Request }) {
+export function PromoteDialog({ env, ...request }: Request & { readonly env: string }) {
+  const lifetime = useLifetime();
   const { operation, done, where } = verbs[request.verb];
   const title = `${request.verb} ${where} ${env}`;
   const state = useSignal<{ params: Request['params']; answer: PromoteAnswer } | null>(null);
@@ -42,14 +45,13 @@ export function PromoteDialog({
     try {
       const { changes, hash } = await call(operation, { ...params, expect: answer?.digest });
       notice.value = { text: `${done} ${listed(changes)} ${where} ${env}`, hash };
-      onClose();
+      if (!lifetime.aborted) closeDialog();
     } catch (error) {
       if (isStale(error)) await preview(params);
       throw error;
     }
   };
   const submit = (event: Event): void => {
-    event.preventDefault();
     const form = new FormData(event.currentTarget as HTMLFormElement);
     const answered = questions.reduce(
       (all, one) => withAnswer(all, one, form.get(`answer ${one.subject}`) as string),
@@ -58,24 +60,19 @@ export function PromoteDialog({
     void attempt(() => (questions.length === 0 ? run() : preview(answered)));
   };
   const isBlocked =
+    isBusy.value ||
     answer === undefined ||
     (answer.changes.length === 0 && answer.plan === null) ||
     questions.some(({ kind }) => kind === 'blocker');
+  const word = questions.length === 0 ? title : 'Show plan';
   return (
-    <Dialog title={title} isWide onClose={onClose}>
-      <form onSubmit={submit}>
-        {answer !== undefined && <Preview answer={answer} />}
-        {questions.map((question) => (
-          <QuestionField key={question.subject} question={question} />
-        ))}
-        <Problem text={problem.value} />
-        <div class="buttons">
-          <button type="submit" class="main" disabled={isBlocked || isBusy.value}>
-            {questions.length === 0 ? title : 'Show plan'}
-          </button>
-        </div>
-      </form>
-    </Dialog>
+    <FormDialog title={title} word={word} isWide disabled={isBlocked} onSubmit={submit}>
+      {answer !== undefined && <Preview answer={answer} />}
+      {questions.map((question) => (
+        <QuestionField key={question.subject} question={question} />
+      ))}
+      <Problem text={problem.value} />
+    </FormDialog>
   );
 }
 
@@ -89,9 +86,7 @@ function Preview({ answer }: { readonly answer: PromoteAnswer }) {
       <FieldTable {...answer} />
       {stays.length > 0 && <p class="muted">Not promoted: {listed(stays)}</p>}
       {values.length > 0 && <p class="muted">Values: {values.map(formatValueState).join('; ')}</p>}
-      {warnings.map((text) => (
-        <Warning key={text}>{text}</Warning>
-      ))}
+      <Warnings texts={warnings} />
       {plan !== null && <Plan plan={plan} />}
     </>
   );

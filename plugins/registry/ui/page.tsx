@@ -1,40 +1,38 @@
 /** The Images view: the images that the cluster stores, and how to push one. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ImageRow } from '../../../daemon/sdk/answers.ts';
-import { ActionButton, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { DataTable, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { Card, PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { size } from '../../../daemon/ui/parts/format.ts';
 
+const noImages = 'The cluster stores no images yet.';
+
 export default function Images() {
-  const images = usePolled('image/ls', {}, 5_000, notice.value?.hash ?? '');
+  const images = usePolled('image/ls', {}, 5_000);
   const sites = usePolled('site/ls', {}, 30_000).data;
   const site = sites?.find(({ service, port }) => service === apiService && port === null);
   const domain = site?.name ?? 'trellis.example.com';
   return (
     <>
       <PageHead title="Images" of={images} />
-      <section class="card">
-        <h2>Push an image</h2>
+      <Card title="Push an image">
         <p>Log in with your operator name and passphrase.</p>
         <pre class="line" tabIndex={0}>
           {site === undefined && `trellis site add ${domain} --service trellis\n`}
           {`docker login ${domain}\ndocker tag shop:1 ${domain}/shop:1\ndocker push ${domain}/shop:1`}
         </pre>
-      </section>
+      </Card>
       <section class="card">
-        <DataTable label="Images" columns={['Name', 'ID', 'Platform', 'Size', 'Actions']}>
-          {images.data?.map((row) => (
-            <Image key={row.reference} {...row} />
-          ))}
-        </DataTable>
-        {images.data?.length === 0 && <p class="muted">The cluster stores no images yet.</p>}
+        <Table label="Images" rows={images.data} by="reference" empty={noImages}>
+          {imageCells}
+        </Table>
       </section>
     </>
   );
 }
 
-function Image({ reference, imageId, platform, sizeBytes }: ImageRow) {
+function imageCells({ reference, imageId, platform, sizeBytes }: ImageRow) {
   const action: Action = {
     title: `Remove ${reference}`,
     call: 'image/rm',
@@ -44,5 +42,5 @@ function Image({ reference, imageId, platform, sizeBytes }: ImageRow) {
   };
   const remove = <ActionButton of={action} aria-label={action.title} />;
   const id = <code>{imageId.slice(7, 19)}</code>;
-  return <Row cells={[reference, id, platform, size(sizeBytes), remove]} />;
+  return { Name: reference, ID: id, Platform: platform, Size: size(sizeBytes), Actions: remove };
 }

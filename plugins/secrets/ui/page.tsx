@@ -1,8 +1,7 @@
 /** The Secrets view. It shows the state of the vault and the secrets' versions and users, but never a value. */
-import { useSignal } from '@preact/signals';
 import { shortVersion } from '../../../crdt/files/secrets.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { Button, confirmAction, notice, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { Button, confirmAction, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   at,
   missingPermission,
@@ -12,16 +11,17 @@ import {
   type Params,
 } from '../../../daemon/sdk/ui-data.ts';
 import {
-  Age,
+  ago,
   Badge,
   Card,
   Empty,
   Filter,
   filtered,
-  ListTable,
   PageHead,
   Paragraph,
   ServiceLinks,
+  Table,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { SecretRow, VaultAnswer } from '../operations/answers.ts';
 import { formerHostNote, secretType, vaultStates } from '../wording.ts';
@@ -30,26 +30,20 @@ import { capitalize, capitalizeMessage } from '../../../daemon/ui/parts/format.t
 
 /** The polling interval. The live stream does not include secrets. */
 const pollIntervalMs = 3_000;
-const viewerColumns = ['Name', 'Status', 'Type', 'Version', 'Used by'];
-const operatorColumns = [...viewerColumns, 'Actions'];
-const vaultColumns = ['Host', 'Status', 'Versions', 'Details'];
 
 export default function Secrets() {
-  const secrets = usePolled('secret/ls', {}, pollIntervalMs, notice.value?.hash ?? '');
+  const secrets = usePolled('secret/ls', {}, pollIntervalMs);
   const vault = useAnswer('secret/vault', {}, secrets.refresh);
-  const editing = useSignal<{ readonly secret: string | null } | null>(null);
   const mayChange = missingPermission('operator') === undefined;
   const all = secrets.data ?? [];
   const shown = filtered(all, (row) => [row.name, row.description, ...row.usedBy]);
-  const edited = all.find(({ name }) => name === editing.value?.secret);
-  const isOfRepository = edited?.usedBy.some((user) => user.startsWith('repository ')) === true;
   const problem = secrets.problem ?? vault.problem.value;
   return (
     <>
       <PageHead title="Secrets" of={{ data: secrets.data, problem }}>
         {all.length > 0 && <Filter label="Filter secrets" hint="name, service" />}
         {mayChange && (
-          <Button class="main" onClick={() => (editing.value = { secret: null })}>
+          <Button class="main" opens={<PutDialog secret={null} />}>
             Add secret
           </Button>
         )}
@@ -60,59 +54,47 @@ export default function Secrets() {
           files or variables.
         </Empty>
       )}
-      {shown.length > 0 && (
-        <ListTable
-          label="Secrets"
-          columns={mayChange ? operatorColumns : viewerColumns}
-          isCard
-          rows={shown}
-          by="name"
-        >
-          {(row) => secretCells(row, () => (editing.value = { secret: row.name }))}
-        </ListTable>
-      )}
+      <Table label="Secrets" isCard rows={shown} by="name">
+        {(row) => ({ ...secretCells(row), ...(mayChange && { Actions: <Actions row={row} /> }) })}
+      </Table>
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
-      {editing.value !== null && (
-        <PutDialog
-          secret={editing.value.secret}
-          isOfRepository={isOfRepository}
-          onClose={() => (editing.value = null)}
-        />
-      )}
     </>
   );
 }
 
-function secretCells(row: SecretRow, onSet: () => void) {
+function secretCells(row: SecretRow) {
   const { name, description, version, setBy, usedBy } = row;
   // Users other than services start with their kind, as in 'file NAME'.
   const others = usedBy.filter((user) => user.includes(' '));
-  return [
-    <>
-      <b>{name}</b>
-      {description !== '' && <small>{description}</small>}
-    </>,
-    <Status row={row} />,
-    capitalize(secretType(row)),
-    version !== null && (
+  return {
+    Name: withNote(<b>{name}</b>, description),
+    Status: <Status row={row} />,
+    Type: capitalize(secretType(row)),
+    Version:
+      version !== null &&
+      withNote(
+        <code>{shortVersion(version)}</code>,
+        setBy && ago(`Set by ${setBy.operator}`, setBy.at),
+      ),
+    'Used by': (
       <>
-        <code>{shortVersion(version)}</code>
-        {setBy !== null && (
-          <small>
-            Set by {setBy.operator} <Age of={setBy.at} /> ago
-          </small>
-        )}
+        {usedBy.length === 0 && 'Not used'}
+        <ServiceLinks names={usedBy.filter((user) => !others.includes(user))} />
+        {others.length > 0 && <small>{others.join(', ')}</small>}
       </>
     ),
-    <>
-      {usedBy.length === 0 && 'Not used'}
-      <ServiceLinks names={usedBy.filter((user) => !others.includes(user))} />
-      {others.length > 0 && <small>{others.join(', ')}</small>}
-    </>,
+  };
+}
+
+function Actions({ row }: { readonly row: SecretRow }) {
+  const { name, usedBy } = row;
+  const isOfRepository = usedBy.some((user) => user.startsWith('repository '));
+  const dialog = <PutDialog secret={name} isOfRepository={isOfRepository} />;
+  return (
     <div class="buttons">
       {!row.isPerHost && (
-        <Button aria-label={`Set ${name}`} onClick={onSet}>
+        <Button aria-label={`Set ${name}`} opens={dialog}>
           Set
         </Button>
       )}
@@ -121,20 +103,15 @@ function secretCells(row: SecretRow, onSet: () => void) {
           {label}
         </Button>
       ))}
-    </div>,
-  ];
+    </div>
+  );
 }
 
 function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: SecretRow }) {
   if (version === null) return <Badge tone="warn" label="No value" />;
   if (storedOn.length === 0) return <Badge tone="unknown" label="Not in the vault" />;
   if (waitingHosts.length === 0) return <Badge tone="ok" label="Stored" />;
-  return (
-    <>
-      <Badge tone="warn" label="Waiting" />
-      <small>Not yet on {firstOf(waitingHosts)}</small>
-    </>
-  );
+  return withNote(<Badge tone="warn" label="Waiting" />, `Not yet on ${firstOf(waitingHosts)}`);
 }
 
 /** Returns the actions that apply to a secret, each with the label of its button. */
@@ -167,14 +144,14 @@ function Vault({ vault: { state, hosts } }: { readonly vault: VaultAnswer }) {
   return (
     <Card id="vault" title="Vault" beside={<Badge tone={tones[state]} label={capitalize(state)} />}>
       {state !== 'open' && <Paragraph text={vaultStates[state]} />}
-      <ListTable label="Vault hosts" columns={vaultColumns} rows={hosts} by="name">
-        {(host) => [
-          <a href={at(['hosts', host.name])}>{host.name}</a>,
-          <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
-          host.stored,
-          capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
-        ]}
-      </ListTable>
+      <Table label="Vault hosts" rows={hosts} by="name">
+        {(host) => ({
+          Host: <a href={at(['hosts', host.name])}>{host.name}</a>,
+          Status: <Badge tone={tones[host.state]} label={capitalize(host.state)} />,
+          Versions: host.stored,
+          Details: capitalizeMessage(host.isFormer ? formerHostNote : host.reason),
+        })}
+      </Table>
     </Card>
   );
 }

@@ -1,7 +1,13 @@
 /** The dialog that sets a secret's value. It uses no drafts, so the value is forgotten when the dialog closes. */
-import { useSignal, type Signal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
-import { confirmAction, Field, FormDialog, Switch } from '../../../daemon/sdk/ui-actions.ts';
+import {
+  closeDialog,
+  confirmAction,
+  Field,
+  FormDialog,
+  Switch,
+} from '../../../daemon/sdk/ui-actions.ts';
 import { base64 } from '../../../daemon/sdk/ui-data.ts';
 import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { cleanValue } from '../clean-value.ts';
@@ -11,10 +17,9 @@ interface PutProps {
   readonly secret: string | null;
   /** Whether a backup repository uses the secret. */
   readonly isOfRepository?: boolean;
-  readonly onClose: () => void;
 }
 
-export function PutDialog({ secret, isOfRepository = false, onClose }: PutProps) {
+export function PutDialog({ secret, isOfRepository = false }: PutProps) {
   const name = useSignal(secret ?? '');
   const text = useSignal('');
   const file = useSignal<File | null>(null);
@@ -31,37 +36,12 @@ export function PutDialog({ secret, isOfRepository = false, onClose }: PutProps)
       addsKey: addsKey.value,
     };
     problem.value = await confirmPut(entry, file.value ?? new Blob([text.value]));
-    if (problem.value === null) onClose();
+    if (problem.value === null) closeDialog();
   };
   return (
-    <FormDialog title={title} onSubmit={preview} onClose={onClose}>
+    <FormDialog title={title} onSubmit={preview}>
       {secret === null && <Field label="Name" text={name} placeholder="db-password" />}
-      <ValueFields text={text} file={file} />
-      <Switch word="Store the input unchanged, including a final line feed" isOn={isExact} />
-      {secret === null && (
-        <Switch word="Volatile: hosts keep it only in memory" isOn={isVolatile} />
-      )}
-      {isOfRepository && (
-        <Switch
-          word="If this is a repository's password, add the new one to the repository"
-          isOn={addsKey}
-        />
-      )}
-      <p class="muted">The value cannot be displayed after it is stored.</p>
-      <Problem text={problem.value} />
-    </FormDialog>
-  );
-}
 
-function ValueFields({
-  text,
-  file,
-}: {
-  readonly text: Signal<string>;
-  readonly file: Signal<File | null>;
-}) {
-  return (
-    <>
       <label>
         Value
         {/* A password field would silently drop the line breaks of a pasted key. */}
@@ -82,7 +62,20 @@ function ValueFields({
           onChange={(event) => (file.value = event.currentTarget.files?.[0] ?? null)}
         />
       </label>
-    </>
+
+      <Switch word="Store the input unchanged, including a final line feed" isOn={isExact} />
+      {secret === null && (
+        <Switch word="Volatile: hosts keep it only in memory" isOn={isVolatile} />
+      )}
+      {isOfRepository && (
+        <Switch
+          word="If this is a repository's password, add the new one to the repository"
+          isOn={addsKey}
+        />
+      )}
+      <p class="muted">The value cannot be displayed after it is stored.</p>
+      <Problem text={problem.value} />
+    </FormDialog>
   );
 }
 

@@ -5,20 +5,16 @@ import {
   AdminButton,
   confirmAction,
   Field,
-  notice,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { store, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
+import { rolesNow, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
   Card,
   Connections,
-  DataTable,
-  ListTable,
   MessageText,
   PageHead,
-  Row,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
 import type { NetworkServerRow } from '../answers.ts';
@@ -73,11 +69,9 @@ const groups = [
 ] as const;
 
 export default function Network() {
-  const newest = notice.value?.hash ?? '';
-  const addresses = usePolled('address/ls', {}, pollIntervalMs, newest);
-  const servers = usePolled('server/ls', {}, pollIntervalMs, newest).data;
-  const env = usePolled('env/show', {}, pollIntervalMs, newest).data;
-  const editing = useSignal<Setting | null>(null);
+  const addresses = usePolled('address/ls', {}, pollIntervalMs);
+  const servers = usePolled('server/ls', {}, pollIntervalMs).data;
+  const env = usePolled('env/show', {}, pollIntervalMs).data;
   return (
     <>
       <PageHead title="Network" of={addresses}>
@@ -89,33 +83,22 @@ export default function Network() {
         groups.map(([group, title, keys]) => (
           <Card key={group} title={title}>
             <Hosts hosts={servers?.find(({ kind }) => kind === group)?.hosts ?? []} />
-            <DataTable
-              label={`${title} settings`}
-              columns={['Setting', 'Value', 'Details', 'Actions']}
-            >
-              {Object.entries(keys).map(([key, hint]) => {
+            <Table label={`${title} settings`} rows={Object.entries(keys)}>
+              {([key, hint]) => {
                 const name = `${group}.${key}` as Setting['name'];
                 const value = env.settings?.[name] ?? '';
-                const edit = (
-                  <AdminButton
-                    label="Edit"
-                    onClick={() => (editing.value = { name, hint, value })}
-                  />
-                );
-                return <Row key={key} cells={[name, value || 'Not set', hint, edit]} />;
-              })}
-            </DataTable>
+                const dialog = <SettingDialog name={name} hint={hint} value={value} />;
+                const edit = <AdminButton label="Edit" opens={dialog} />;
+                return { Setting: name, Value: value || 'Not set', Details: hint, Actions: edit };
+              }}
+            </Table>
           </Card>
         ))}
-      {editing.value !== null && (
-        <SettingDialog {...editing.value} onClose={() => (editing.value = null)} />
-      )}
     </>
   );
 }
 
 function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
-  const isAdding = useSignal(false);
   const remove = ({ role, address }: FloatingAddressRow): void =>
     confirmAction({
       title: `Remove ${address} from role ${role}`,
@@ -126,29 +109,22 @@ function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
     });
   return (
     <Card title="Floating addresses">
-      {rows.length === 0 ? (
+      {rows.length === 0 && (
         <p>
           A floating address moves to another host of its role when the host that holds it fails.
         </p>
-      ) : (
-        <ListTable
-          label="Addresses"
-          columns={['Address', 'Role', 'Hosts', 'Actions']}
-          rows={rows}
-          by="role"
-        >
-          {(row) => [
-            row.address,
-            row.role,
-            <Hosts hosts={row.hosts} />,
-            <AdminButton label="Remove" onClick={() => remove(row)} />,
-          ]}
-        </ListTable>
       )}
+      <Table label="Addresses" rows={rows} by="role">
+        {(row) => ({
+          Address: row.address,
+          Role: row.role,
+          Hosts: <Hosts hosts={row.hosts} />,
+          Actions: <AdminButton label="Remove" onClick={() => remove(row)} />,
+        })}
+      </Table>
       <div class="buttons">
-        <AdminButton label="Set address" onClick={() => (isAdding.value = true)} />
+        <AdminButton label="Set address" opens={<AddressDialog />} />
       </div>
-      {isAdding.value && <AddressDialog onClose={() => (isAdding.value = false)} />}
     </Card>
   );
 }
@@ -166,7 +142,7 @@ function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) 
   );
 }
 
-function AddressDialog({ onClose }: Closable) {
+function AddressDialog() {
   const [role, address] = [useSignal(''), useSignal('')];
   const params = { role: role.value.trim(), address: address.value.trim() };
   const action: Action = {
@@ -177,12 +153,8 @@ function AddressDialog({ onClose }: Closable) {
     done: `Saved the address of role ${params.role}`,
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
-      <Field
-        label="Role"
-        text={role}
-        choices={[...new Set(store.hosts.all().flatMap(({ roles }) => roles))]}
-      />
+    <ActionForm action={action}>
+      <Field label="Role" text={role} choices={rolesNow()} />
       <Field
         label="Address"
         text={address}
@@ -198,21 +170,19 @@ interface Setting {
   readonly value: string;
 }
 
-function SettingDialog({ name, hint, value, onClose }: Closable & Setting) {
+function SettingDialog({ name, hint, value }: Setting) {
   const text = useSignal(value);
   const params = { key: name, value: (text.value.trim() || 'off').split(/\s+/) };
+  const action: Action = {
+    title: `Change ${name}`,
+    call: 'env/set',
+    isToldInLines: true,
+    params,
+    word: 'Save',
+    done: `Saved ${name}`,
+  };
   return (
-    <ActionForm
-      action={{
-        title: `Change ${name}`,
-        call: 'env/set',
-        isToldInLines: true,
-        params,
-        word: 'Save',
-        done: `Saved ${name}`,
-      }}
-      onClose={onClose}
-    >
+    <ActionForm action={action}>
       <Field label="Value" text={text} hint={`${hint}. Leave empty to clear the setting.`} />
     </ActionForm>
   );

@@ -10,12 +10,12 @@ import {
   Button,
   confirmAction,
   Menu,
-  notice,
   OperatorButton,
   type Action,
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Age,
+  ago,
   Badge,
   ButtonLink,
   DataTable,
@@ -28,6 +28,7 @@ import {
   Row,
   ServiceLinks,
   Warning,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { replicaStatus, whyCannotInitialize } from './replica-status.ts';
 import { QuarantinedFiles } from './quarantined-files.tsx';
@@ -40,8 +41,7 @@ const pollIntervalMs = 10_000;
 const columns = ['Host', 'Status', 'Details', 'Size', 'Actions'];
 
 export default function Storage() {
-  // Refresh periodically, and also whenever a new notification appears, which means that a user action has completed.
-  const list = usePolled('storage/ls', {}, pollIntervalMs, notice.value?.text);
+  const list = usePolled('storage/ls', {}, pollIntervalMs);
   const rows = list.data;
   const shown = filtered(rows, searchTerms);
   return (
@@ -191,14 +191,7 @@ function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: Stor
           cells={[
             link,
             <Badge tone={tone} label={label} />,
-            <>
-              <Reason text={details} />
-              {verifiedAt !== undefined && (
-                <small>
-                  Verified <Age of={verifiedAt} /> ago
-                </small>
-              )}
-            </>,
+            withNote(<Reason text={details} />, ago('Verified', verifiedAt)),
             bytes > 0 && size(bytes),
           ]}
         />
@@ -230,7 +223,6 @@ interface QuarantinedDataProps {
 
 function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
   const { name, at: since, bytes, path, reason } = aside;
-  const [isBrowsing, setBrowsing] = useState(false);
   const params = { name: of, aside: name, host };
   const clone: Action = {
     title: `Start a scratch project on a copy of ${name}`,
@@ -268,8 +260,7 @@ function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
         </>,
         bytes !== null && size(bytes),
         <div class="buttons">
-          <OperatorButton onClick={() => setBrowsing(true)}>Files…</OperatorButton>
-          {isBrowsing && <QuarantinedFiles of={params} onClose={() => setBrowsing(false)} />}
+          <OperatorButton opens={<QuarantinedFiles of={params} />}>Files…</OperatorButton>
           <ActionButton of={clone}>Clone…</ActionButton>
           <ActionButton of={restore}>Restore…</ActionButton>
           <ActionButton of={ask}>Delete…</ActionButton>

@@ -2,9 +2,7 @@
 import type { SnapshotRow } from '../operations/storage-answers.ts';
 import { useAnswer } from '../../../daemon/sdk/ui-data.ts';
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
-import { Clock, ListTable, Problem } from '../../../daemon/sdk/ui-parts.ts';
-
-const columns = ['Time', 'Label', 'Type', 'Hosts', 'Actions'];
+import { Clock, Problem, Table } from '../../../daemon/sdk/ui-parts.ts';
 
 /** Shows the snapshots of a storage, and reloads them whenever the `refresh` key changes. */
 export function Snapshots({ name, refresh }: { readonly name: string; readonly refresh: string }) {
@@ -26,17 +24,9 @@ export function Snapshots({ name, refresh }: { readonly name: string; readonly r
         </div>
       </div>
       <Problem text={problem.value} />
-      {snapshots.length > 0 && (
-        <ListTable
-          label={`Snapshots of ${name}`}
-          columns={columns}
-          class="snapshots"
-          rows={snapshots.toReversed()}
-          by="id"
-        >
-          {(snapshot) => snapshotCells(name, snapshot)}
-        </ListTable>
-      )}
+      <Table label={`Snapshots of ${name}`} class="snapshots" rows={snapshots.toReversed()} by="id">
+        {(snapshot) => snapshotCells(name, snapshot)}
+      </Table>
       {unreachable.map(({ host, reason }) => (
         <p key={host} class="muted">
           {host} {reason}, so its snapshots are not listed.
@@ -63,20 +53,22 @@ function snapshotCells(name: string, snapshot: SnapshotRow) {
     word: 'Delete snapshot',
     done: `Deleted snapshot ${called} from the hosts that are online`,
   };
-  return [
-    <span title={id}>
-      <Clock of={at} />
-    </span>,
-    label,
-    reason,
-    hosts.join(', '),
+  return {
+    Time: (
+      <span title={id}>
+        <Clock of={at} />
+      </span>
+    ),
+    Label: label,
+    Type: reason,
+    Hosts: hosts.join(', '),
     // The snapshot of type 'latest' gets no buttons, because it mirrors the current data and is replaced as the
     // data changes.
-    reason !== 'latest' && (
+    Actions: reason !== 'latest' && (
       <div class="buttons">
         <ActionButton of={rollBack}>Roll back…</ActionButton>
         <ActionButton of={remove}>Delete…</ActionButton>
       </div>
     ),
-  ];
+  };
 }

@@ -6,17 +6,14 @@ import {
   AdminAction,
   AdminButton,
   Field,
-  notice,
   optional,
   wordsOf,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
 import { usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
-import { Badge, ListTable, PageHead, Reason } from '../../../daemon/sdk/ui-parts.ts';
+import { Badge, PageHead, Reason, Table, withNote } from '../../../daemon/sdk/ui-parts.ts';
 import { isOpen, type UpgradeStatus } from '../answers.ts';
 
 const pollIntervalMs = 2_000;
-const columns = ['Host', 'Build', 'Installation', 'Target', 'Status', 'Details'];
 
 const badges = {
   unchanged: { tone: 'idle', label: 'Unchanged' },
@@ -38,15 +35,13 @@ function actionOf<Name extends Operation>(
 }
 
 export default function Upgrade() {
-  const polled = usePolled('upgrade/status', {}, pollIntervalMs, notice.value?.text);
-  const isStarting = useSignal(false);
+  const polled = usePolled('upgrade/status', {}, pollIntervalMs);
   return (
     <>
       <PageHead title="Upgrade" of={polled}>
-        <AdminButton label="Upgrade hosts" onClick={() => (isStarting.value = true)} />
+        <AdminButton label="Upgrade hosts" opens={<StartDialog />} />
       </PageHead>
       {polled.data !== null && <Progress status={polled.data} />}
-      {isStarting.value && <StartDialog onClose={() => (isStarting.value = false)} />}
     </>
   );
 }
@@ -56,19 +51,16 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
   return (
     <section class="card">
       <Reason text={summary} todo={todo} />
-      <ListTable label="Builds of the hosts" columns={columns} rows={hosts} by="name">
-        {(host) => [
-          host.name,
-          <>
-            {host.build}
-            {host.previous !== null && <small>Previous: {host.previous}</small>}
-          </>,
-          host.installedBy ?? 'unknown',
-          host.target,
-          host.target !== null && <Badge {...badges[host.state]} />,
-          host.details !== '' && <Reason text={host.details} />,
-        ]}
-      </ListTable>
+      <Table label="Builds of the hosts" rows={hosts} by="name">
+        {(host) => ({
+          Host: host.name,
+          Build: withNote(host.build, host.previous && `Previous: ${host.previous}`),
+          Installation: host.installedBy ?? 'unknown',
+          Target: host.target,
+          Status: host.target !== null && <Badge {...badges[host.state]} />,
+          Details: host.details !== '' && <Reason text={host.details} />,
+        })}
+      </Table>
       <div class="buttons">
         {state === 'awaiting-approval' && id !== null && (
           <ActionButton
@@ -92,7 +84,7 @@ function Progress({ status }: { readonly status: UpgradeStatus }) {
   );
 }
 
-function StartDialog({ onClose }: Closable) {
+function StartDialog() {
   const [release, bundle, hosts] = [useSignal(''), useSignal(''), useSignal('')];
   const names = wordsOf(hosts);
   const start = actionOf('Start upgrade', 'upgrade/start', 'Requested the upgrade', {
@@ -101,7 +93,7 @@ function StartDialog({ onClose }: Closable) {
     to: bundle.value.trim() === '' ? [] : [bundle.value.trim()],
   });
   return (
-    <ActionForm title="Upgrade hosts" action={start} onClose={onClose}>
+    <ActionForm title="Upgrade hosts" action={start}>
       <Field label="Release" text={release} hint="A published version to download, or latest" />
       <Field
         label="Bundle"
