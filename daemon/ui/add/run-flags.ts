@@ -9,7 +9,7 @@ export type Flag =
   | { readonly as: 'special'; readonly hasValue: boolean }
   /** A flag that has no effect on a service and is dropped without a warning. */
   | { readonly as: 'nothing'; readonly hasValue: boolean }
-  /** A flag that has no Compose equivalent and is dropped with a warning. */
+  /** A flag that has no Compose equivalent and is dropped with a warning, like any flag that is not listed. */
   | { readonly as: 'lost'; readonly hasValue: boolean };
 
 const text = (field: string): Flag => ({ as: 'text', field });
@@ -19,15 +19,12 @@ const special: Flag = { as: 'special', hasValue: true };
 const specialAlone: Flag = { as: 'special', hasValue: false };
 const nothing: Flag = { as: 'nothing', hasValue: true };
 const nothingAlone: Flag = { as: 'nothing', hasValue: false };
-const lost: Flag = { as: 'lost', hasValue: true };
 const lostAlone: Flag = { as: 'lost', hasValue: false };
 
 export const runFlags: Readonly<Record<string, Flag>> = {
   'add-host': many('extra_hosts'),
   annotation: nothing,
   attach: nothing,
-  'blkio-weight': lost,
-  'blkio-weight-device': lost,
   'cap-add': many('cap_add'),
   'cap-drop': many('cap_drop'),
   'cgroup-parent': text('cgroup_parent'),
@@ -40,15 +37,10 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   'cpu-shares': text('cpu_shares'),
   cpus: text('cpus'),
   'cpuset-cpus': text('cpuset'),
-  'cpuset-mems': lost,
   detach: nothingAlone,
   'detach-keys': nothing,
   device: many('devices'),
   'device-cgroup-rule': many('device_cgroup_rules'),
-  'device-read-bps': lost,
-  'device-read-iops': lost,
-  'device-write-bps': lost,
-  'device-write-iops': lost,
   'disable-content-trust': nothingAlone,
   dns: many('dns'),
   'dns-option': many('dns_opt'),
@@ -69,14 +61,10 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   hostname: text('hostname'),
   init: flag('init'),
   interactive: flag('stdin_open'),
-  ip: lost,
-  ip6: lost,
   ipc: text('ipc'),
   isolation: text('isolation'),
   label: many('labels'),
-  'label-file': lost,
   link: many('links'),
-  'link-local-ip': lost,
   'log-driver': special,
   'log-opt': special,
   'mac-address': text('mac_address'),
@@ -108,7 +96,6 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   'sig-proxy': nothingAlone,
   'stop-signal': text('stop_signal'),
   'stop-timeout': special,
-  'storage-opt': lost,
   sysctl: many('sysctls'),
   tmpfs: many('tmpfs'),
   tty: flag('tty'),
@@ -117,7 +104,6 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   userns: text('userns_mode'),
   uts: text('uts'),
   volume: special,
-  'volume-driver': lost,
   'volumes-from': many('volumes_from'),
   workdir: text('working_dir'),
 };
