@@ -3,8 +3,8 @@
  * dialog is open.
  */
 import { signal } from '@preact/signals';
-import { saveToStorage } from './data/browser-storage.ts';
 import { at, go } from './route.ts';
+import { preference } from './data/browser-storage.ts';
 
 export interface Key {
   /** A single key such as 'l', or a sequence of two keys such as 'g s'. */
@@ -13,12 +13,10 @@ export interface Key {
   readonly act: () => void;
 }
 
-const place = 'trellis.keys';
 /** The maximum time between the two keys of a sequence. */
 const pairMsMax = 1_500;
 
-export const areKeysOn = signal(localStorage.getItem(place) !== 'off');
-areKeysOn.subscribe((isOn) => saveToStorage(localStorage, place, isOn ? 'on' : 'off'));
+export const areKeysOn = preference('keys', (text) => text !== 'off' && text !== 'false');
 
 const sections: readonly (readonly [string, string, readonly string[]])[] = [
   ['o', 'Overview', []],

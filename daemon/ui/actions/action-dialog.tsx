@@ -3,7 +3,6 @@
  * can retry.
  */
 import { useSignal, type Signal } from '@preact/signals';
-import type { RefObject } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { Dialog } from '../parts/dialog.tsx';
@@ -21,8 +20,8 @@ import {
   type ActionLabels,
 } from './action.ts';
 import { cluster } from '../data/store.ts';
-import { submitting, bound } from '../parts/forms.tsx';
-import { Button } from '../parts/buttons.tsx';
+import { Field, submitting } from '../parts/forms.tsx';
+import { ActionButton, Button } from '../parts/buttons.tsx';
 import { useAbortable, useLifetime } from '../data/requests.ts';
 
 export function ActionDialog() {
@@ -65,45 +64,39 @@ function Confirmation({ action }: { readonly action: Action }) {
   // If the dry run failed, the main button retries it.
   const isUnseen = preview.value === null && problem.value !== null;
   const isReady = (preview.value !== null || isUnseen) && progress.value === null;
-  const next = useRef<HTMLButtonElement & HTMLInputElement>(null);
+  const form = useRef<HTMLFormElement>(null);
   // Focus the confirmation field, or the main button so that Enter confirms the action.
   useEffect(() => {
-    if (isReady) next.current?.focus();
+    if (isReady) form.current?.querySelector<HTMLElement>('input, [type=submit]')?.focus();
   }, [isReady]);
   const isTyped = action.typed === undefined || typed.value.trim() === action.typed;
   const known = cluster();
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
     <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
-      <form onSubmit={submitting(make)}>
+      <form ref={form} onSubmit={submitting(make)}>
         <Paragraphs texts={action.about} hasCode />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
-        {action.typed !== undefined && <Typed name={action.typed} typed={typed} field={next} />}
+        {action.typed !== undefined && (
+          <Field label={`Type ${action.typed} to confirm`} text={typed} />
+        )}
         <div class="buttons">
           <span role="status">{progress.value}</span>
           <Button onClick={() => (current.value = null)}>
             {progress.value === null ? 'Cancel' : 'Continue in background'}
           </Button>
-          {problem.value?.code === 'SOLE_COPY' && <DataLossButton action={action} />}
-          <button
-            type="submit"
-            class="main"
-            disabled={!isReady || !(isTyped || isUnseen)}
-            {...(action.typed === undefined ? { ref: next } : {})}
-          >
+          {problem.value?.code === 'SOLE_COPY' && action.withDataLoss && (
+            <ActionButton of={action.withDataLoss}>Review the data loss…</ActionButton>
+          )}
+          <button type="submit" class="main" disabled={!isReady || !(isTyped || isUnseen)}>
             {isUnseen ? 'Show plan' : confirmLabel(labeled, preview.value)}
           </button>
         </div>
       </form>
     </Dialog>
   );
-}
-
-function DataLossButton({ action: { withDataLoss } }: { readonly action: Action }) {
-  if (withDataLoss === undefined) return null;
-  return <Button onClick={() => (current.value = withDataLoss)}>Review the data loss…</Button>;
 }
 
 /** Performs the action's dry run. The result is null until the host responds. */
@@ -123,21 +116,6 @@ function usePreview(
   };
   useAbortable((signal) => attempt(() => load(signal), problem), [action]);
   return preview;
-}
-
-interface TypedProps {
-  readonly name: string;
-  readonly typed: Signal<string>;
-  readonly field: RefObject<(HTMLButtonElement & HTMLInputElement) | null>;
-}
-
-function Typed({ name, typed, field }: TypedProps) {
-  return (
-    <label>
-      Type {name} to confirm
-      <input ref={field} autocomplete="off" {...bound(typed)} />
-    </label>
-  );
 }
 
 function Preview({ action, answer }: { readonly action: Action; readonly answer: ActionAnswer }) {

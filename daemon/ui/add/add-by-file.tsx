@@ -25,7 +25,7 @@ import {
 } from './new-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
 import { size } from '../parts/format.ts';
-import { rolesNow, store } from '../data/store.ts';
+import { namesOf, rolesNow } from '../data/store.ts';
 import { Field, Check, submitting, Select } from '../parts/forms.tsx';
 import { fieldAsked } from './cli-flags.ts';
 import { Button } from '../parts/buttons.tsx';
@@ -143,15 +143,9 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
     <details ref={element} open={isNeeded.current}>
       <summary>Options: project, role, initial host, secrets</summary>
       <div class="fields below">
-        <Field
-          label="Project"
-          name="Project"
-          hint="Defaults to the project name in the file"
-          text={project}
-        />
+        <Field label="Project" hint="Defaults to the project name in the file" text={project} />
         <Field
           label="Role"
-          name="Role"
           hint="The project runs on hosts that have this role"
           placeholder="Optional if there is only one role"
           choices={rolesNow()}
@@ -159,10 +153,9 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
         />
         <Field
           label="Initial host"
-          name="Initial host"
           hint="The host that first stores the data, which can later move automatically"
           placeholder="Any host"
-          choices={store.hosts.all().map(({ name }) => name)}
+          choices={namesOf('hosts')}
           text={beginOn}
         />
         <Check

@@ -109,9 +109,9 @@ function Fields({ faults }: { readonly faults: FieldErrors }) {
       <details class="wide" open={isUsed.current}>
         <summary>Advanced: command, environment, instances, volumes, health check</summary>
         <div class="fields">
-          <Field label="Command" {...bind('command')} name="command" isCode />
+          <Field label="Command" {...bind('command')} isCode />
           <Field label="Instances" {...bind('count')} placeholder="1" />
-          <Field label="Environment" {...bind('env')} name="env" isCode rows={4} />
+          <Field label="Environment" {...bind('env')} isCode rows={4} />
           <Field label="Volumes" {...bind('data')} placeholder="/var/lib/db" isCode rows={4} />
           <Field label="Health check" {...bind('health')} placeholder="/healthz" isCode />
           <Field label="Memory limit" {...bind('memory')} placeholder="512m" />
@@ -153,8 +153,8 @@ function forget(): void {
 }
 
 /**
- * Fills in the form from pasted text, and returns whether the text was recognized. `at` is the field that received the
- * paste.
+ * Fills in the form from pasted text, and returns whether the text was recognized. `at` is the label of the field that
+ * received the paste.
  */
 function paste(text: string, at: string | undefined): boolean {
   const drafts = fields();
@@ -162,7 +162,7 @@ function paste(text: string, at: string | undefined): boolean {
     drafts.env.value = [drafts.env.peek().trimEnd(), env].filter(Boolean).join('\n');
   };
   // Flags pasted into the Command field belong to the container's command, not to `docker run`.
-  const found = at === 'command' && !isDockerRun(text) ? null : pastedForm(text);
+  const found = at === 'Command' && !isDockerRun(text) ? null : pastedForm(text);
   if (found !== null) {
     const { env, ...others } = found.fields;
     for (const [name, value] of Object.entries(others)) drafts[name as FormField].value = value;
@@ -170,7 +170,8 @@ function paste(text: string, at: string | undefined): boolean {
     notes.value = found.notes;
     return true;
   }
-  const variables = at === 'env' || /^\s*environment:/.test(text) ? pastedVariables(text) : null;
+  const variables =
+    at === 'Environment' || /^\s*environment:/.test(text) ? pastedVariables(text) : null;
   if (variables !== null) add(variables.lines.join('\n'));
   return variables !== null;
 }

@@ -32,7 +32,12 @@ export type ExactParams<Name extends Operation, Given> = NoInfer<Params<Name>> &
 
 export type SendInput = (body: CallInputBody) => Promise<unknown>;
 
-export interface Hooks<Sent = unknown> extends Omit<CallOptions, 'onCall'> {
+export interface Hooks<Sent = unknown> extends Omit<CallOptions, 'onCall' | 'onHeard'> {
+  /**
+   * Fails the call if it receives no data for this long. This is needed because a network failure such as an unplugged
+   * cable does not close the connection.
+   */
+  readonly idleMsMax?: number;
   /** Makes a stream bidirectional. Called when the host has started it. */
   readonly onOpen?: ((send: SendInput) => void) | undefined;
   /** Called for each message of a stream. If it returns a promise, the next message waits for it. */
@@ -71,9 +76,18 @@ async function post(
   hooks: Hooks<never> & CallOptions,
 ): Promise<unknown> {
   const under = session.peek();
-  const { onProgress } = hooks;
+  const { onProgress, idleMsMax, signal } = hooks;
+  const silence = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const onHeard = (): void => {
+    clearTimeout(timer);
+    if (idleMsMax) timer = setTimeout(() => silence.abort(timeoutError()), idleMsMax);
+  };
+  onHeard();
   const messages = api.follow(path as OperationName, body as never, {
     ...hooks,
+    onHeard,
+    signal: idleMsMax ? AbortSignal.any([silence.signal, ...(signal ? [signal] : [])]) : signal,
     onProgress: onProgress && ((text) => onProgress(readProgress({ text }).message)),
   });
   try {
@@ -89,7 +103,13 @@ async function post(
     if (error instanceof ApiError && error.code === 'LOGIN_REQUIRED') end(under);
     throw error;
   } finally {
+    clearTimeout(timer);
     // Always close the stream, even if `onData` threw, so that the host stops sending.
     await messages.return(undefined as never);
   }
+}
+
+function timeoutError(): ApiError {
+  const message = 'the host stopped responding, or a proxy is buffering its responses';
+  return new ApiError({ code: 'NO_ANSWER', message });
 }

@@ -6,7 +6,6 @@ import { effect, signal } from '@preact/signals';
 import { ApiError, call } from './api.ts';
 import { isPageActive } from './visibility.ts';
 import { syncClock } from './clock.ts';
-import { IdleTimeout } from './idle-timeout.ts';
 import { forgetInstances, applyMessage } from './store.ts';
 import { useEffect } from 'preact/hooks';
 
@@ -44,24 +43,21 @@ function open(next: Scope): void {
 
 /** Starts the live stream, which runs until the page is closed. */
 export function start(): void {
-  let current: AbortController | null = null;
   effect(() => {
-    const wanted = scope.value;
-    current?.abort();
-    current = isPageActive.value ? new AbortController() : null;
-    if (current !== null) void follow(wanted, current.signal);
+    const ending = new AbortController();
+    if (isPageActive.value) void follow(scope.value, ending.signal);
+    return () => ending.abort();
   });
 }
 
 async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
   for (let attempts = 0; !signal.aborted; attempts++) {
-    const silence = new IdleTimeout(signal, silenceMsMax);
     let isFirst = true;
     try {
       await call('cluster/live', mark === undefined ? wanted : { ...wanted, after: mark }, {
-        signal: silence.signal,
+        signal,
+        idleMsMax: silenceMsMax,
         onData: (message) => {
-          silence.heard();
           mark = message.mark;
           lastUpdateMs.value = Date.now();
           streamError.value = null;
@@ -77,8 +73,6 @@ async function follow(wanted: Scope, signal: AbortSignal): Promise<void> {
       // Any other error is a bug in the web UI. Log it to the console and reconnect, without showing the host as
       // unreachable.
       else reportError(error);
-    } finally {
-      silence.end();
     }
     const pauseMs = retryDelaysMs[Math.min(attempts, retryDelaysMs.length - 1)];
     await new Promise((resolve) => setTimeout(resolve, pauseMs));

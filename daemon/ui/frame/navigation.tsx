@@ -44,33 +44,25 @@ const additions: readonly Section[] = [
 ];
 
 export function Navigation() {
-  const here = route.value.path[0];
   return (
     <nav aria-label="Sections">
-      {sections.map((section) => {
-        const count = section.count?.() ?? 0;
-        return (
-          <a
-            key={section.word}
-            href={at(section.path)}
-            class={section.isSeldom === true ? 'seldom' : ''}
-            {...(here === section.path[0] ? { 'aria-current': 'page' } : {})}
-          >
-            <Icon shapes={section.shapes} />
-            <span>{section.word}</span>
-            {count > 0 && <b>{count}</b>}
-          </a>
-        );
-      })}
+      {sections.map((section) => link(section, section.isSeldom === true ? 'seldom' : ''))}
       <More />
       <hr />
-      {additions.map(({ path, word, shapes }) => (
-        <a key={word} class="more" href={at(path)}>
-          <Icon shapes={shapes} />
-          <span>{word}</span>
-        </a>
-      ))}
+      {additions.map((section) => link(section, 'more'))}
     </nav>
+  );
+}
+
+function link({ path, word, shapes, count }: Section, kind: string) {
+  const isHere = path.length < 2 && route.value.path[0] === path[0];
+  const open = count?.() ?? 0;
+  return (
+    <a key={word} href={at(path)} class={kind} aria-current={isHere ? 'page' : undefined}>
+      <Icon shapes={shapes} />
+      <span>{word}</span>
+      {open > 0 && <b>{open}</b>}
+    </a>
   );
 }
 
@@ -83,14 +75,7 @@ function More() {
         <Icon shapes={ellipsis} />
         <span>More</span>
       </summary>
-      <div>
-        {others.map(({ path, word, shapes }) => (
-          <a key={word} href={at(path)}>
-            <Icon shapes={shapes} />
-            <span>{word}</span>
-          </a>
-        ))}
-      </div>
+      <div>{others.map((section) => link(section, ''))}</div>
     </details>
   );
 }

@@ -1,13 +1,10 @@
 /** The log toolbar, with selectors for the instance and the container run, a search field and display options. */
 import download from 'icon:download';
-import type { Signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { Icon } from '../parts/icon.tsx';
-import { Menu } from '../parts/menu.tsx';
 import { Problem } from '../parts/status.tsx';
-import type { LogFeed } from './feed.ts';
 import { FindBar } from './find-bar.tsx';
-import { inOrder, isEnd, formatExit, type LogRow } from './rows.ts';
+import { inOrder, isEnd, formatExit } from './rows.ts';
 import { areTimesShown, isWrapped } from './settings.ts';
 import { readPast, type LogChoice } from './source.ts';
 import { Check, Switch, Select } from '../parts/forms.tsx';
@@ -15,6 +12,7 @@ import { save } from '../data/bytes.ts';
 import { stripAnsi } from './ansi.ts';
 import { useRequest, useLifetime } from '../data/requests.ts';
 import { Button } from '../parts/buttons.tsx';
+import type { LogViewState } from './block.tsx';
 
 /**
  * The number of container runs that the selector offers. Hosts keep twenty runs, and the older ones can be reached by
@@ -23,64 +21,43 @@ import { Button } from '../parts/buttons.tsx';
 const attemptsShown = 6;
 
 interface LogBarProps {
-  readonly choice: LogChoice;
-  readonly instances: readonly string[];
-  readonly feed: LogFeed;
-  readonly find: Signal<string>;
-  readonly current: Signal<LogRow | null>;
+  readonly look: LogViewState;
   readonly onChoose: (choice: LogChoice) => void;
   readonly children?: ComponentChildren;
 }
 
 export function LogBar(props: LogBarProps) {
-  const { choice, feed, find, current, children } = props;
+  const { look, children } = props;
+  const { feed } = look;
   const { problem, isBusy, attempt } = useRequest();
   const signal = useLifetime();
   const startDownload = (): void => {
     problem.value = null;
-    void attempt(() => downloadLog(choice, signal), signal);
+    void attempt(() => downloadLog(look, signal), signal);
   };
   return (
     <div class="log-bar">
       <Choices {...props} />
-      <FindBar feed={feed} text={find} current={current} />
+      <FindBar {...look} />
       <Check
         word="Follow"
         isOn={feed.isFollowing.value}
         onChange={(isOn) => (isOn ? void feed.toEnd() : feed.stay())}
       />
-      <span class="wide-only">
-        <Switch word="Wrap" isOn={isWrapped} />
-        <Switch word="Timestamps" isOn={areTimesShown} />
-        <Button disabled={isBusy.value} onClick={startDownload}>
-          <Icon shapes={download} />
-          {isBusy.value ? 'Downloading…' : 'Download'}
-        </Button>
-      </span>
+      <Switch word="Wrap" isOn={isWrapped} />
+      <Switch word="Timestamps" isOn={areTimesShown} />
+      <Button disabled={isBusy.value} onClick={startDownload}>
+        <Icon shapes={download} />
+        {isBusy.value ? 'Downloading…' : 'Download'}
+      </Button>
       {children}
-      <span class="narrow-only">
-        <Menu
-          label="Log options"
-          entries={[
-            {
-              word: isWrapped.value ? 'Do not wrap lines' : 'Wrap lines',
-              act: () => (isWrapped.value = !isWrapped.value),
-            },
-            {
-              word: areTimesShown.value ? 'Hide timestamps' : 'Show timestamps',
-              act: () => (areTimesShown.value = !areTimesShown.value),
-            },
-            { word: 'Download', act: startDownload },
-          ]}
-        />
-      </span>
       <Problem text={problem.value} />
     </div>
   );
 }
 
-function Choices({ choice, instances, onChoose }: LogBarProps) {
-  const { instance, attempt } = choice;
+function Choices({ look: choice, onChoose }: LogBarProps) {
+  const { instance, instances, attempt } = choice;
   const all = instances.length > 1 ? `All ${instances.length} instances` : 'All instances';
   const runs = Array.from({ length: attemptsShown }, (_, i) => [`${i}`, attemptLabel(i)] as const);
   return (

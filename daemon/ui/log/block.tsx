@@ -12,22 +12,24 @@ import type { Block } from './window.ts';
 import { copyText } from '../parts/copy-text.ts';
 import { at as addressOf, go } from '../route.ts';
 import { Button } from '../parts/buttons.tsx';
+import type { LogChoice } from './source.ts';
+import { LogFeed } from './feed.ts';
 
 /** The display state of a log view: what is selected, searched for and hovered. */
-export interface LogViewState {
-  readonly service: string;
-  /** The selected instance, or null for all instances. */
-  readonly instance: string | null;
+export interface LogViewState extends LogChoice {
+  readonly feed: LogFeed;
+  readonly instances: readonly string[];
   /** Whether the log combines several instances, in which case each line shows its instance name. */
   readonly isMany: boolean;
   /** The row that is hovered or focused. */
   readonly active: Signal<LogRow | null>;
   /** The exact timestamp of the line that the URL links to, or null. */
   readonly at: string | null;
-  readonly find: string;
+  readonly find: Signal<string>;
   /** The current search match. */
-  readonly current: ReadonlySignal<LogRow | null>;
-  readonly onThen: (at: string) => void;
+  readonly current: Signal<LogRow | null>;
+  /** The time whose activity is shown next to the log, or null. */
+  readonly activityAt: Signal<string | null>;
 }
 
 interface BlockProps {
@@ -51,7 +53,8 @@ export function LogBlock({ block, look, dayBefore, isLast }: BlockProps) {
     );
   const active = within(look.active).value;
   const current = within(look.current).value;
-  const { at, find, isMany } = look;
+  const { at, isMany } = look;
+  const find = look.find.value;
   const selected = at === null ? null : (rows.find((row) => row.at === at) ?? null);
   return useMemo(() => {
     const found = new Set(foundInBlock(block, find));
@@ -112,19 +115,10 @@ function Line({ row, isMany, find }: LineProps) {
         </span>
       )}
       <span class="log-said">
-        {marked(parseAnsi(row.text), find).map(({ text, look, isFound }, i) =>
-          isFound ? (
-            <mark key={i} class={look}>
-              {text}
-            </mark>
-          ) : look === '' ? (
-            text
-          ) : (
-            <span key={i} class={look}>
-              {text}
-            </span>
-          ),
-        )}
+        {marked(parseAnsi(row.text), find).map(({ text, look, isFound }) => {
+          const Tag = isFound ? 'mark' : 'span';
+          return isFound || look !== '' ? <Tag class={look}>{text}</Tag> : text;
+        })}
         {row.leftOutBytes !== undefined && (
           <span class="muted"> {row.leftOutBytes} more bytes truncated</span>
         )}
@@ -152,7 +146,7 @@ function LineActions({ row, look }: { readonly row: LogRow; readonly look: LogVi
   return (
     <span class="line-actions">
       <Button onClick={copy}>{isCopied.value ? 'Link copied' : 'Copy link'}</Button>
-      <Button onClick={() => look.onThen(row.at)}>Show activity</Button>
+      <Button onClick={() => (look.activityAt.value = row.at)}>Show activity</Button>
     </span>
   );
 }

@@ -1,24 +1,19 @@
 /** The log search bar. It highlights matches and jumps between them, loading older lines as needed. */
 import arrowDown from 'icon:arrow-down';
 import arrowUp from 'icon:arrow-up';
-import { useSignal, type Signal } from '@preact/signals';
+import { useSignal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { Icon } from '../parts/icon.tsx';
-import type { LogFeed } from './feed.ts';
 import { foundIn, findFurther } from './find.ts';
 import type { LogRow } from './rows.ts';
 import { formatTime } from './times.ts';
 import { count } from '../../../crdt/listed.ts';
 import { Button } from '../parts/buttons.tsx';
+import type { LogViewState } from './block.tsx';
 
-interface FindBarProps {
-  readonly feed: LogFeed;
-  readonly text: Signal<string>;
-  readonly current: Signal<LogRow | null>;
-}
-
-export function FindBar({ feed, text, current }: FindBarProps) {
-  const { looking, nowhere, jump, stop } = useSearch({ feed, text, current });
+export function FindBar(look: LogViewState) {
+  const { feed, find: text, current } = look;
+  const { looking, nowhere, jump, stop } = useSearch(look);
   const found = foundIn(feed.blocks.value, text.value);
   return (
     <span class="log-find">
@@ -66,7 +61,7 @@ interface Searching {
   readonly stop: () => void;
 }
 
-function useSearch({ feed, text, current }: FindBarProps): Searching {
+function useSearch({ feed, find: text, current }: LogViewState): Searching {
   const looking = useSignal<string | null>(null);
   const nowhere = useSignal<string | null>(null);
   const ending = useRef<AbortController | null>(null);

@@ -12,12 +12,12 @@ import { dayOf } from './times.ts';
 import { Warning } from '../parts/status.tsx';
 import { Button } from '../parts/buttons.tsx';
 
-export function LogLines({ feed, look }: { readonly feed: LogFeed; readonly look: LogViewState }) {
+export function LogLines({ look }: { readonly look: LogViewState }) {
+  const { feed, active, at, current } = look;
   const element = useRef<HTMLDivElement>(null);
   const content = useRef<HTMLDivElement>(null);
   const onScroll = useLogScroll(element, content, feed);
   const blocks = feed.blocks.value;
-  const { active, at, current } = look;
   const shown = useRef<string | null>(null);
   useLayoutEffect(() => {
     const selected = element.current?.querySelector('.selected') ?? null;
@@ -114,20 +114,10 @@ function chooseLine(event: KeyboardEvent): void {
   if (step === undefined || !(target instanceof HTMLElement)) return;
   if (!target.classList.contains('log-line')) return;
   event.preventDefault();
-  const next = beside(target, step);
+  const lines = [...(event.currentTarget as Element).querySelectorAll<HTMLElement>('.log-line')];
+  const next = lines[lines.indexOf(target) + step];
   next?.focus({ preventScroll: true });
   next?.scrollIntoView({ block: 'nearest' });
-}
-
-/** Returns the previous or next log line, crossing block boundaries and skipping date headings. */
-function beside(line: HTMLElement, step: number): HTMLElement | null {
-  const to = (element: Element | null): Element | null =>
-    (step < 0 ? element?.previousElementSibling : element?.nextElementSibling) ?? null;
-  const end = (block: Element | null): Element | null =>
-    (step < 0 ? block?.lastElementChild : block?.firstElementChild) ?? null;
-  let next = to(line) ?? end(to(line.parentElement));
-  while (next !== null && !next.classList.contains('log-line')) next = to(next);
-  return next instanceof HTMLElement ? next : null;
 }
 
 /**

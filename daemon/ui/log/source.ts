@@ -1,27 +1,10 @@
 /** Fetches and streams the logs of a service or instance from the API. */
-import { ApiError, call, type Hooks } from '../data/api.ts';
-import { IdleTimeout } from '../data/idle-timeout.ts';
+import { ApiError, call } from '../data/api.ts';
 import type { LogSource, MissingOutput } from './feed.ts';
 import { pageOf, type LogRow } from './rows.ts';
 import type { Message, Params } from '../client/api.ts';
 
 const sliceMsMax = 12;
-
-/** Lets long-running work yield to the browser regularly, so that the page stays responsive. */
-class TimeSlicer {
-  #sinceMs = performance.now();
-
-  /** Await this after each small step. It yields only when the time slice has been used up. */
-  next(): Promise<void> | undefined {
-    if (performance.now() - this.#sinceMs < sliceMsMax) return undefined;
-    return new Promise((resolve) =>
-      setTimeout(() => {
-        this.#sinceMs = performance.now();
-        resolve();
-      }),
-    );
-  }
-}
 
 /** The number of rows per page, divided evenly among the instances. */
 const pageRows = 600;
@@ -56,12 +39,12 @@ export function sourceOf(choice: LogChoice, instances: number): LogSource {
   };
   const follow: LogSource['follow'] = async (after, { onBegin, onRow, onGap }, signal) => {
     const span = { follow: true, tail: caughtUpMax, after: Object.fromEntries(after) };
-    const onMessage = (message: LogMessage): void => {
+    const onData = yielding((message) => {
       if ('isGap' in message) onGap(message.at);
       else if (isRow(message)) onRow(message);
-    };
-    const options = { signal, idleMsMax: silenceMsMax, onOpen: onBegin, onMessage };
-    await stream({ ...paramsOf(choice), ...span }, options).catch(ignoreNotFound);
+    });
+    const options = { signal, idleMsMax: silenceMsMax, onOpen: onBegin, onData };
+    await call('service/logs', { ...paramsOf(choice), ...span }, options).catch(ignoreNotFound);
   };
   // An earlier run of the container produces no new output, so there is nothing to stream.
   return attempt !== null && attempt > 0 ? { past } : { past, follow };
@@ -84,39 +67,24 @@ export async function readPast(
   signal: AbortSignal,
 ): Promise<{ readonly rows: readonly LogRow[]; readonly missing: readonly MissingOutput[] }> {
   const rows: LogRow[] = [];
-  const onMessage = (message: LogMessage): void => {
+  const onData = yielding((message) => {
     if (isRow(message)) rows.push(message);
-  };
-  const { failed } = await stream(
-    { ...paramsOf(choice), ...span },
-    { signal, idleMsMax: pageMsMax, onMessage },
-  );
+  });
+  const options = { signal, idleMsMax: pageMsMax, onData };
+  const { failed } = await call('service/logs', { ...paramsOf(choice), ...span }, options);
   return { rows, missing: failed };
 }
 
-interface StreamOptions extends Pick<Hooks, 'onOpen'> {
-  readonly signal: AbortSignal;
-  readonly idleMsMax: number;
-  readonly onMessage: (message: LogMessage) => void;
-}
-
-/** Streams log messages. It keeps the page responsive, and fails if the host falls silent. */
-async function stream(params: Params<'service/logs'>, options: StreamOptions) {
-  const silence = new IdleTimeout(options.signal, options.idleMsMax);
-  const turns = new TimeSlicer();
-  try {
-    return await call('service/logs', params, {
-      signal: silence.signal,
-      onHeard: () => silence.heard(),
-      onOpen: options.onOpen,
-      onData: (data) => {
-        options.onMessage(data);
-        return turns.next();
-      },
+/** Makes a message handler yield to the browser regularly, so that the page stays responsive. */
+function yielding(onMessage: (message: LogMessage) => void) {
+  let sinceMs = performance.now();
+  return (message: LogMessage): Promise<void> | undefined => {
+    onMessage(message);
+    if (performance.now() - sinceMs < sliceMsMax) return undefined;
+    return new Promise((resume) => setTimeout(resume)).then(() => {
+      sinceMs = performance.now();
     });
-  } finally {
-    silence.end();
-  }
+  };
 }
 
 function paramsOf({ service, instance, attempt }: LogChoice): Params<'service/logs'> {

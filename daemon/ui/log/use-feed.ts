@@ -1,5 +1,5 @@
 /** A hook that creates and runs the `LogFeed` that loads the lines of a log view. */
-import { computed, effect, untracked } from '@preact/signals';
+import { computed } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ApiError } from '../data/api.ts';
 import { isPageActive } from '../data/visibility.ts';
@@ -34,18 +34,12 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
     [service, instance, attempt, opened.current],
   );
   last.current = feed;
+  const isActive = isPageActive.value;
+  // Restart the log stream whenever the connection drops or recovers, because the old stream may hang.
   useEffect(() => {
-    const ending = effect(() => {
-      // Restart the log stream whenever the connection drops or recovers, because the old stream may hang.
-      void isConnected.value;
-      if (isPageActive.value) untracked(() => void feed.start());
-      else feed.stop();
-    });
-    return () => {
-      ending();
-      feed.stop();
-    };
-  }, [feed]);
+    if (isActive) void feed.start();
+    return () => feed.stop();
+  }, [feed, isActive, isConnected.value]);
   const condition = store.services.row(service)?.condition;
   useEffect(() => {
     // Resume the stream when the service's status changes, because a restarted service produces new output.

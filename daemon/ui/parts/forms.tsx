@@ -43,8 +43,6 @@ interface FieldProps {
   readonly rows?: number;
   readonly isCode?: boolean;
   readonly isPassword?: boolean;
-  /** Identifies the field to the form's paste handler. */
-  readonly name?: string;
 }
 
 export function Field(props: FieldProps) {
@@ -57,7 +55,7 @@ export function Field(props: FieldProps) {
     autocapitalize: 'none' as const,
     autocomplete: 'off' as const,
     class: props.isCode === true ? 'mono' : '',
-    'data-field': props.name,
+    'data-field': label,
     'aria-invalid': fault !== undefined,
     'aria-describedby': `${id}-more`,
     onInput: (event: Event) => (text.value = (event.currentTarget as HTMLInputElement).value),
@@ -134,15 +132,14 @@ export function Select<Value extends string>(props: SelectProps<Value>) {
       value={value}
       onChange={(event) => onChange(event.currentTarget.value as Value)}
     >
-      {choices.map((one) =>
-        typeof one === 'string' ? (
-          <option key={one}>{one}</option>
-        ) : (
-          <option key={one[0]} value={one[0]}>
-            {one[1]}
+      {choices.map((one) => {
+        const [choice, word] = typeof one === 'string' ? [one, one] : one;
+        return (
+          <option key={choice} value={choice}>
+            {word}
           </option>
-        ),
-      )}
+        );
+      })}
     </select>
   );
 }

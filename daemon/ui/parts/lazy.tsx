@@ -2,7 +2,7 @@
  * Loads a view on first use. This still works after an upgrade, because hosts keep serving the previous release's
  * files.
  */
-import { useSignal } from '@preact/signals';
+import { signal, useSignal } from '@preact/signals';
 import type { ComponentType } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { Problem } from './status.tsx';
@@ -10,17 +10,12 @@ import { Problem } from './status.tsx';
 export function lazy<Props extends object>(
   load: () => Promise<{ readonly default: ComponentType<Props> }>,
 ): ComponentType<Props> {
-  let loaded: ComponentType<Props> | null = null;
+  const View = signal<ComponentType<Props> | null>(null);
   return function Lazy(props: Props) {
-    const View = useSignal(loaded);
     const problem = useSignal<string | null>(null);
     useEffect(() => {
-      if (loaded !== null) return;
       load().then(
-        ({ default: view }) => {
-          loaded = view;
-          View.value = view;
-        },
+        (module) => (View.value = module.default),
         () => (problem.value = 'This view could not be loaded. Reload the page to try again.'),
       );
     }, []);

@@ -3,12 +3,14 @@ import ellipsis from 'icon:ellipsis';
 import { useRef } from 'preact/hooks';
 import { Icon } from './icon.tsx';
 import { Button } from './buttons.tsx';
+import { confirmAction, type Action } from '../actions/action.ts';
 
 export interface MenuEntry {
   readonly word: string;
   /** If set, the entry is disabled and this reason is shown below its label. */
   readonly not?: string | undefined;
-  readonly act: () => void;
+  /** A callback, or an action to confirm. */
+  readonly act: (() => void) | Action;
 }
 
 interface MenuProps {
@@ -16,12 +18,15 @@ interface MenuProps {
   readonly label: string;
   /** The button text. Defaults to an ellipsis icon. */
   readonly word?: string;
+  /** If set, the reason why the whole menu is disabled. */
+  readonly not?: string | undefined;
   readonly entries: readonly MenuEntry[];
 }
 
-export function Menu({ label, word: shown, entries }: MenuProps) {
+export function Menu({ label, word: shown, not: whyNot, entries }: MenuProps) {
   const element = useRef<HTMLDetailsElement>(null);
   const close = (): void => element.current?.removeAttribute('open');
+  if (whyNot !== undefined) return <Button not={whyNot}>{shown}</Button>;
   return (
     <details
       class="menu"
@@ -47,7 +52,8 @@ export function Menu({ label, word: shown, entries }: MenuProps) {
                 close();
                 // Focus the menu button, so that a dialog opened by this entry returns the focus to a visible element.
                 element.current?.querySelector('summary')?.focus();
-                act();
+                if (typeof act === 'function') act();
+                else confirmAction(act);
               }}
             >
               {word}

@@ -6,7 +6,7 @@ import { useSignal, type Signal } from '@preact/signals';
 import { useEffect, useRef } from 'preact/hooks';
 import { ApiError, call, type SendInput } from '../data/api.ts';
 import { missingPermission } from '../data/permissions.ts';
-import { useAbortable } from '../data/requests.ts';
+import { sleep, useAbortable } from '../data/requests.ts';
 import { ShellInput } from '../shell/input.ts';
 import type { OpenTerminal } from '../shell/terminal.ts';
 import { theme } from '../theme.ts';
@@ -149,7 +149,7 @@ async function runShell(
   const input = new ShellInput({
     send: async (body) => (await opened.promise)(body),
     isPassing: (error) => error instanceof ApiError && error.code === 'NO_ANSWER',
-    wait: (ms) => new Promise((resolve) => setTimeout(resolve, ms)),
+    wait: (ms) => sleep(ms, signal),
   });
   signal.addEventListener('abort', () => input.end());
   attach(open, { input, signal, onLeave });

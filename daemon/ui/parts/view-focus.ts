@@ -35,13 +35,9 @@ export function focusHeading(): void {
     if (document.activeElement instanceof HTMLElement) document.activeElement.blur();
     if (tryFocusHeading(main)) return;
     const watch = new MutationObserver(() => {
-      if (tryFocusHeading(main)) end();
+      if (tryFocusHeading(main)) watch.disconnect();
     });
-    const timer = setTimeout(end, waitMsMax);
-    function end(): void {
-      clearTimeout(timer);
-      watch.disconnect();
-    }
+    setTimeout(() => watch.disconnect(), waitMsMax);
     watch.observe(main, { childList: true, subtree: true });
   });
 }

@@ -137,13 +137,7 @@ function longestIncreasingLength(places: readonly number[]): number {
   // For each length, the smallest value that ends an increasing subsequence of that length.
   const ends: number[] = [];
   for (const place of places) {
-    let [low, high] = [0, ends.length];
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((ends[middle] ?? 0) < place) low = middle + 1;
-      else high = middle;
-    }
-    ends[low] = place;
+    ends[ends.findLastIndex((end) => end < place) + 1] = place;
   }
   return ends.length;
 }

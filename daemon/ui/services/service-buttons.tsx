@@ -3,7 +3,6 @@ import externalLink from 'icon:external-link';
 import { useSignal } from '@preact/signals';
 import { count } from '../../../crdt/listed.ts';
 import type { LiveService } from '../../live/topics.ts';
-import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
 import { bound, ActionForm } from '../parts/forms.tsx';
@@ -32,9 +31,17 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
   const not = missingPermission('operator');
   const notScaled =
     not ?? (mayScale(row) ? undefined : 'An exclusive service runs only one instance at a time');
+  const runs = row.marks.flatMap((mark) => (mark.condition === 'running' ? (mark.host ?? []) : []));
+  const around = { here: location.hostname, runs, hosts: store.hosts.all() };
+  const links = details && openPorts(details, around);
   return (
     <div class="buttons">
-      {details !== null && <OpenLinks row={row} details={details} />}
+      {links?.slice(0, linksMax).map(({ port, address }) => (
+        <a key={port} class="button" href={address} target="_blank" rel="noreferrer">
+          Open :{port}
+          <Icon shapes={externalLink} />
+        </a>
+      ))}
       <Button not={notScaled} disabled={details === null} onClick={() => setQuery({ do: 'scale' })}>
         Scale
       </Button>
@@ -53,8 +60,8 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         label={`More actions for ${name}`}
         entries={[
           enabled
-            ? { word: 'Stop', not, act: () => confirmAction(serviceAction('stop', name)) }
-            : { word: 'Start', not, act: () => confirmAction(serviceAction('start', name)) },
+            ? { word: 'Stop', not, act: serviceAction('stop', name) }
+            : { word: 'Start', not, act: serviceAction('start', name) },
           {
             word: 'Remove…',
             not: not ?? (details === null ? 'The service details are still loading' : undefined),
@@ -66,23 +73,6 @@ export function ServiceButtons({ row, details }: ServiceButtonsProps) {
         <ScaleDialog details={details} />
       )}
     </div>
-  );
-}
-
-function OpenLinks({ row, details }: { readonly row: LiveService; readonly details: Details }) {
-  const runs = row.marks
-    .filter(({ condition }) => condition === 'running')
-    .flatMap(({ host }) => host ?? []);
-  const links = openPorts(details, { here: location.hostname, runs, hosts: store.hosts.all() });
-  return (
-    <>
-      {links.slice(0, linksMax).map(({ port, address }) => (
-        <a key={port} class="button" href={address} target="_blank" rel="noreferrer">
-          Open :{port}
-          <Icon shapes={externalLink} />
-        </a>
-      ))}
-    </>
   );
 }
 

@@ -1,9 +1,7 @@
 /** One collapsible project in the service list. The browser remembers which projects are collapsed. */
-import { signal, useSignal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useState } from 'preact/hooks';
 import type { LiveService } from '../../live/topics.ts';
-import { confirmAction } from '../actions/action.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { store } from '../data/store.ts';
 import { Badge, WorkBadge, StatusIcon, Reason } from '../parts/status.tsx';
@@ -17,15 +15,16 @@ import { askToRemoveAll } from './removal.ts';
 import { projectAction } from './service-actions.ts';
 import { causeOf, countsOf } from './status-format.ts';
 import { NameLink } from '../parts/links.tsx';
+import { jsonOrNull } from '../../../crdt/json.ts';
+import { preference } from '../data/browser-storage.ts';
 
-const place = 'trellis.folded';
 /**
  * The maximum number of collapsed projects to remember. The oldest entries are dropped, since their projects may no
  * longer exist.
  */
 const foldedMax = 200;
 
-const folded = signal<readonly string[]>(read());
+const folded = preference('folded', (text): readonly unknown[] => [jsonOrNull(text) ?? []].flat());
 
 interface ServiceGroupProps {
   /** The project, or null for the group of services with problems from all projects. */
@@ -108,7 +107,7 @@ function Project({ source, children }: ProjectProps) {
   const menuEntry = (word: string, command: Parameters<typeof projectAction>[0]): MenuEntry => ({
     word,
     not,
-    act: () => confirmAction(projectAction(command, { source, name })),
+    act: projectAction(command, { source, name }),
   });
   return (
     <div class="project">
@@ -131,12 +130,6 @@ function keep(source: string, isFolded: boolean): void {
   const others = folded.peek().filter((one) => one !== source);
   if (!isFolded && others.length === folded.peek().length) return;
   folded.value = isFolded ? [...others, source].slice(-foldedMax) : others;
-  localStorage.setItem(place, JSON.stringify(folded.value));
-}
-
-function read(): readonly string[] {
-  const found: unknown = JSON.parse(localStorage.getItem(place) ?? '[]');
-  return Array.isArray(found) ? found.filter((one) => typeof one === 'string') : [];
 }
 
 /** The batch size: enough rows to fill a screen, but few enough to render in one frame. */
@@ -144,20 +137,14 @@ const rowsAtOnce = 80;
 
 /** Returns how many of `count` rows to render in this frame. A long list grows in batches to keep the page responsive. */
 function useGradual(count: number): number {
-  const drawn = useRef(rowsAtOnce);
-  const frames = useSignal(0);
-  void frames.value;
-  // If the list shrinks, render it in batches again when it grows back.
-  drawn.current = Math.min(drawn.current, Math.max(count, rowsAtOnce));
+  const [drawn, setDrawn] = useState(rowsAtOnce);
   useEffect(() => {
-    if (drawn.current >= count) return undefined;
-    const frame = requestAnimationFrame(() => {
-      drawn.current += rowsAtOnce;
-      frames.value++;
-    });
+    // If the list shrinks, render it in batches again when it grows back.
+    const next = Math.min(drawn + rowsAtOnce, Math.max(count, rowsAtOnce));
+    const frame = requestAnimationFrame(() => setDrawn(next));
     return () => cancelAnimationFrame(frame);
-  });
-  return Math.min(count, drawn.current);
+  }, [drawn, count]);
+  return drawn;
 }
 
 /** The number of instance markers that fit in the column. */

@@ -2,7 +2,7 @@
  * The activity view, which lists events and configuration changes from all hosts, newest first. If the URL contains a
  * time, only that minute is shown.
  */
-import { effect, useComputed, useSignal } from '@preact/signals';
+import { useComputed, useSignal, useSignalEffect } from '@preact/signals';
 import { useEffect, useMemo, useRef } from 'preact/hooks';
 import { ActivityFeed, entriesMax } from '../activity/activity-feed.ts';
 import { ActivityRows, fetchActivity, noMatches } from '../activity/activity-panel.tsx';
@@ -99,23 +99,16 @@ function List({ until }: { readonly until: string | null }) {
  * change.
  */
 function useActivityUpdates(onUpdate: () => void): void {
-  const latest = useRef(onUpdate);
-  latest.current = onUpdate;
-  useEffect(() => {
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const ending = effect(() => {
-      void [store.events.all(), store.services.all(), cluster()?.newestEdit];
-      if (!isPageActive.value) return;
-      timer ??= setTimeout(() => {
-        timer = undefined;
-        latest.current();
-      }, refreshMsMin);
-    });
-    return () => {
-      ending();
-      clearTimeout(timer);
-    };
-  }, []);
+  const timer = useRef<ReturnType<typeof setTimeout>>(undefined);
+  useSignalEffect(() => {
+    void [store.events.all(), store.services.all(), cluster()?.newestEdit];
+    if (!isPageActive.value) return;
+    timer.current ??= setTimeout(() => {
+      timer.current = undefined;
+      onUpdate();
+    }, refreshMsMin);
+  });
+  useEffect(() => () => clearTimeout(timer.current), []);
 }
 
 /** The minimum time between refreshes, because each refresh queries every host. */

@@ -180,20 +180,19 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
     done: `Removed ${name}`,
     onDone: () => go(at(['hosts'])),
   });
-  const remove = (how: Omit<Params<'host/remove'>, 'host'>): void =>
-    confirmAction({
-      ...removal(how),
-      withDataLoss: {
-        ...removal({ ...how, force: true }),
-        title: `Remove ${name} and abandon its data`,
-        word: `Abandon the data and remove ${name}`,
-      },
-    });
+  const remove = (how: Omit<Params<'host/remove'>, 'host'>): Action => ({
+    ...removal(how),
+    withDataLoss: {
+      ...removal({ ...how, force: true }),
+      title: `Remove ${name} and abandon its data`,
+      word: `Abandon the data and remove ${name}`,
+    },
+  });
   return [
     {
       word: 'Drain until next reboot',
       not: not ?? (isOffline ? 'The host is offline' : notDrained),
-      act: () => confirmAction(drainUntilBoot(name)),
+      act: drainUntilBoot(name),
     },
     {
       word: 'Reconnect at a new address…',
@@ -203,12 +202,12 @@ function entriesFor({ name, state, isSelf }: LiveHost): readonly MenuEntry[] {
     {
       word: 'Drain and remove…',
       not: not ?? (isSelf ? notSelf : isOffline ? 'The host is offline' : undefined),
-      act: () => remove({ drain: true }),
+      act: remove({ drain: true }),
     },
     {
       word: 'Remove…',
       not: not ?? (isSelf ? notSelf : undefined),
-      act: () => remove(isOffline ? {} : { force: true }),
+      act: remove(isOffline ? {} : { force: true }),
     },
   ];
 }

@@ -4,7 +4,6 @@ import type { LiveHost } from '../../live/topics.ts';
 import type { LoadSeries, HostLoadAnswer } from '../../operations/hosts/load-answers.ts';
 import { sleep, useAbortable } from '../data/requests.ts';
 import { ApiError, call } from '../data/api.ts';
-import { IdleTimeout } from '../data/idle-timeout.ts';
 import { size } from '../parts/format.ts';
 import { store } from '../data/store.ts';
 import { Table } from '../data/table.ts';
@@ -122,15 +121,12 @@ function useHostUsage(names: readonly string[]): void {
 }
 
 async function refresh(host: string, signal: AbortSignal): Promise<void> {
-  const timeout = new IdleTimeout(signal, timeoutMs);
   try {
-    const usage = await call('host/load', { host }, { signal: timeout.signal });
+    const usage = await call('host/load', { host }, { signal, idleMsMax: timeoutMs });
     hostUsage.take({ [host]: usage }, [], false);
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ApiError)) throw error;
     hostUsage.take({}, [host], false);
-  } finally {
-    timeout.end();
   }
 }

@@ -57,12 +57,7 @@ function Everything() {
     state: (
       <span>
         {statusLabel(host.state)}
-        {host.silentSince !== null && (
-          <>
-            {' '}
-            for <Age of={host.silentSince} />
-          </>
-        )}
+        {host.silentSince !== null && [' for ', <Age of={host.silentSince} />]}
         {host.engineFault === 'hung' && ', engine not responding'}
       </span>
     ),

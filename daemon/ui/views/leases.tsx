@@ -4,7 +4,7 @@
  */
 import type { LiveRows } from '../../live/topics.ts';
 import type { CandidateRow, LeaseHistoryRow } from '../../operations/leases/lease-answers.ts';
-import { confirmAction, type Action } from '../actions/action.ts';
+import type { Action } from '../actions/action.ts';
 import { useAnswer } from '../data/requests.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
@@ -12,7 +12,7 @@ import { missingPermission } from '../data/permissions.ts';
 import { cluster, store } from '../data/store.ts';
 import { Clock } from '../parts/age.tsx';
 import { Badge, Problem, Reason } from '../parts/status.tsx';
-import { DataTable, Empty, Row, Table } from '../parts/page.tsx';
+import { DataTable, Empty, Row, Table, withNote } from '../parts/page.tsx';
 import { Menu } from '../parts/menu.tsx';
 import { QuorumStatus } from '../parts/quorum-status.tsx';
 import { ServiceLinks } from '../parts/links.tsx';
@@ -106,12 +106,8 @@ function LeaseRow({ name }: { readonly name: string }) {
           {isPlanner(row) && <small>Reschedules services when hosts join or fail</small>}
         </>,
         <Badge tone={toneOf(row)} label={holder === null ? 'No holder' : statusLabel(state)} />,
-        holder !== null && (
-          <>
-            <a href={at(['hosts', holder])}>{holder}</a>
-            <small>Epoch&nbsp;{epoch}</small>
-          </>
-        ),
+        holder !== null &&
+          withNote(<a href={at(['hosts', holder])}>{holder}</a>, `Epoch\u00a0${epoch}`),
         others.join(', ') || 'None',
         problems.length > 0 && <Reason text={problems.join('; ')} />,
         <div class="buttons">
@@ -122,10 +118,15 @@ function LeaseRow({ name }: { readonly name: string }) {
           >
             History
           </Button>
-          <HandOver title={title} others={others} not={not} />
+          <Menu
+            label={`Hand over ${title}`}
+            word="Hand over"
+            not={not ?? (others.length === 0 ? 'No other host can take over' : undefined)}
+            entries={others.map((to) => ({ word: `To ${to}`, act: handOver(title, to) }))}
+          />
           <Menu
             label={`More actions for ${title}`}
-            entries={[{ word: 'Release', not, act: () => confirmAction(release(title)) }]}
+            entries={[{ word: 'Release', not, act: release(title) }]}
           />
         </div>,
       ]}
@@ -153,33 +154,14 @@ function toneOf({ holder, trouble, state }: Lease): Tone {
   return trouble.length > 0 ? 'warn' : 'ok';
 }
 
-interface HandOverProps {
-  readonly title: string;
-  readonly others: readonly string[];
-  /** If set, the reason why the lease cannot be changed. */
-  readonly not: string | undefined;
-}
-
-function HandOver({ title, others, not }: HandOverProps) {
-  if (not !== undefined || others.length === 0)
-    return <Button not={not ?? 'No other host can take over'}>Hand over</Button>;
-  return (
-    <Menu
-      label={`Hand over ${title}`}
-      word="Hand over"
-      entries={others.map((to) => ({
-        word: `To ${to}`,
-        act: () =>
-          confirmAction({
-            title: `Hand over ${title} to ${to}`,
-            call: 'lease/switch',
-            params: { name: title, to },
-            word: `Hand over to ${to}`,
-            done: `Handed over ${title} to ${to}`,
-          }),
-      }))}
-    />
-  );
+function handOver(title: string, to: string): Action {
+  return {
+    title: `Hand over ${title} to ${to}`,
+    call: 'lease/switch',
+    params: { name: title, to },
+    word: `Hand over to ${to}`,
+    done: `Handed over ${title} to ${to}`,
+  };
 }
 
 /** Shows a lease's history and the hosts that could take it over, and reloads them whenever the lease changes. */

@@ -4,13 +4,11 @@
  */
 import squareTerminal from 'icon:square-terminal';
 import { useSignal } from '@preact/signals';
-import { useMemo } from 'preact/hooks';
 import { ActivityPanel } from '../activity/activity-panel.tsx';
 import { store } from '../data/store.ts';
 import { LogBar } from '../log/bar.tsx';
 import type { LogViewState } from '../log/block.tsx';
 import { LogLines, LogState } from '../log/lines.tsx';
-import type { LogRow } from '../log/rows.ts';
 import type { LogChoice } from '../log/source.ts';
 import { useFeed } from '../log/use-feed.ts';
 import { Icon } from '../parts/icon.tsx';
@@ -28,45 +26,34 @@ export function ServiceLog({ service }: { readonly service: string }) {
   const choice: LogChoice = { service, instance, attempt };
   const instances = (store.services.row(service)?.marks ?? []).map(({ slot }) => slot);
   const at = validTime(query.get('at'));
-  const feed = useFeed(choice, instances.length, at);
-  const find = useSignal('');
-  const current = useSignal<LogRow | null>(null);
-  const active = useSignal<LogRow | null>(null);
-  const then = useSignal<string | null>(null);
+  const activityAt = useSignal<string | null>(null);
   const isShellOpen = useSignal(false);
-  const isMany = instance === null && instances.length > 1;
-  const onThen = useMemo(() => (moment: string) => (then.value = moment), []);
   const look: LogViewState = {
-    service,
-    instance,
-    isMany,
-    active,
+    ...choice,
+    instances,
     at,
-    find: find.value,
-    current,
-    onThen,
+    activityAt,
+    feed: useFeed(choice, instances.length, at),
+    isMany: instance === null && instances.length > 1,
+    find: useSignal(''),
+    current: useSignal(null),
+    active: useSignal(null),
   };
+  const moment = activityAt.value;
   return (
     <>
       <div class="log-view">
-        <LogBar
-          choice={choice}
-          instances={instances}
-          feed={feed}
-          find={find}
-          current={current}
-          onChoose={choose}
-        >
+        <LogBar look={look} onChoose={choose}>
           <OperatorButton disabled={isShellOpen.value} onClick={() => (isShellOpen.value = true)}>
             <Icon shapes={squareTerminal} />
             Shell
           </OperatorButton>
         </LogBar>
-        <LogState feed={feed} />
-        <div class={then.value === null ? 'log-parts' : 'log-parts two'}>
-          <LogLines feed={feed} look={look} />
-          {then.value !== null && (
-            <ActivityPanel key={then.value} at={then.value} onClose={() => (then.value = null)} />
+        <LogState feed={look.feed} />
+        <div class={moment === null ? 'log-parts' : 'log-parts two'}>
+          <LogLines look={look} />
+          {moment !== null && (
+            <ActivityPanel key={moment} at={moment} onClose={() => (activityAt.value = null)} />
           )}
         </div>
       </div>

@@ -5,14 +5,7 @@
 import { useState } from 'preact/hooks';
 import type { AsideRow, StorageCopyRow, StorageRow } from '../operations/storage-answers.ts';
 import { at, missingPermission, store, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import {
-  ActionButton,
-  Button,
-  confirmAction,
-  Menu,
-  OperatorButton,
-  type Action,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, Menu, OperatorButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Age,
   ago,
@@ -145,25 +138,21 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
       {row.driver === 'iscsi' && <ButtonLink href={at(['pools'])}>View pools</ButtonLink>}
       {row.method !== undefined && <VerifyButton row={row} onVerified={onVerified} />}
       {row.method !== undefined && <Convert name={name} method={row.method} />}
-      {not === undefined && hosts.length > 0 ? (
-        <Menu
-          label={`Initialize on a host: ${name}`}
-          word="Initialize on…"
-          entries={hosts.map(({ name: on }) => ({
-            word: on,
-            act: () =>
-              confirmAction({
-                title: `Initialize ${name} from the files on ${on}`,
-                call: 'storage/begin',
-                params: { name, on },
-                word: `Initialize on ${on}`,
-                done: `Initialized ${name} on ${on}`,
-              }),
-          }))}
-        />
-      ) : (
-        <Button not={not ?? `No host has the role ${role}`}>Initialize on…</Button>
-      )}
+      <Menu
+        label={`Initialize on a host: ${name}`}
+        word="Initialize on…"
+        not={not ?? (hosts.length === 0 ? `No host has the role ${role}` : undefined)}
+        entries={hosts.map(({ name: on }) => ({
+          word: on,
+          act: {
+            title: `Initialize ${name} from the files on ${on}`,
+            call: 'storage/begin',
+            params: { name, on },
+            word: `Initialize on ${on}`,
+            done: `Initialized ${name} on ${on}`,
+          },
+        }))}
+      />
     </div>
   );
 }
