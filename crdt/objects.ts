@@ -8,12 +8,9 @@ import type { FileMount, ResolvedInputs } from './files/model.ts';
 import type { HostId, ObjectId, Hash } from './ids.ts';
 import type { SecretMount } from './files/secrets.ts';
 import type { RoleFields, ServiceFields, StorageFields } from './plugin-schema.ts';
+import type { Named } from './kinds/field.ts';
 
-export interface Service extends ContainerSettings, Partial<ServiceFields> {
-  readonly id: ObjectId;
-  readonly name: string;
-  /** The file or command that created the service, used by `apply --prune`. */
-  readonly source: string;
+export interface Service extends Named, ContainerSettings, Partial<ServiceFields> {
   readonly role: string;
   readonly image: string;
   /** Arguments for the image's entrypoint. If empty, the image's default command is used. */
@@ -105,8 +102,6 @@ export interface Service extends ContainerSettings, Partial<ServiceFields> {
    * containers.
    */
   readonly restarts: number;
-  /** The feature level that a host needs to run the service; see `levels.ts`. Omitted if every host can. */
-  readonly needs?: number;
 }
 
 export interface Range {
@@ -201,10 +196,7 @@ export interface LeaseSettings {
 }
 
 /** A directory on the hosts of a role that is active on one of them at a time. */
-export interface Storage extends Partial<StorageFields> {
-  readonly id: ObjectId;
-  readonly name: string;
-  readonly source: string;
+export interface Storage extends Named, Partial<StorageFields> {
   readonly role: string;
   /**
    * `local`: each host has its own directory. `sync`: the active host's directory is replicated to the role's other
@@ -232,8 +224,6 @@ export interface Storage extends Partial<StorageFields> {
   readonly isExclusive: boolean;
   readonly lease?: LeaseSettings;
   readonly placement: Service['placement'];
-  /** The feature level that a host needs to use the storage. Omitted if every host can. */
-  readonly needs?: number;
 }
 
 /** Where and when a storage is backed up. The defaults are in `kinds/backup.ts`. */

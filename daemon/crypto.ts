@@ -2,8 +2,7 @@
  * Synchronous Ed25519 and SHA-256 using node:crypto, which produces the same signatures as WebCrypto in 21 µs instead
  * of 71 µs. A daemon's libp2p identity is derived from the same 32-byte seed (`net/peer-ids.ts`).
  */
-import { createPrivateKey, createPublicKey, hash, sign, verify } from 'node:crypto';
-import type { KeyObject } from 'node:crypto';
+import { createPrivateKey, createPublicKey, hash, sign, verify, type KeyObject } from 'node:crypto';
 import type { Crypto, KeyPair } from './ports.ts';
 
 /** DER prefixes that wrap a raw Ed25519 seed as PKCS #8 (RFC 8410) and a raw public key as SPKI. */

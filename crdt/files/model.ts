@@ -1,15 +1,9 @@
 /** Types for configuration values and files, and for the snapshot of them that a plan keeps with each service. */
-import type { Hash, ObjectId } from '../ids.ts';
+import type { Hash } from '../ids.ts';
 import type { SecretRef } from './secrets.ts';
+import type { Named } from '../kinds/field.ts';
 
-interface Declared {
-  readonly id: ObjectId;
-  readonly name: string;
-  readonly source: string;
-  readonly needs?: number;
-}
-
-export interface ConfigValue extends Declared {
+export interface ConfigValue extends Named {
   readonly default?: string;
   /** Whether the value must be set. By default it is required unless it has a default. */
   readonly isRequired?: boolean;
@@ -48,7 +42,7 @@ export interface FileDefinition extends FileBody {
   readonly drift: 'restore' | 'keep';
 }
 
-export interface ConfigFile extends Declared, FileDefinition {
+export interface ConfigFile extends Named, FileDefinition {
   /** The file's path on the hosts of `role`. Either both fields are set or neither. */
   readonly path?: string;
   readonly role?: string;

@@ -5,27 +5,18 @@
 import type { DecodedChange } from '../../crdt/document/document.ts';
 import type { Hash, SessionId } from '../../crdt/ids.ts';
 import type { Opened, SignedBytes } from '../../crdt/records.ts';
-import type { DocName } from '../node-api.ts';
-import type { ApprovalMark } from '../../crdt/approval.ts';
+import type { PastEdit } from '../node-api.ts';
 
 /**
  * A signed configuration change that this host has accepted. The decoded change is not stored; it is decoded from
  * `signed` when needed.
  */
-export interface Entry {
-  readonly doc: DocName;
-  readonly hash: Hash;
+export interface Entry extends PastEdit {
   readonly signed: SignedBytes;
-  readonly session: SessionId;
-  readonly seq: number;
   readonly changeHash: Hash;
   readonly deps: readonly Hash[];
   readonly startOp: number;
-  readonly opCount: number;
-  readonly message: string;
   readonly source: string | null;
-  readonly approval?: ApprovalMark;
-  readonly atWallMs: number;
 }
 
 /**

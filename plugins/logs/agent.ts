@@ -11,7 +11,7 @@ import { freeBytes } from '../../daemon/sdk/usage.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { LoggedEvent } from '../../daemon/sdk/cluster.ts';
-import { secretSource } from '../api.ts';
+import { secretSource, type StatePlace } from '../api.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import { currentBoot, readKernelBoot, type Boot, bootState } from './collect/boot.ts';
@@ -38,7 +38,6 @@ import { LogStore } from './store/store.ts';
 import { forwardLog, positionsFile } from './syslog/upstream.ts';
 import { Trigger, Workers, type Worker } from './workers.ts';
 import { readState } from '../shared/state.ts';
-import type { StatePlace } from '../api.ts';
 
 export const pluginName = 'logs';
 const pollMs = 500;

@@ -8,7 +8,7 @@ import {
   tunnelPort,
 } from '../../crdt/addresses/tunnel-address.ts';
 import { compareText } from '../../crdt/codec.ts';
-import { type HostFact, sharesMachine } from '../../crdt/facts/host-fact.ts';
+import { sharesMachine, hostTopic, type HostFact } from '../../crdt/facts/host-fact.ts';
 import {
   endpointAddress,
   noTunnel,
@@ -23,7 +23,6 @@ import { addressPort } from '../../daemon/sdk/network.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { mtuMin } from './schema.ts';
 import { publicAddressesOf } from '../../crdt/addresses/public-address.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export interface Member extends HostView {
   readonly fact: HostFact | undefined;

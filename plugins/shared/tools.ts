@@ -1,14 +1,10 @@
 /** Runs the host's programs with limits on time and output. User input never becomes part of a shell script. */
 import { PluginError } from '../api.ts';
-import { launch, type Launch } from './launcher.ts';
+import { launch, type Launch, type CommandResult } from './launcher.ts';
 import { installCommand } from './packages.ts';
 import { timeoutFactor } from './timeout-factor.ts';
 
-export interface ToolResult {
-  readonly stdout: string;
-  readonly stderr: string;
-  /** The exit code, or null if the tool did not run to completion. */
-  readonly code: number | null;
+export interface ToolResult extends CommandResult {
   readonly isMissing: boolean;
 }
 

@@ -6,6 +6,7 @@
 import { batch, signal } from '@preact/signals';
 import { nextTimestamp, msOf, sourceKey, type LogRow, type Page } from './rows.ts';
 import { LogWindow, rowsMax, type Block } from './window.ts';
+import type { FailedLog } from '../../operations/wire.ts';
 
 export interface LogSpan {
   /** The bounds of the time span as exact timestamps. Both are exclusive. */
@@ -16,11 +17,7 @@ export interface LogSpan {
 }
 
 /** An instance whose log could not be fetched, and the reason. */
-export interface MissingOutput {
-  readonly instance: string;
-  readonly host: string;
-  readonly reason: string;
-}
+export type MissingOutput = Omit<FailedLog, 'isGone'>;
 
 interface FollowHooks {
   readonly onBegin: () => void;

@@ -10,6 +10,7 @@ import { abandonedHostname, mayUnlockAsSystem, withHostname } from './locks.ts';
 import { prepare, sshLog, type ResticHost, type Setup } from './setup.ts';
 import type { RepositorySpec } from '../schema/kind.ts';
 import { startProgram } from '../../shared/start-program.ts';
+import type { CommandResult } from '../../shared/launcher.ts';
 
 export interface ResticOptions extends InstallOptions {
   /** Stops restic, and makes the call reject with the signal's reason. */
@@ -23,12 +24,6 @@ export interface ResticOptions extends InstallOptions {
   readonly onLine?: (line: string) => void;
   /** How long to wait for another process to unlock the repository. Defaults to 30 minutes. */
   readonly lockWaitMs?: number;
-}
-
-interface Result {
-  readonly code: number | null;
-  readonly stdout: string;
-  readonly stderr: string;
 }
 
 const lockWaitMsDefault = 31 * 60_000;
@@ -67,7 +62,7 @@ export class Restic {
     codes: readonly number[],
     args: readonly string[],
     options: ResticOptions,
-  ): Promise<Result> {
+  ): Promise<CommandResult> {
     const { runDir } = this.#host;
     await mkdir(runDir, { recursive: true, mode: 0o700 });
     const dir = await mkdtemp(join(runDir, 'restic-'));
@@ -101,7 +96,7 @@ async function runUnlocked(
   setup: Setup,
   args: readonly string[],
   options: ResticOptions,
-): Promise<Result> {
+): Promise<CommandResult> {
   const { signal, progress, lockWaitMs = lockWaitMsDefault } = options;
   const { hostId, clock, timers } = setup.host;
   const endMs = clock.monotonicMs() + lockWaitMs;
@@ -143,7 +138,7 @@ async function runOnce(
   setup: Setup,
   args: readonly string[],
   { signal, cwd, input, onLine, progress, timeoutMs }: ResticOptions,
-): Promise<Result> {
+): Promise<CommandResult> {
   signal.throwIfAborted();
   // An orphaned restic would go on using directories that the next daemon deletes or fills.
   const tied = programPath('setpriv') === undefined ? [] : ['setpriv', '--pdeathsig', 'KILL', '--'];

@@ -1,7 +1,6 @@
 /** Derives the provisioners, the machines and which of them may boot. Every host computes the same. */
 import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 import { type Netboot, netbootError } from '../schema.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
 import {
@@ -16,7 +15,7 @@ import { machineIdOf } from '../machine-id.ts';
 import type { MachineRow } from '../answers.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { count } from '../../../crdt/listed.ts';
-import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { inventoryTopic, type InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 
 export function interfacesOf(node: NodeApi, host: HostView): InventoryFact['interfaces'] {
   const all = node.fact(inventoryTopic, host.node)?.value.interfaces ?? [];

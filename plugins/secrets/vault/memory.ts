@@ -2,8 +2,7 @@
  * Keeps the decrypted values in a ramfs, which is never swapped out. They survive a restart of the daemon, but not a
  * reboot.
  */
-import { existsSync, mkdirSync, readFileSync, readdirSync } from 'node:fs';
-import { rmSync, statfsSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, readdirSync, rmSync, statfsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { decode, encode } from '../../../crdt/codec.ts';
 import { mountProblem } from '../../shared/container.ts';
