@@ -4,9 +4,10 @@
  * CLI commands. Requires root, and `devDown` removes everything. The CLI runs this file as a separate process.
  */
 import { existsSync, readFileSync, writeFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { invalid, asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
+import { programPath } from '../../plugins/shared/install-package.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
 import { lastLines, type CommandResult, firstLine, startDetached } from './run-command.ts';
@@ -298,8 +299,7 @@ async function waitUntilReady(host: LocalHost, count: number): Promise<void> {
 }
 
 function checkTools(): void {
-  const dirs = (process.env['PATH'] ?? '').split(delimiter);
-  const missing = tools.filter((tool) => !dirs.some((dir) => existsSync(join(dir, tool))));
+  const missing = tools.filter((tool) => programPath(tool) === undefined);
   if (missing.length === 0) return;
   throw new ClusterError('TOOL_MISSING', {
     tool: missing.join(', '),

@@ -3,6 +3,7 @@
  * the packet filters of container engines on the machine never see its frames. The switch owns the gateway address and
  * has no other routes, so packets to any other network get an immediate "unreachable" reply.
  */
+import { oneAtATime } from '../../plugins/shared/one-at-a-time.ts';
 import { mustRun } from './run-command.ts';
 
 export const gatewayAddress = '10.44.0.254';
@@ -16,7 +17,7 @@ export class LanSwitch {
   /** The process that keeps the network namespace alive. */
   readonly pid: number;
   /** Serializes changes, so that an older rule set cannot overwrite a newer one. */
-  #queue: Promise<unknown> = Promise.resolve();
+  readonly #serialized = oneAtATime();
 
   constructor(pid: number) {
     this.pid = pid;
@@ -58,9 +59,7 @@ export class LanSwitch {
   protected inNamespace(command: string[], input: string): Promise<string> {
     const run = () =>
       mustRun('nsenter', ['-t', String(this.pid), '-n', '--', ...command], { input });
-    const result = this.#queue.then(run);
-    this.#queue = result.catch(() => undefined); // The caller receives the error, and the queue continues with the next change.
-    return result;
+    return this.#serialized(run);
   }
 }
 

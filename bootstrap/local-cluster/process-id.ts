@@ -2,7 +2,7 @@
  * Identifies a process by its PID and start time, so that a PID that the kernel has reused is never signaled by
  * mistake.
  */
-import { readFileSync } from 'node:fs';
+import { readTextOrEmpty, sendSignal } from '../../plugins/shared/system-calls.ts';
 
 export interface ProcessId {
   readonly pid: number;
@@ -12,15 +12,11 @@ export interface ProcessId {
 
 /** Returns the identity of a running process, or null if there is no such process. */
 export function processId(pid: number): ProcessId | null {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The second field is the process name in parentheses and may contain spaces, so count from the last parenthesis.
-    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    const isGone = fields[0] === 'Z' || fields[0] === 'X';
-    return isGone ? null : { pid, startTicks: Number(fields[19]) };
-  } catch {
-    return null; // ENOENT or ESRCH means that the process has exited.
-  }
+  const stat = readTextOrEmpty(`/proc/${pid}/stat`);
+  // The second field is the process name in parentheses and may contain spaces, so count from the last parenthesis.
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const isGone = stat === '' || fields[0] === 'Z' || fields[0] === 'X';
+  return isGone ? null : { pid, startTicks: Number(fields[19]) };
 }
 
 export function isRunning(id: ProcessId): boolean {
@@ -29,10 +25,5 @@ export function isRunning(id: ProcessId): boolean {
 
 /** Kills the process if it is still running and its PID has not been reused. */
 export function killProcess(id: ProcessId): void {
-  if (!isRunning(id)) return;
-  try {
-    process.kill(id.pid, 'SIGKILL');
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ESRCH') throw error;
-  }
+  if (isRunning(id)) sendSignal(id.pid, 'SIGKILL');
 }

@@ -13,6 +13,8 @@ import {
   existsSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
+import { jsonOrNull } from '../../crdt/json.ts';
+import { isCode, unlessGone } from '../../plugins/shared/system-calls.ts';
 import { isRunning, killProcess, type ProcessId } from './process-id.ts';
 
 export interface RunRecord {
@@ -63,14 +65,9 @@ export function writeRecord(record: RunRecord): void {
 
 /** Reads a network's record. Returns null if it is missing or invalid. */
 export function readRecord(dir: string): RunRecord | null {
-  try {
-    const record = JSON.parse(readFileSync(join(dir, 'record.json'), 'utf8')) as RunRecord;
-    return record.v === 1 && record.dir === dir ? record : null;
-  } catch (error) {
-    if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === 'ENOENT')
-      return null;
-    throw error;
-  }
+  const text = unlessGone(() => readFileSync(join(dir, 'record.json'), 'utf8'), null);
+  const record = jsonOrNull(text) as RunRecord | null;
+  return record?.v === 1 && record.dir === dir ? record : null;
 }
 
 /**
@@ -128,8 +125,7 @@ function namesIn(dir: string): string[] {
   try {
     return readdirSync(dir);
   } catch (error) {
-    if (!['ENOENT', 'ENOTDIR', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? ''))
-      throw error;
+    if (!isCode(error, 'ENOENT', 'ENOTDIR', 'ENODEV')) throw error;
     return [];
   }
 }
@@ -150,17 +146,12 @@ function cgroupDirs(name: string): string[] {
  * thawed.
  */
 export function thawCgroup(name: string): void {
-  for (const dir of cgroupDirs(name)) {
-    try {
-      forEachDirBelow(dir, (path) => {
-        const state = join(path, 'freezer.state');
-        if (existsSync(state)) writeFileSync(state, 'THAWED');
-      });
-    } catch (error) {
-      // The cgroup was removed in the meantime, so there is nothing to thaw.
-      if (!['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '')) throw error;
-    }
-  }
+  const thaw = (path: string): void => {
+    const state = join(path, 'freezer.state');
+    if (existsSync(state)) writeFileSync(state, 'THAWED');
+  };
+  // If the cgroup was removed in the meantime, there is nothing to thaw.
+  for (const dir of cgroupDirs(name)) unlessGone(() => forEachDirBelow(dir, thaw), null);
 }
 
 export function removeCgroup(name: string): void {

@@ -1,10 +1,10 @@
 /** Lists the CPU architectures that this host's kernel can emulate, using Docker's architecture names. */
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { architecturesOf } from '../../crdt/containers/platforms.ts';
 import { isInContainer } from './container.ts';
 import { probeArchitectures } from './architecture-probe.ts';
+import { readTextOrEmpty } from './system-calls.ts';
 
 const directory = 'proc/sys/fs/binfmt_misc';
 
@@ -29,22 +29,9 @@ export async function emulatedArchitectures(
   tried: () => Promise<readonly string[] | null> = () =>
     probeArchitectures(architecturesOf(process.arch)[0]),
 ): Promise<readonly string[] | null> {
-  const isSeen = (await stateOf(root, 'status')) !== null;
+  const stateOf = (name: string): string => readTextOrEmpty(path.join(root, directory, name));
+  const isSeen = stateOf('status') !== '';
   if (!isSeen && isInContainer((mark) => existsSync(path.join(root, mark)))) return await tried();
-  const found = await Promise.all(
-    Object.entries(emulators).map(async ([name, processor]) =>
-      (await stateOf(root, name)) === 'enabled' ? [processor] : [],
-    ),
-  );
-  return [...new Set(found.flat())];
-}
-
-/** Returns the first line of a binfmt_misc file, or null if it does not exist. */
-async function stateOf(root: string, name: string): Promise<string | null> {
-  try {
-    const text = await readFile(path.join(root, directory, name), 'utf8');
-    return text.split('\n', 1)[0] ?? '';
-  } catch {
-    return null; // The emulator is not registered or not visible.
-  }
+  const found = Object.entries(emulators).filter(([name]) => /^enabled(\n|$)/.test(stateOf(name)));
+  return [...new Set(found.map(([, architecture]) => architecture))];
 }

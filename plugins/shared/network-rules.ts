@@ -1,18 +1,14 @@
 /** Helpers for the plugins that manage packet filter rules. */
-import { readFileSync } from 'node:fs';
 import type { ItemFailure } from '../api.ts';
+import { readTextOrEmpty } from './system-calls.ts';
 
 /** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;
 
 /** Whether this process may change the host's network. */
 export function hasNetAdmin(): boolean {
-  try {
-    const status = readFileSync('/proc/self/status', 'utf8');
-    return (BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`) & netAdmin) !== 0n;
-  } catch {
-    return false; // This is not a Linux system.
-  }
+  const status = readTextOrEmpty('/proc/self/status');
+  return (BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`) & netAdmin) !== 0n;
 }
 
 export function isPort(port: number): boolean {
