@@ -197,14 +197,9 @@ async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
   }
   const isError = (response.statusCode ?? 500) >= 400;
   if (!isError) return body;
-  if (isErrorBody(body)) throw new RemoteError(body.error);
+  const { error } = (body ?? {}) as { error?: WireError | null };
+  if (error?.code !== undefined && error.message !== undefined) throw new RemoteError(error);
   throw protocolError(`the daemon responded with HTTP status ${response.statusCode}`);
-}
-
-function isErrorBody(body: unknown): body is { error: WireError } {
-  if (typeof body !== 'object' || body === null || !('error' in body)) return false;
-  const { error } = body;
-  return typeof error === 'object' && error !== null && 'code' in error && 'message' in error;
 }
 
 function wrapDuplex(connection: Duplex, transport: Transport): DuplexCall {

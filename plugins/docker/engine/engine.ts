@@ -8,6 +8,7 @@
  * stream. After every interruption of the stream, the listener is told to rescan, because events may have been lost.
  */
 import type Docker from 'dockerode';
+import { jsonOrNull } from '../../../crdt/json.ts';
 import { timestampFromSeconds } from '../../shared/timestamps.ts';
 import { PluginError, type PluginContext } from '../../api.ts';
 import type { DockerConfig } from '../config.ts';
@@ -263,17 +264,13 @@ export class Engine {
   }
 
   #handleEventLine(line: string): void {
-    let raw: {
+    const raw = jsonOrNull(line) as {
       Action?: string;
       timeNano?: number;
       Actor?: { ID?: string; Attributes?: Record<string, string> };
-    };
-    try {
-      raw = JSON.parse(line) as typeof raw;
-    } catch {
-      // A crashing engine may truncate the last line. The rescan that follows makes up for the lost event.
-      return;
-    }
+    } | null;
+    // A crashing engine may truncate the last line. The rescan that follows makes up for the lost event.
+    if (raw === null) return;
     const nanoS = typeof raw.timeNano === 'number' ? (raw.timeNano / 1e9).toFixed(9) : null;
     this.#newest = nanoS ?? this.#newest;
     this.#listener?.onEvent({

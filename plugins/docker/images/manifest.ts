@@ -3,7 +3,9 @@
  * so a layer's digest equals its diff ID.
  */
 import { readFileSync, statSync } from 'node:fs';
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import type { Hash } from '../../../crdt/ids.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 import type { Blobs } from '../../api.ts';
 import { manifestMediaType } from './registry.ts';
 
@@ -46,14 +48,8 @@ export function encodeManifest(image: ImageManifest): Uint8Array {
  */
 export function decodeManifest(bytes: Uint8Array): ImageManifest | null {
   if (bytes.length > manifestBytesMax) return null;
-  let raw: { config?: unknown; layers?: unknown };
-  try {
-    raw = JSON.parse(Buffer.from(bytes).toString('utf8')) as typeof raw;
-  } catch {
-    // Invalid JSON. The caller reports which image is damaged.
-    return null;
-  }
-  const config = toRef(raw?.config);
+  const raw: { config?: unknown; layers?: unknown } = fieldsIn(bytes);
+  const config = toRef(raw.config);
   if (config === null || !Array.isArray(raw.layers) || raw.layers.length > layersMax) return null;
   const layers = raw.layers.map(toRef);
   return layers.some((layer) => layer === null) ? null : { config, layers: layers as BlobRef[] };
@@ -80,18 +76,14 @@ export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<
 
 /** Returns the diff IDs in an image configuration, base layer first, or null if the configuration is invalid. */
 export function diffIdsOf(config: Uint8Array): Hash[] | null {
-  try {
-    const raw = JSON.parse(Buffer.from(config).toString('utf8')) as {
-      rootfs?: { diff_ids?: unknown };
-    };
-    const ids = raw.rootfs?.diff_ids;
-    if (!Array.isArray(ids) || ids.length > layersMax) return null;
-    const hashes = ids.map(hashOf);
-    return hashes.some((hash) => hash === null) ? null : (hashes as Hash[]);
-  } catch {
-    // The configuration is not valid JSON.
-    return null;
-  }
+  const ids = fieldsOf(fieldsIn(config)['rootfs'])['diff_ids'];
+  if (!Array.isArray(ids) || ids.length > layersMax) return null;
+  const hashes = ids.map(hashOf);
+  return hashes.some((hash) => hash === null) ? null : (hashes as Hash[]);
+}
+
+function fieldsIn(json: Uint8Array): Readonly<Record<string, unknown>> {
+  return fieldsOf(jsonOrNull(Buffer.from(json).toString('utf8')));
 }
 
 /** Extracts the hash from a 'sha256:<64 hex digits>' digest. */
