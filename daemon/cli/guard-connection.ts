@@ -4,6 +4,7 @@
  */
 import { connect, type Socket } from 'node:net';
 import { ClusterError, reasonOf } from '../errors.ts';
+import { LineSplitter } from '../guard/lines.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 
@@ -14,7 +15,7 @@ export class GuardConnection {
   /** Resolves when the connection to the guard process closes for any reason. */
   readonly closed: Promise<void>;
   readonly #socket: Socket;
-  #held = '';
+  readonly #lines = new LineSplitter(lineBytesMax);
   #handle: (message: FromGuard) => void = () => {};
 
   private constructor(socket: Socket) {
@@ -22,8 +23,7 @@ export class GuardConnection {
     this.closed = new Promise((resolve) => {
       socket.once('close', () => resolve());
     });
-    socket.setEncoding('utf8');
-    socket.on('data', (text) => this.#take(String(text)));
+    socket.on('data', (chunk: Buffer) => this.#take(chunk));
     // Socket errors need no further handling, because callers wait for the `close` event, which follows every error.
     socket.on('error', () => socket.destroy());
   }
@@ -49,17 +49,15 @@ export class GuardConnection {
     this.#socket.destroy();
   }
 
-  #take(text: string): void {
-    this.#held += text;
-    for (let end = this.#held.indexOf('\n'); end >= 0; end = this.#held.indexOf('\n')) {
-      const line = this.#held.slice(0, end);
-      this.#held = this.#held.slice(end + 1);
+  #take(chunk: Buffer): void {
+    const lines = this.#lines.push(chunk);
+    if (lines === null) return this.destroy();
+    for (const line of lines) {
       if (line === '') continue;
       const message = jsonOrNull(line) as FromGuard | null;
       if (message === null) return void this.#socket.destroy();
       this.#handle(message);
     }
-    if (this.#held.length > lineBytesMax) this.#socket.destroy();
   }
 }
 

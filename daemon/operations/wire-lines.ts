@@ -1,26 +1,18 @@
-/** Splits the stream between daemon and client into lines. It has no imports, to keep the CLI's startup fast. */
+/** Splits the stream between daemon and client into lines. It imports little, to keep the CLI's startup fast. */
 import type { Writable } from 'node:stream';
 import { ClusterError } from '../errors.ts';
+import { LineSplitter } from '../guard/lines.ts';
 
 /** Yields the non-blank lines of a byte stream. Throws the error from `tooLong` if a line exceeds `bytesMax`. */
 export async function* splitLines(
   source: AsyncIterable<unknown>,
   { bytesMax, tooLong }: { readonly bytesMax: number; readonly tooLong: () => Error },
 ): AsyncGenerator<string> {
-  let held: Buffer[] = [];
-  let heldBytes = 0;
-  for await (const piece of source) {
-    let chunk = piece as Buffer;
-    for (let end = chunk.indexOf(10); end >= 0; end = chunk.indexOf(10)) {
-      const line = Buffer.concat([...held, chunk.subarray(0, end)]).toString('utf8');
-      held = [];
-      heldBytes = 0;
-      chunk = chunk.subarray(end + 1);
-      if (line.trim() !== '') yield line;
-    }
-    held.push(chunk);
-    heldBytes += chunk.length;
-    if (heldBytes > bytesMax) throw tooLong();
+  const splitter = new LineSplitter(bytesMax);
+  for await (const chunk of source) {
+    const lines = splitter.push(chunk as Buffer);
+    if (lines === null) throw tooLong();
+    yield* lines.filter((line) => line.trim() !== '');
   }
 }
 
