@@ -94,15 +94,14 @@ const operationRoutes: ReadonlySet<unknown> = new Set([
 ]);
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
-  const wrongMethod = trackMethods(app, options.context.bus);
   addParser(app);
-  addErrors(app, options, wrongMethod);
+  addErrors(app, options);
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(securityHeaders);
     const path = pathOf(request.url);
     // Return 405 (wrong method) before authentication only if the path is public.
     if (request.is404 && ['GET', 'POST'].some((method) => isPublicRoute(method, path))) {
-      const wrong = wrongMethod(request.method, path);
+      const wrong = wrongMethod(request, options.context.bus);
       if (wrong !== null) throw wrong;
     }
     // Authenticate before the body is read. This throws LOGIN_REQUIRED.
@@ -235,12 +234,12 @@ function addParser(app: FastifyInstance): void {
   });
 }
 
-function addErrors(app: FastifyInstance, options: RouteOptions, wrongMethod: WrongMethod): void {
+function addErrors(app: FastifyInstance, options: RouteOptions): void {
   const { context } = options;
   app.setNotFoundHandler((request) => {
     const path = pathOf(request.url);
     const name = `${request.method} ${path}`.slice(0, 200);
-    throw wrongMethod(request.method, path) ?? notFound('route', name, 'GET /openapi.json');
+    throw wrongMethod(request, context.bus) ?? notFound('route', name, 'GET /openapi.json');
   });
   app.setErrorHandler(async (error, request, reply) => {
     const failure = fromHttpError(error, request);
@@ -403,32 +402,14 @@ function isInvalidToken({ code, details }: ClusterError): boolean {
 }
 
 /** Returns a WRONG_METHOD error that lists the allowed methods, or null if the path does not exist. */
-type WrongMethod = (method: string, path: string) => ClusterError | null;
-
-/** Must be called before any route is added to `app`. */
-function trackMethods(app: FastifyInstance, bus: Pick<Bus, 'find'>): WrongMethod {
-  const served: { readonly pattern: RegExp; readonly methods: readonly string[] }[] = [];
-  app.addHook('onRoute', ({ url, method }) => {
-    served.push({ pattern: patternOf(url), methods: [method].flat() });
+function wrongMethod({ method, url, server }: FastifyRequest, bus: Bus): ClusterError | null {
+  const path = pathOf(url);
+  const allow = ['GET', 'HEAD', 'POST'].filter((one) => {
+    const route = server.findRoute({ method: one, url: path });
+    // All operations share one route, so also check that the matched operation exists.
+    const { group, command = '' } = route?.params ?? {};
+    return route !== null && (group === undefined || bus.find(group, command) !== null);
   });
-  return (method, path) => {
-    const fitting = served.filter(({ pattern }) => {
-      const match = pattern.exec(path);
-      // All operations share one route, so also check that the matched operation exists.
-      const { group, command = '' } = match?.groups ?? {};
-      return match !== null && (group === undefined || bus.find(group, command) !== null);
-    });
-    const allow = [...new Set(fitting.flatMap(({ methods }) => methods))].toSorted();
-    if (allow.length === 0) return null;
-    return new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
-  };
-}
-
-/**
- * Converts a route to a regular expression. Only named parameters ('/api/v1/:group/:command') and wildcards
- * ('/bundle/*') are supported.
- */
-function patternOf(url: string): RegExp {
-  const plain = url.replaceAll(/[.+?^${}()|[\]\\]/g, '\\$&');
-  return new RegExp(`^${plain.replaceAll(/:(\w+)/g, '(?<$1>[^/]+)').replaceAll('*', '.*')}$`);
+  if (allow.length === 0) return null;
+  return new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
 }
