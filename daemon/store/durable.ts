@@ -100,12 +100,8 @@ export async function withFile(
   flags: string,
   use: (file: FileHandle) => Promise<void>,
 ): Promise<void> {
-  const file = await open(path, flags, privateFileMode);
-  try {
-    await use(file);
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, flags, privateFileMode);
+  await use(file);
 }
 
 function withFileSync(path: string, flags: string, use: (fd: number) => void): void {

@@ -2,7 +2,7 @@
  * Detects which CPU architectures this kernel can run by executing test programs, because a container cannot see its
  * host's emulators. Each architecture has a tiny program that exits with a known code.
  */
-import { chmod, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { chmod, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { programOutput } from './start-program.ts';
@@ -32,17 +32,15 @@ const kinds: ReadonlyMap<string, Kind> = new Map<string, Kind>([
 
 /** Returns the emulated architectures. Null if even the native program (`own`) cannot run from the temporary directory. */
 export async function probeArchitectures(own: string): Promise<readonly string[] | null> {
-  const dir = await mkdtemp(path.join(tmpdir(), 'trellis-processors-')).catch(() => null);
+  const prefix = path.join(tmpdir(), 'trellis-processors-');
+  await using dir = await mkdtempDisposable(prefix).catch(() => null);
   if (dir === null) return null;
-  try {
-    const names: string[] = [];
-    // Run the programs one at a time, because the kernel refuses to execute a file that a forked process still has open
-    // for writing.
-    for (const [name, kind] of kinds) if (await runs(path.join(dir, name), kind)) names.push(name);
-    return names.includes(own) ? names.filter((name) => name !== own) : null;
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  const names: string[] = [];
+  // Run the programs one at a time, because the kernel refuses to execute a file that a forked process still has open
+  // for writing.
+  for (const [name, kind] of kinds)
+    if (await runs(path.join(dir.path, name), kind)) names.push(name);
+  return names.includes(own) ? names.filter((name) => name !== own) : null;
 }
 
 async function runs(file: string, kind: Kind): Promise<boolean> {

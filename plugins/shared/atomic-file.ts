@@ -55,12 +55,8 @@ export async function writeDurably(
     await rm(temp, { force: true });
     throw error;
   }
-  const dir = await open(dirname(path), 'r');
-  try {
-    await dir.sync();
-  } finally {
-    await dir.close();
-  }
+  await using dir = await open(dirname(path), 'r');
+  await dir.sync();
 }
 
 /**

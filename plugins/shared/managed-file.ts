@@ -3,8 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { constants, type Stats } from 'node:fs';
 import { lstat, open, readFile, rename, rm, type FileHandle } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { PluginError, type PluginContext } from '../api.ts';
+import type { PluginContext } from '../api.ts';
 import type { DesiredFile } from '../files-api.ts';
+import { hostError } from './host-error.ts';
 import { orNull } from './system-calls.ts';
 
 /** Everything needed to write a file. It is gathered first, so that a failure leaves the existing file untouched. */
@@ -37,11 +38,7 @@ export async function writableOf(
   const [uid, gid] = await Promise.all([idOf(user, 'passwd'), idOf(group, 'group')]);
   if (uid !== null && gid !== null) return { bytes, mode, uid, gid };
   const reason = `the owner ${owner} of file ${name} does not exist on this host`;
-  throw new PluginError(
-    'CONFLICT',
-    { reason, todo: 'create the user, or use a numeric ID' },
-    reason,
-  );
+  throw hostError(reason, 'create the user, or use a numeric ID');
 }
 
 async function bytesOf(
@@ -83,18 +80,15 @@ export async function writeInPlace(path: string, wanted: Writable): Promise<void
 }
 
 /** Writes first and truncates afterward, so that readers never see an empty file. */
-async function fillAndClose(file: FileHandle, wanted: Writable): Promise<void> {
+async function fillAndClose(handle: FileHandle, wanted: Writable): Promise<void> {
   const { bytes, mode, uid, gid, onOwnerError } = wanted;
-  try {
-    await file.chown(uid, gid).catch(onOwnerError);
-    await file.chmod(mode);
-    for (let at = 0; at < bytes.length;)
-      at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten;
-    await file.truncate(bytes.length);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = handle;
+  await file.chown(uid, gid).catch(onOwnerError);
+  await file.chmod(mode);
+  for (let at = 0; at < bytes.length;)
+    at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten;
+  await file.truncate(bytes.length);
+  await file.sync();
 }
 
 /** Returns how a file differs from the desired one, as a phrase that completes 'it …', or null if it matches. */

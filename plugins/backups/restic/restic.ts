@@ -1,5 +1,5 @@
 /** Runs restic for one repository. Failures are ClusterErrors that say what to do next; see `errors.ts`. */
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdir, rm, symlink, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { readText } from '../../shared/atomic-file.ts';
@@ -65,16 +65,12 @@ export class Restic {
   ): Promise<CommandResult> {
     const { runDir } = this.#host;
     await mkdir(runDir, { recursive: true, mode: 0o700 });
-    const dir = await mkdtemp(join(runDir, 'restic-'));
-    try {
-      const setup = await prepare(this.#host, this.repository, dir, options);
-      const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
-      if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
-      const ofSsh = setup.masker.mask((await readText(join(dir, sshLog))) ?? '');
-      throw resticError(this.repository, args[0] ?? '', ofSsh + result.stderr);
-    } finally {
-      await rm(dir, { recursive: true, force: true });
-    }
+    await using dir = await mkdtempDisposable(join(runDir, 'restic-'));
+    const setup = await prepare(this.#host, this.repository, dir.path, options);
+    const result = await runUnlocked(await withAlias(setup, runDir, options), args, options);
+    if (result.code === 0 || codes.includes(result.code ?? 0)) return result;
+    const ofSsh = setup.masker.mask((await readText(join(dir.path, sshLog))) ?? '');
+    throw resticError(this.repository, args[0] ?? '', ofSsh + result.stderr);
   }
 }
 

@@ -85,17 +85,13 @@ export class HostsFiles {
     }
     // The file must be readable by whichever user the image runs as.
     if (before === null) await mkdir(join(this.dir, instance), { recursive: true, mode: 0o755 });
-    const file = await open(path, before === null ? 'w' : 'r+', 0o644);
-    try {
-      // Write first and truncate afterward, so that a concurrent reader may see a stale tail but never an empty file.
-      const bytes = Buffer.from(text);
-      await file.write(bytes, 0, bytes.length, 0);
-      await file.truncate(bytes.length);
-      await file.chmod(0o644);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
+    await using file = await open(path, before === null ? 'w' : 'r+', 0o644);
+    // Write first and truncate afterward, so that a concurrent reader may see a stale tail but never an empty file.
+    const bytes = Buffer.from(text);
+    await file.write(bytes, 0, bytes.length, 0);
+    await file.truncate(bytes.length);
+    await file.chmod(0o644);
+    await file.sync();
     this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
     return true;
   }
