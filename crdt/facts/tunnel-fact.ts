@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { isHostAddress } from '../addresses/host-address.ts';
 import { octetsOf } from '../addresses/networks.ts';
 import { defineFact } from './topic.ts';
-import { orNull, textOrEmpty, numberOrZero, listOf, recordOf } from '../shapes.ts';
+import { orNull, textOrEmpty, numberOrZero, listOf, recordOf, type Parsed } from '../shapes.ts';
 
 /**
  * The steps of turning encryption on. Hosts at neighboring steps can reach each other. `accepting` and `sending`
@@ -13,50 +13,38 @@ export const encryptionStages = ['off', 'accepting', 'sending', 'on'] as const;
 export type EncryptionStage = (typeof encryptionStages)[number];
 
 /** The maps list only exceptions, by host ID, so that the status stays small in a large cluster. */
-export interface TunnelFact {
-  /** `unused` means that encryption is off, or that no other machine is a member. */
-  readonly state: 'unused' | 'starting' | 'up' | 'failed';
-  readonly problem: { readonly text: string; readonly todo: string } | null;
-  /** The step that the host's forwarding rules, firewall and load balancer have applied. */
-  readonly stage: EncryptionStage;
-  readonly key: string;
-  readonly address: string | null;
-  readonly driver: 'kernel' | 'wireguard-go';
-  /** The largest tunnel MTU that the host's network interfaces allow, or 0 if it is unknown. */
-  readonly mtu: number;
-  readonly peerCount: number;
-  /** The peers that the host does not reach directly. */
-  readonly indirect: readonly string[];
-  readonly relays: Readonly<Record<string, string>>;
-  /** The endpoints at which peers respond, where they differ from the advertised ones. */
-  readonly seen: Readonly<Record<string, string>>;
-  /** The largest packet that reached a peer, where a full-size one did not. */
-  readonly pathMtus: Readonly<Record<string, number>>;
-}
+export type TunnelFact = Parsed<typeof shape>;
 
 const shape = z
   .object({
+    /** `unused` means that encryption is off, or that no other machine is a member. */
     state: z.enum(['unused', 'starting', 'up', 'failed']).catch('unused'),
     problem: orNull(z.object({ text: z.string(), todo: textOrEmpty })),
+    /** The step that the host's forwarding rules, firewall and load balancer have applied. */
     stage: z.enum(encryptionStages).catch('off'),
     key: textOrEmpty,
     address: textOrEmpty,
     driver: z.enum(['kernel', 'wireguard-go']).catch('kernel'),
+    /** The largest tunnel MTU that the host's network interfaces allow, or 0 if it is unknown. */
     mtu: numberOrZero.transform(Math.floor),
     peerCount: numberOrZero,
+    /** The peers that the host does not reach directly. */
     indirect: listOf(z.string()),
     relays: recordOf(z.string()),
+    /** The endpoints at which peers respond, where they differ from the advertised ones. */
     seen: recordOf(z.string().refine((one) => endpointAddress(one) !== null)),
+    /** The largest packet that reached a peer, where a full-size one did not. */
     pathMtus: recordOf(z.int()),
   })
   // Keys and addresses are passed to programs that run as root, so only exact ones are accepted.
-  .transform((fact): TunnelFact => {
+  .transform((fact) => {
     const isKey = /^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/.test(fact.key);
-    return isKey && octetsOf(fact.address) !== null ? fact : { ...fact, key: '', address: null };
+    const isValid = isKey && octetsOf(fact.address) !== null;
+    return { ...fact, key: isValid ? fact.key : '', address: isValid ? fact.address : null };
   });
 
 export const tunnelTopic = defineFact('network', shape);
-export const noTunnel = shape.parse({});
+export const noTunnel: TunnelFact = shape.parse({});
 
 /** Returns the IP address in 'address:port' or '[address]:port', or null if the endpoint is invalid. */
 export function endpointAddress(endpoint: string): string | null {

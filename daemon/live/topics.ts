@@ -4,7 +4,7 @@
  */
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow } from '../operations/overview/overview-answers.ts';
-import type { HostState, LeftWork, HostNote } from '../operations/hosts/host-answers.ts';
+import type { LeftWork, HostRow } from '../operations/hosts/host-answers.ts';
 import type { ChangeAnswer } from '../operations/services/rollout-answers.ts';
 import type { InstanceRow, ServiceRow } from '../operations/services/service-answers.ts';
 import type { LeaseRow } from '../operations/leases/lease-answers.ts';
@@ -74,16 +74,7 @@ export interface LiveService extends ServiceRow {
   }[];
 }
 
-export interface LiveHost {
-  readonly id: string;
-  readonly name: string;
-  readonly state: HostState;
-  readonly spare: boolean;
-  readonly env: string;
-  readonly roles: readonly string[];
-  readonly addresses: readonly string[];
-  readonly version: string | null;
-  readonly isSelf: boolean;
+export interface LiveHost extends Omit<HostRow, 'isWitness' | 'lastSeenMs' | 'inventory' | 'meta'> {
   /** When the host became unreachable (ISO 8601), or null if it is reachable. */
   readonly silentSince: string | null;
   readonly instances: number;
@@ -92,10 +83,6 @@ export interface LiveHost {
   readonly system: string | null;
   /** Metadata set by operators, such as the host's location. */
   readonly meta: Readonly<Record<string, string>>;
-  /** Set when the host's container engine is not available (`absent`) or not responding (`hung`). */
-  readonly engineFault?: 'absent' | 'hung';
-  /** Conditions that an operator should know about, such as a quarantine. */
-  readonly notes?: readonly HostNote[];
   /**
    * The progress of moving services off this host, if an operator has drained it and it is reachable. Older releases
    * omit this field.

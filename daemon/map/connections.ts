@@ -1,5 +1,5 @@
 /** The connections between hosts, as `network show` returns them and the web UI's map shows them. */
-import type { EncryptionStage, TunnelFact } from '../../crdt/facts/tunnel-fact.ts';
+import type { EncryptionStage } from '../../crdt/facts/tunnel-fact.ts';
 
 export interface NetworkAnswer {
   readonly encryption: EncryptionStage;
@@ -14,7 +14,8 @@ export interface NetworkAnswer {
 export interface NetworkHostRow {
   readonly name: string;
   readonly address: string | null;
-  readonly state: TunnelFact['state'] | 'offline';
+  /** `unused` means that encryption is off, or that no other machine is a member. */
+  readonly state: 'unused' | 'starting' | 'up' | 'failed' | 'offline';
   /** The implementation of WireGuard, or the problem. */
   readonly details: string;
 }

@@ -124,13 +124,8 @@ export interface RestoreOutcome {
   readonly notes: readonly string[];
 }
 
-export interface InitOutcome {
-  readonly clusterId: string;
-  readonly name: string;
-  readonly env: string;
+export interface InitOutcome extends Omit<JoinOutcome, 'roles' | 'isHeld' | 'peer'> {
   readonly operator: string;
-  readonly hostId: string;
-  readonly hostName: string;
   /** The passphrase, if it was generated. It is shown once and never stored. */
   readonly passphrase?: string;
   /** The recovery key, which Trellis does not store. Omitted if it was written to `recoveryFile`. */
@@ -138,11 +133,6 @@ export interface InitOutcome {
   readonly recoveryFile?: string;
   /** Set if the cluster was created from a backup. */
   readonly restored?: RestoreOutcome;
-  /**
-   * Containers left from an earlier membership of this host, which were stopped and removed. Their data is kept.
-   * Omitted if there were none.
-   */
-  readonly ended?: readonly string[];
 }
 
 export interface JoinRequest {

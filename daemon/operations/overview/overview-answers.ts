@@ -113,19 +113,14 @@ export interface MomentAnswer {
 }
 
 /** An event as streamed by `GET /api/v1/events`. */
-export interface FollowedEvent {
+export interface FollowedEvent extends EventRow {
   /** The ID of the host that emitted the event. */
   readonly host: string;
   readonly hostName: string;
-  readonly seq: number;
   /** The Unix time in milliseconds, according to that host's clock. */
   readonly atWallMs: number;
   /** The event time in ISO 8601 format. */
   readonly at: string;
-  readonly kind: string;
-  readonly severity: EventEntry['severity'];
-  readonly text: string;
-  readonly details?: EventEntry['details'];
 }
 
 export interface AlertRow {
