@@ -195,33 +195,25 @@ const plainHttp: Plugin = {
   },
 };
 
-/** Keeps the CLI's handlers and prompts out of the daemon, which loads the command definitions but never runs them. */
-const excludeCliHandlers: Plugin = {
-  name: 'cli-handlers',
-  setup(setup) {
-    setup.onResolve({ filter: /\.ts$/ }, ({ path: name, importer, kind }) =>
-      kind === 'dynamic-import' && /\/commands(\/[\w-]+)?\.ts$/.test(importer)
-        ? { path: name, external: true }
-        : undefined,
-    );
-  },
-};
+/** The daemon loads the command definitions, but never runs the CLI's handlers and prompts. */
+const excludeCliHandlers = excludeLazyImports(/\.ts$/, /\/commands(\/[\w-]+)?\.ts$/);
 
-/**
- * Keeps the build tools out of the bundle. Building requires a source checkout, and an installed bundle only repacks
- * its own files.
- */
-const excludeBuildTools: Plugin = {
-  name: 'of-clone',
-  setup(setup) {
-    // Exclude only dynamic imports. Statically imported modules with the same file names must still be bundled.
-    setup.onResolve(
-      { filter: /^\.\/(page-)?build\.ts$|\/api-files\.ts$/ },
-      ({ path: name, kind }) =>
-        kind === 'dynamic-import' ? { path: name, external: true } : undefined,
-    );
-  },
-};
+/** Building requires a source checkout, and an installed bundle only repacks its own files. */
+const excludeBuildTools = excludeLazyImports(/^\.\/(page-)?build\.ts$|\/api-files\.ts$/);
+
+/** Keeps modules out of the bundle. Statically imported modules with the same file names are still bundled. */
+function excludeLazyImports(filter: RegExp, importers = /./): Plugin {
+  return {
+    name: 'exclude-lazy-imports',
+    setup(setup) {
+      setup.onResolve({ filter }, ({ path: name, importer, kind }) =>
+        kind === 'dynamic-import' && importers.test(importer)
+          ? { path: name, external: true }
+          : undefined,
+      );
+    },
+  };
+}
 
 /**
  * Dependencies that get loaded but are never called, and are replaced with stubs.
