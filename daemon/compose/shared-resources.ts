@@ -9,7 +9,7 @@ import { bridgeNamesOf } from '../../crdt/containers/bridge-names.ts';
 import { volumeNamesLevel } from '../../crdt/file/project-origin.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
-import { ClusterError } from '../errors.ts';
+import { refuse } from '../errors.ts';
 import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
 
 interface Problem {
@@ -48,8 +48,7 @@ export function checkSharing(
     ...others.flatMap((other) => hostnameProblems(made, other)),
   ];
   const refused = problems.find(({ isRefused }) => isRefused);
-  if (refused !== undefined && client.isApplied)
-    throw new ClusterError('CONFLICT', { reason: refused.reason, todo: refused.todo });
+  if (refused !== undefined && client.isApplied) refuse(refused.reason, refused.todo);
   const lines = problems.map(
     ({ reason, todo, isRefused }) => `${isRefused ? 'apply would fail: ' : ''}${reason}; ${todo}`,
   );

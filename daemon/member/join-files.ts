@@ -5,7 +5,7 @@ import { pinnedScript, renderInvitation, renderJoinScript } from '../../bootstra
 import type { Pins } from '../../bootstrap/join-script.ts';
 import { hex } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { refuse } from '../errors.ts';
 import type { ClusterAccess } from '../operations/cluster/lifecycle.ts';
 import type { Log } from '../ports.ts';
 import { provenKeyOf } from '../trust/codes.ts';
@@ -64,10 +64,7 @@ export class JoinFiles {
   file(path: string): Promise<string | null> {
     return this.#bundle.file(path).catch((error: unknown) => {
       this.#options.log.warn('bundle.not-made', { path, error: String(error) });
-      throw new ClusterError('CONFLICT', {
-        reason: `this host cannot provide ${path}`,
-        todo: "look for bundle.not-made in its daemon's log",
-      });
+      refuse(`this host cannot provide ${path}`, "look for bundle.not-made in its daemon's log");
     });
   }
 }

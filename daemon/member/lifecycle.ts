@@ -10,7 +10,7 @@ import { AlertWatch } from '../health/alerts/watch.ts';
 import { diskFaults } from '../health/alerts/host-faults.ts';
 import type { Symptom } from '../health/problem.ts';
 import { defaultConfig } from '../config.ts';
-import { ClusterError } from '../errors.ts';
+import { refuse } from '../errors.ts';
 import { leaseRootOf, Leases, type GuardOptions } from '../exclusive/leases.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import { BlobTransfer } from '../net/blob-transfer.ts';
@@ -193,12 +193,11 @@ export class MemberLifecycle {
     const { node, network } = this.member;
     const isOut = node.exclusion() !== null;
     const others = isOut ? [] : node.allMembers().filter((other) => !other.isSelf);
-    if (others.length > 0 && network.connected().length === 0 && !isForced) {
-      throw new ClusterError('CONFLICT', {
-        reason: 'cannot leave the cluster because no other member is reachable',
-        todo: 'reconnect this host, or use --force and then run `trellis host remove` on another host',
-      });
-    }
+    if (others.length > 0 && network.connected().length === 0 && !isForced)
+      refuse(
+        'cannot leave the cluster because no other member is reachable',
+        'reconnect this host, or use --force and then run `trellis host remove` on another host',
+      );
     const soleCopies = await this.#handOver(isForced, control);
     await this.workload.prepareToLeave();
     await onDecided?.();

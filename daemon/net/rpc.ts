@@ -198,11 +198,10 @@ class PeerMessages implements MessageStream {
   }
 
   async send(message: Uint8Array, patienceMs = sendStallMs): Promise<void> {
-    if (message.length > this.#frameBytesMax) {
-      throw new ClusterError('INVALID', {
-        reason: `the message of ${message.length} bytes exceeds the limit of ${this.#frameBytesMax}`,
-      });
-    }
+    if (message.length > this.#frameBytesMax)
+      throw invalid(
+        `the message of ${message.length} bytes exceeds the limit of ${this.#frameBytesMax}`,
+      );
     await this.#pacer?.take(message.length, this.ended).catch(this.#lost);
     await this.#framed.send([message], patienceMs).catch(this.#lost);
   }

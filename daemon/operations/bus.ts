@@ -16,6 +16,7 @@ import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import { envDoc, removedError } from './member-access.ts';
+import { notFound } from './only-match.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, invalidParams } from './param-errors.ts';
 import type { AuditEntry } from './audit/audit-line.ts';
@@ -125,10 +126,8 @@ export class Bus {
   /** Runs an operation. Any rejection is a ClusterError. */
   async run(call: Call, caller: Caller, control: CallControl = {}): Promise<unknown> {
     const operation = this.find(call.group, call.command);
-    if (operation === null) {
-      const name = `${call.group} ${call.command}`.slice(0, 100);
-      throw new ClusterError('NOT_FOUND', { kind: 'operation', name, list: 'trellis help' });
-    }
+    if (operation === null)
+      throw notFound('operation', `${call.group} ${call.command}`.slice(0, 100), 'trellis help');
     const startedMs = this.#options.clock.monotonicMs();
     try {
       const data = await this.#runFound(operation, call, caller, control);

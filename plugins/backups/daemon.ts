@@ -8,7 +8,7 @@ import { backupsTopic } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/errors.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { secretSource } from '../api.ts';
 import type { PasswordTest } from './answers.ts';
@@ -49,8 +49,7 @@ function passwordOperations(tools: HostTools): readonly Operation[] {
     handle(commands['repository test-password'], (context, given) => test(context, tools, given)),
     handle(commands['repository add-key'], async (context, { name, secretValue }) => {
       const parsed = parsePassword(secretValue);
-      if ('fault' in parsed)
-        throw new ClusterError('INVALID', { reason: `invalid password: ${parsed.fault}` });
+      if ('fault' in parsed) throw invalid(`invalid password: ${parsed.fault}`);
       const restic = await tools.plugin(agentKey).open(name);
       await (await loadActions()).addKey(restic, secretValue, optionsOf(context));
       return null;

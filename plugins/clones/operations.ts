@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import { basename } from 'node:path';
 import { z } from 'zod';
-import { ClusterError } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { updateMachine } from '../../daemon/sdk/store.ts';
@@ -42,22 +42,18 @@ async function reid(
 ): Promise<MachineAnswer> {
   const { machine } = tools;
   if (given.keep) {
-    if (!machine.isQuarantined()) {
-      const reason = 'this machine is not quarantined';
-      throw new ClusterError('CONFLICT', { reason, todo: 'run `trellis status`' });
-    }
+    if (!machine.isQuarantined()) refuse('this machine is not quarantined', 'run `trellis status`');
     if (!given.dryRun) await machine.resume();
     return {
       plan: ['act as the same host again; the original machine must never run beside this one'],
       next: 'the quarantine has ended; run `trellis status` to check the cluster',
     };
   }
-  if (context.node !== null && !given.force) {
-    throw new ClusterError('CONFLICT', {
-      reason: `this machine is a member of cluster ${context.node.clusterName} and is not quarantined`,
-      todo: 'run `trellis leave` to remove it, or add --force if it is a copy of a host that must stay a member',
-    });
-  }
+  if (context.node !== null && !given.force)
+    refuse(
+      `this machine is a member of cluster ${context.node.clusterName} and is not quarantined`,
+      'run `trellis leave` to remove it, or add --force if it is a copy of a host that must stay a member',
+    );
   if (!given.dryRun) {
     await machine.replaceIdentity();
     renewRandomPool(tools.stateDir(), context.log);
@@ -73,12 +69,11 @@ async function prepareImage(
   { node }: OperationContext,
   { dryRun }: ParamsOf<(typeof commands)['prepare-image']>,
 ): Promise<MachineAnswer> {
-  if (node !== null) {
-    throw new ClusterError('CONFLICT', {
-      reason: `this host belongs to cluster ${node.clusterName}, so an image would contain that cluster's data`,
-      todo: 'run `trellis leave` first',
-    });
-  }
+  if (node !== null)
+    refuse(
+      `this host belongs to cluster ${node.clusterName}, so an image would contain that cluster's data`,
+      'run `trellis leave` first',
+    );
   const stateDir = tools.stateDir();
   // A daemon with a private state directory, or in a container, is not in charge of the operating system.
   const ownsSystem = stateDir === '/var/lib/trellis' && !isInContainer();

@@ -1,6 +1,6 @@
 /** Implements the commands that back up the cluster, and runs the daily backup. */
 import { isAbsolute } from 'node:path';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/errors.ts';
 import { callOf, handle, runOn } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/member-access.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';
@@ -21,8 +21,7 @@ export default definePlugin({
       privilege: ({ file }) => `write ${file}`,
       run: (context, given) => {
         const node = memberOf(context, given);
-        if (!isAbsolute(given.file))
-          throw new ClusterError('INVALID', { reason: 'file must be an absolute path' });
+        if (!isAbsolute(given.file)) throw invalid('file must be an absolute path');
         if (isPlanStale(node))
           context.progress(
             `${warningMark}the backup includes saved changes that are not deployed; \`trellis plan\` shows them`,

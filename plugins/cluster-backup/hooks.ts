@@ -1,7 +1,7 @@
 /** Adds the settings and findings of the daily backup, and takes part in `init --restore` and `invite`. */
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { invalid } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import {
   defineHooks,
@@ -29,8 +29,7 @@ function setting(
       const node = nodeOf(context, options);
       const text = words.join(' ');
       const value = text === 'off' ? null : parse(text);
-      if (value === null && text !== 'off')
-        throw new ClusterError('INVALID', { reason: `${key} must be ${expected}, or off` });
+      if (value === null && text !== 'off') throw invalid(`${key} must be ${expected}, or off`);
       const message = `environment ${node.env}: ${key} ${text}`;
       const puts = [{ object: 'settings', pointer, value }] as const;
       const answer = await editAndPlan(context, { ...options, noPlan: true }, { message, puts });

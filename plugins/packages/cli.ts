@@ -11,7 +11,7 @@ import {
 } from '../../daemon/sdk/cli.ts';
 import { applyFile, printNotes } from '../../daemon/sdk/cli-files.ts';
 import { planLines, type Run } from '../../daemon/sdk/commands.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { ClusterError, invalid } from '../../daemon/errors.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 import { shippedNames } from './names.ts';
 import { Timers } from '../timers.ts';
@@ -21,10 +21,8 @@ export async function run(run: Run): Promise<number> {
   const { name: place = '', hints, envFile } = run.params as Readonly<Record<string, string>>;
   const [base = '', query = ''] = place.includes('://') ? place.split(/(\?.*)/) : [place];
   const isShipped = shippedNames.includes(place);
-  if (!isShipped && /^[\w-]+$/.test(place) && !existsSync(place)) {
-    const reason = `${place} is neither a file nor a shipped package (${shippedNames.join(', ')})`;
-    throw new ClusterError('INVALID', { reason });
-  }
+  if (!isShipped && /^[\w-]+$/.test(place) && !existsSync(place))
+    throw invalid(`${place} is neither a file nor a shipped package (${shippedNames.join(', ')})`);
   const content = isShipped ? undefined : await read(place);
   const signature = content && (await read(`${base}.sig${query}`, true));
   if (content && !hints && existsSync(path.join(place, '../trellis.hints.yaml')))

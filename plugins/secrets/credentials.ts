@@ -16,7 +16,7 @@ import { orderingBalancers, parseHookVariables } from '../sites/service.ts';
 import { usersBySecret } from './users.ts';
 import { isText } from './vault/entry.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { channelSecretError, channelSecretsOf, channelsUsing } from '../notifications/service.ts';
 import { secretOf } from '../notifications/schema.ts';
@@ -106,22 +106,21 @@ export function refuseCredentialsInUse(
       ? ['repository', repository]
       : ['channel', channelsUsing(view, secret)[0]];
     if (user !== undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${secret} is used by ${kind} ${user.name}`,
-        todo: `run \`trellis ${kind} rm ${user.name}\` first`,
-      });
+      refuse(
+        `secret ${secret} is used by ${kind} ${user.name}`,
+        `run \`trellis ${kind} rm ${user.name}\` first`,
+      );
   }
   const ofHook = view.siteSettings?.acmeDnsSecret;
   const users = credentialUsers(view, node.planInputs());
   const name = names.find((one) => users.has(one) && (!isForced || one === ofHook));
   if (name === undefined) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `secret ${name} is used by ${firstOf(users.get(name) ?? [])}`,
-    todo:
-      name === ofHook
-        ? 'run `trellis env set acme.dnsSecret off` first'
-        : 'add --force if the hosts can pull without it',
-  });
+  refuse(
+    `secret ${name} is used by ${firstOf(users.get(name) ?? [])}`,
+    name === ofHook
+      ? 'run `trellis env set acme.dnsSecret off` first'
+      : 'add --force if the hosts can pull without it',
+  );
 }
 
 /** Returns why a value is unsuitable for what Trellis uses the secret for, or null. It never quotes the value. */

@@ -5,7 +5,7 @@ import {
   unknownZoneMessage,
   zonesOf,
 } from '../../../crdt/window-text.ts';
-import { ClusterError, invalid } from '../../errors.ts';
+import { invalid } from '../../errors.ts';
 import { isTimeZone } from '../../time-zones.ts';
 
 /** Parses and normalizes a window. Returns null for 'off'. */
@@ -14,7 +14,6 @@ export function parseWindowSetting(text: string): string | null {
   const spans = parseWindows(text);
   const unknownZone = zonesOf(text).find((zone) => !isTimeZone(zone));
   if ('fault' in spans) throw invalid(`window ${spans.fault}; use 'off' for no window`);
-  if (unknownZone !== undefined)
-    throw new ClusterError('INVALID', { reason: unknownZoneMessage(unknownZone) });
+  if (unknownZone !== undefined) throw invalid(unknownZoneMessage(unknownZone));
   return formatWindows(spans);
 }

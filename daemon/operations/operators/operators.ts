@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { hex, type ClusterId, type SessionId } from '../../../crdt/ids.ts';
 import { nameSchema, seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { systemCrypto } from '../../crypto.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { refuse, invalid } from '../../errors.ts';
 import { createRevocation, type RevocationSigner } from '../../trust/revocations.ts';
 import { inviteState } from '../../trust/invites.ts';
 import { createLogin } from '../../trust/login.ts';
@@ -322,14 +322,12 @@ function recover(lifecycle: Lifecycle): Operation {
 /** Returns the secret seed of a recovery key. Throws INVALID if the key is malformed or belongs to another cluster. */
 function recoverySeed(recovery: string, clusterId: ClusterId): Uint8Array {
   const found = parseRecovery(recovery);
-  if (found === null || found.clusterId !== clusterId) {
-    throw new ClusterError('INVALID', {
-      reason:
-        found === null
-          ? 'this is not a valid recovery key; check it for typos'
-          : `this recovery key is for another cluster (${found.clusterName})`,
-    });
-  }
+  if (found === null || found.clusterId !== clusterId)
+    throw invalid(
+      found === null
+        ? 'this is not a valid recovery key; check it for typos'
+        : `this recovery key is for another cluster (${found.clusterName})`,
+    );
   return found.seed;
 }
 

@@ -2,7 +2,7 @@
 import { tableOf } from '../../../crdt/kinds/kinds.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
+import { asClusterError, invalid } from '../../../daemon/errors.ts';
 import type { Question } from '../answers.ts';
 import { formatValue } from '../format.ts';
 import { fieldRow } from '../model/display.ts';
@@ -115,8 +115,7 @@ export function supportQuestions(
 export function sitePairs(given: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
   const pathOf = (text: string): string => {
     const read = tableOf('site').readName!(text);
-    if ('fault' in read)
-      throw new ClusterError('INVALID', { reason: `--site ${text}: the name ${read.fault}` });
+    if ('fault' in read) throw invalid(`--site ${text}: the name ${read.fault}`);
     return objectPath('site', read.name);
   };
   return new Map(Object.entries(given).map(([from, to]) => [pathOf(from), pathOf(to)]));

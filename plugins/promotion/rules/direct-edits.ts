@@ -1,7 +1,7 @@
 /** Applies an environment's rules to every edit that is not a promotion, and records labels and drafts. */
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
@@ -49,13 +49,12 @@ export function beforeEdit(context: OperationContext, edit: Edit): Edit {
     (path) => !isCovered(path, ledgerOf(view).stays) && isSupported(view, path),
   );
   if (draft !== undefined) {
-    if (change !== undefined)
-      throw new ClusterError('INVALID', { reason: '--change and --draft cannot be combined' });
+    if (change !== undefined) throw invalid('--change and --draft cannot be combined');
     if (fields.size === 0)
-      throw new ClusterError('CONFLICT', {
-        reason: 'the command changes no field that can be promoted, so there is nothing to draft',
-        todo: 'run it without --draft',
-      });
+      refuse(
+        'the command changes no field that can be promoted, so there is nothing to draft',
+        'run it without --draft',
+      );
     reportUndrafted(context, viewAfter(node, edit.puts), fields);
     return {
       message: `draft ${draft}: ${edit.message}`,
@@ -97,10 +96,10 @@ function label(
   const view = node.envView();
   refuseTakenName(node, name);
   if (openEditsOf(view).get(name)?.[0]?.isDraft === !isDraft)
-    throw new ClusterError('CONFLICT', {
-      reason: `${name} is a ${isDraft ? 'label of applied edits' : 'draft'}`,
-      todo: `use ${isDraft ? '--change' : '--draft'} ${name}, or choose another name`,
-    });
+    refuse(
+      `${name} is a ${isDraft ? 'label of applied edits' : 'draft'}`,
+      `use ${isDraft ? '--change' : '--draft'} ${name}, or choose another name`,
+    );
   const author = sessionOf(context, 'changing the configuration').operator;
   return labeledPut({ seq: ledgerOf(view).nextSeq, name, isDraft, author, fields });
 }

@@ -79,8 +79,7 @@ async function start(
   const { all, hosts = [], to, release } = given;
   if (all && hosts.length > 0)
     throw invalid('specify either hosts or --all, and name a bundle with --to');
-  if (release !== undefined && to.length > 0)
-    throw new ClusterError('INVALID', { reason: 'specify either --release or --to' });
+  if (release !== undefined && to.length > 0) throw invalid('specify either --release or --to');
   await waitUntilStarted(context);
   const members = selected(node, hosts).filter(
     ({ host }) => all || hosts.length > 0 || host.id === selfHost(node).id,
@@ -139,10 +138,10 @@ function rollBack(
   const node = memberOf(context, given);
   const latest = given.hosts?.length ? null : latestUpgrade(node);
   if (latest === null && !given.hosts?.length)
-    throw new ClusterError('CONFLICT', {
-      reason: 'there has been no upgrade to roll back',
-      todo: 'to return hosts to their previous build, name them',
-    });
+    refuse(
+      'there has been no upgrade to roll back',
+      'to return hosts to their previous build, name them',
+    );
   return request(context, selected(node, given.hosts), {
     ...given,
     isRollback: true,
@@ -227,10 +226,10 @@ function refuseLowerLevel(node: NodeApi, build: BuildId): void {
   const { needs = firstLevel } = node.envView();
   const level = supportedLevel(build);
   if (level === undefined || level >= needs) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `${formatBuild(build)} supports only feature level ${level}, but environment ${node.env} is at level ${needs}`,
-    todo: `choose a release that supports level ${needs}`,
-  });
+  refuse(
+    `${formatBuild(build)} supports only feature level ${level}, but environment ${node.env} is at level ${needs}`,
+    `choose a release that supports level ${needs}`,
+  );
 }
 
 function refuseOtherBuild(node: NodeApi, builds: readonly BuildId[]): void {
@@ -241,10 +240,10 @@ function refuseOtherBuild(node: NodeApi, builds: readonly BuildId[]): void {
       host.liveness !== 'dead' && isSwitching(fact?.step) && isOther(fact?.step?.content),
   );
   if (isBusy || (targets.length > 0 && targets.every(({ content }) => isOther(content))))
-    throw new ClusterError('CONFLICT', {
-      reason: 'a switch to another build is in progress',
-      todo: 'follow it with `trellis upgrade status`, or stop it with `trellis upgrade cancel`',
-    });
+    refuse(
+      'a switch to another build is in progress',
+      'follow it with `trellis upgrade status`, or stop it with `trellis upgrade cancel`',
+    );
 }
 
 async function cancel(context: OperationContext, given: Options): Promise<UpgradeAnswer> {
