@@ -14,9 +14,11 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { apiDomains, apiService, apiSiteLevel } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
+import { isWildcard } from '../../../crdt/addresses/site-name.ts';
 
 const trialMsMax = 20_000;
 const askedMax = 3;
+const dnsProvidersLevel = 8;
 
 /** Throws FILE_INVALID for site problems that the new configuration (`after`) introduces. Existing problems are ignored. */
 export async function validateSites(
@@ -39,6 +41,7 @@ export async function validateSites(
       (name) =>
         `site ${name} needs feature level ${apiSiteLevel}: upgrade every host, then run \`trellis env set level ${apiSiteLevel}\``,
     ),
+    ...unsupportedWildcards(node, changed),
     ...uncovered(node, changed),
     ...(await refusedLines(context, withLines, after)),
   ];
@@ -60,6 +63,16 @@ export function refuseUnintendedApiSite(context: OperationContext, edit: Edit): 
         `remove the site with \`trellis site rm '${site.name}'\``,
       );
   return edit;
+}
+
+/** The previous release can order a wildcard certificate only through a hook. */
+function unsupportedWildcards(node: NodeApi, sites: readonly ResolvedSite[]): readonly string[] {
+  const { needs = 0, siteSettings } = node.envView();
+  if (needs >= dnsProvidersLevel || siteSettings?.acmeDnsHook !== undefined) return [];
+  const todo = `upgrade every host, then run \`trellis env set level ${dnsProvidersLevel}\``;
+  return sites
+    .filter(({ site, tls }) => tls === 'acme' && isWildcard(site.name))
+    .map(({ site }) => `site ${site.name} needs a DNS hook or a newer feature level: ${todo}`);
 }
 
 function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly string[] {

@@ -134,8 +134,10 @@ function tlsError(
       : `there is no certificate named ${tls}; upload it with \`trellis cert put ${tls} CHAIN KEY\`, or use acme or off`;
   const isOrdered = siblings.every((one) => (one.tls ?? 'acme') === 'acme');
   const wild = [site.name, ...(site.aliases ?? [])].find(isWildcard);
-  return isOrdered && wild !== undefined && settings.acmeDnsHook === undefined
-    ? `a certificate for ${wild} requires a DNS challenge: set a program that creates the DNS record with \`trellis env set acme.dnsHook PROGRAM\`, or upload a certificate with \`trellis cert put\``
+  return isOrdered &&
+    wild !== undefined &&
+    (settings.acmeDnsHook ?? settings.acmeDnsSecret) === undefined
+    ? `a certificate for ${wild} requires a DNS challenge: name your DNS provider's credentials with \`trellis env set acme.dnsSecret NAME\`, set a program that creates the DNS record with \`trellis env set acme.dnsHook PROGRAM\`, or upload a certificate with \`trellis cert put\``
     : null;
 }
 
