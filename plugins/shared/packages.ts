@@ -62,6 +62,13 @@ export const programTable: Readonly<Record<string, ProgramRow>> = {
   mmdebstrap: {},
   networkctl: { package: 'systemd', dnf: 'systemd-networkd', minimum: ['249', 'JSON output'] },
   nft: { package: 'nftables', minimum: ['0.9.2', 'rules that cover both TCP and UDP'] },
+  nsupdate: {
+    package: 'bind-utils',
+    apt: 'bind9-dnsutils',
+    pacman: 'bind',
+    emerge: 'net-dns/bind',
+    versionArg: '-V',
+  },
   openssl: { versionArg: 'version' },
   restic: {
     isInEpel: true,

@@ -11,9 +11,9 @@ import { resolveSites, type ResolvedSite } from './schema/resolve.ts';
  * LD_PRELOAD, BASH_ENV, PYTHONPATH, AWS_CONFIG_FILE, …) to list them all, so only the names of credentials are allowed.
  */
 const allowedName =
-  /^(DNS_\w+|TOKEN|[a-z]\w*(_|API)(TOKEN|KEY|SECRET|PASSWORD|ID|USER|USERNAME|EMAIL|ZONE|REGION))$/i;
+  /^(DNS_\w+|TOKEN|(RFC2136|DNSUPDATE)_(NAMESERVER|TSIG_ALGORITHM)|[a-z]\w*(_|API)(TOKEN|KEY|SECRET|PASSWORD|ID|USER|USERNAME|EMAIL|ZONE|REGION))$/i;
 
-/** Parses the DNS hook's secret into variables, or says why it is invalid without quoting anything from it. */
+/** Parses the secret of `acme.dnsSecret` into variables, or says why it is invalid without quoting anything from it. */
 export function parseHookVariables(
   text: string,
 ): { readonly variables: Readonly<Record<string, string>> } | { readonly fault: string } {
@@ -25,7 +25,7 @@ export function parseHookVariables(
       return { fault: `line ${index + 1} is not in the form KEY=value` };
     if (!allowedName.test(name))
       return {
-        fault: `line ${index + 1} sets a variable that the DNS hook may not get: the name must start with DNS_ or end in _TOKEN, _KEY, _SECRET, _PASSWORD, _ID, _USER, _USERNAME, _EMAIL, _ZONE or _REGION`,
+        fault: `line ${index + 1} sets a variable that is not allowed: the name must start with DNS_ or end in _TOKEN, _KEY, _SECRET, _PASSWORD, _ID, _USER, _USERNAME, _EMAIL, _ZONE or _REGION`,
       };
     variables[name] = value.replace(/^(["'])(.*)\1$/, '$2');
   }

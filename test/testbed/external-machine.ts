@@ -22,16 +22,21 @@ export class ExternalMachine {
     this.host = host;
   }
 
-  /** Creates the machine with an empty DNS server, and configures all cluster members to use that server. */
-  static async beside(cluster: TestCluster): Promise<ExternalMachine> {
+  /**
+   * Creates the machine with an empty DNS server, and configures all cluster members to use that server. Without
+   * `hasDns`, the test starts its own server.
+   */
+  static async beside(cluster: TestCluster, { hasDns = true } = {}): Promise<ExternalMachine> {
     const members = [...cluster.bed.hosts];
     const outside = new ExternalMachine(cluster, await cluster.bed.grow({ engine: false }));
     const none = ['http01', 'https01', 'tlsalpn01', 'defaultIPv4', 'defaultIPv6'];
     const flags = none.map((name) => `-${name}=`);
-    await outside.host.spawn(['pebble-challtestsrv', '-dns01=:53', ...flags], { label: 'dns' });
-    await eventually(() => outside.#configureDns('clear-a', { host: 'nothing.test' }), {
-      withinMs: 30_000,
-    });
+    if (hasDns) {
+      await outside.host.spawn(['pebble-challtestsrv', '-dns01=:53', ...flags], { label: 'dns' });
+      await eventually(() => outside.#configureDns('clear-a', { host: 'nothing.test' }), {
+        withinMs: 30_000,
+      });
+    }
     for (const host of [...members, outside.host])
       host.writeFile('/etc/resolv.conf', `nameserver ${outside.host.ip}\n`);
     return outside;

@@ -318,7 +318,8 @@ export const leaseCommands = section('leases', {
       '`paths.allow DIRECTORIES` replaces the list of host directories that operators who are not admins may use, besides /srv/trellis. `paths.allow default` empties it.\n\n' +
       '`host-lifetime 90d` raises an alert for each host that joined longer ago than that and is due for rebuilding. `host-lifetime off` ends this.\n\n' +
       '`acme.email ADDRESS`, `acme.directory letsencrypt|staging|URL` and `acme.profile NAME` control where and how certificates are ordered. ' +
-      '`acme.dnsHook PROGRAM` names a program that sets DNS records for wildcard certificates, and `acme.dnsSecret NAME` a secret with KEY=value lines for its environment. ' +
+      '`acme.dnsSecret NAME` names a secret with KEY=value lines for DNS validation at Cloudflare, Hetzner, DigitalOcean or an RFC 2136 server, which wildcard certificates need. ' +
+      'For other providers, `acme.dnsHook PROGRAM` names a program that sets the records and gets those variables. ' +
       '`lb.trust NETWORKS` lists upstream proxies that are trusted ' +
       "to report the client's address. Use `off` to clear any of these settings.",
     ...changes,

@@ -12,7 +12,7 @@ import acme from 'acme-client';
 import { isAddressName } from '../../../crdt/addresses/site-name.ts';
 import { reasonOf } from '../../../daemon/errors.ts';
 import { loadX509 } from '../../../daemon/sdk/trust.ts';
-import { runHook, waitForRecord, type DnsHook } from './dns-hook.ts';
+import type { DnsSolver } from './dns-hook.ts';
 import { OrderError, AuthorityError } from './order-error.ts';
 import type { Timers } from '../../timers.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
@@ -23,8 +23,8 @@ export interface Order {
   readonly email: string | null;
   readonly profile: string | null;
   readonly domain: string;
-  /** The DNS hook, or null to use the HTTP challenge, which the load balancers answer automatically. */
-  readonly dnsHook: DnsHook | null;
+  /** Null selects the HTTP challenge, which the load balancers answer automatically. */
+  readonly dns: DnsSolver | null;
   /**
    * The certificate being renewed, if the same certificate authority issued it. An order that names the certificate it
    * replaces is exempt from rate limits.
@@ -109,8 +109,8 @@ async function completeChallenge(
   { challenges, identifier }: acme.Authorization,
   order: Order,
 ): Promise<void> {
-  const { dnsHook, signal, timers } = order;
-  const type = dnsHook === null ? 'http-01' : 'dns-01';
+  const { dns, signal } = order;
+  const type = dns === null ? 'http-01' : 'dns-01';
   const challenge = challenges.find((one) => one.type === type);
   if (challenge === undefined)
     throw new OrderError(`the certificate authority offers no ${type} challenge`);
@@ -120,15 +120,12 @@ async function completeChallenge(
   if (!order.domain.endsWith(identifier.value))
     throw new OrderError('the certificate authority sent a challenge for a different domain');
   try {
-    if (dnsHook !== null) {
-      await runHook(dnsHook, 'present', record, signal);
-      await waitForRecord(record, timers, signal);
-    }
+    await dns?.present(record, signal);
+    await dns?.wait(record, signal);
     await client.completeChallenge(challenge);
     await waitForStatus(client, placed, 'ready', order);
   } finally {
-    if (dnsHook !== null)
-      await runHook(dnsHook, 'cleanup', record).catch((error) => order.onLeftOver(reasonOf(error)));
+    await dns?.cleanup(record).catch((error) => order.onLeftOver(reasonOf(error)));
   }
 }
 

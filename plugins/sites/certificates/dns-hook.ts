@@ -1,4 +1,4 @@
-/** Support for ACME DNS challenges. A hook program supplied by the operator creates and removes the DNS record. */
+/** Support for ACME DNS challenges. The operator's hook program, or a built-in provider, creates and removes the DNS record. */
 import { Resolver } from 'node:dns/promises';
 import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
@@ -10,6 +10,8 @@ import { Masker } from '../../shared/masker.ts';
 import { parseHookVariables } from '../service.ts';
 import { runTool } from '../../shared/tools.ts';
 import type { Timers } from '../../timers.ts';
+import type { SiteSettings } from '../schema/site.ts';
+import { parseDnsCredentials, type DnsCredentials } from './dns-credentials.ts';
 
 const hookMsMax = 300_000;
 /**
@@ -24,24 +26,45 @@ export interface DnsRecord {
   readonly value: string;
 }
 
-export interface DnsHook {
+interface DnsHook {
   readonly path: string;
   readonly variables: Readonly<Record<string, string>>;
 }
 
-/** Returns the variables in the secret that `acme.dnsSecret` names, or why the hook cannot run yet. */
-export function hookVariables(
-  name: string | undefined,
+export interface DnsSolver {
+  present(record: DnsRecord, signal: AbortSignal): Promise<void>;
+  /** Waits until the record is visible. On timeout it resolves instead of throwing. */
+  wait(record: DnsRecord, signal: AbortSignal): Promise<unknown>;
+  cleanup(record: DnsRecord): Promise<void>;
+}
+
+export type DnsMethod = DnsHook | DnsCredentials | { readonly fault: string };
+
+/** Returns the hook, or else the provider in the secret, or why the secret is unusable. Null if neither is set. */
+export function dnsMethod(
+  { acmeDnsHook: path, acmeDnsSecret: name }: SiteSettings,
   source: Pick<SecretSource, 'credential'>,
-): ReturnType<typeof parseHookVariables> {
-  if (name === undefined) return { variables: {} };
+): DnsMethod | null {
+  if (name === undefined) return path === undefined ? null : { path, variables: {} };
   const secret = source.credential(name);
   if (secret?.text === null)
-    return { fault: `the DNS hook is waiting for secret ${name}: run \`trellis secret vault\`` };
+    return { fault: `DNS validation is waiting for secret ${name}: run \`trellis secret vault\`` };
+  const unusable = ({ fault }: { readonly fault: string }): DnsMethod => ({
+    fault: `DNS validation cannot use secret ${name}, because ${fault}; run \`trellis secret put ${name} FILE\``,
+  });
   const parsed = secret === null ? { fault: 'it has no value' } : parseHookVariables(secret.text);
-  if (!('fault' in parsed)) return parsed;
+  if ('fault' in parsed) return unusable(parsed);
+  if (path !== undefined) return { path, ...parsed };
+  const credentials = parseDnsCredentials(parsed.variables);
+  return 'fault' in credentials ? unusable(credentials) : credentials;
+}
+
+export function hookSolver(hook: DnsHook, timers: Timers): DnsSolver {
+  const polling = { everyMs: pollMs, timeoutMs: propagationMsMax };
   return {
-    fault: `the DNS hook cannot use secret ${name}, because ${parsed.fault}; run \`trellis secret put ${name} FILE\``,
+    present: (record, signal) => runHook(hook, 'present', record, signal),
+    wait: (record, signal) => timers.poll({ ...polling, signal }, () => isVisible(record, [])),
+    cleanup: (record) => runHook(hook, 'cleanup', record),
   };
 }
 
@@ -88,15 +111,16 @@ async function assertProtected(hook: string): Promise<void> {
   }
 }
 
-/** Waits until the DNS record is visible. On timeout it resolves instead of throwing. */
-export async function waitForRecord(
-  { name, value }: DnsRecord,
-  timers: Timers,
-  signal: AbortSignal,
-): Promise<void> {
-  await timers.poll({ everyMs: pollMs, timeoutMs: propagationMsMax, signal }, async () => {
-    const resolver = new Resolver({ timeout: pollMs, tries: 1 });
-    const records = await resolver.resolveTxt(name).catch(() => []);
-    return records.some((parts) => parts.join('') === value);
-  });
+/** Looks up the record at the given name servers, or at those of the host if the list is empty. */
+export async function isVisible(record: DnsRecord, servers: readonly string[]): Promise<boolean> {
+  const resolver = new Resolver({ timeout: pollMs, tries: 1 });
+  if (servers.length > 0) resolver.setServers(servers);
+  const records = await resolver.resolveTxt(record.name).catch(() => []);
+  return records.some((parts) => parts.join('') === record.value);
+}
+
+/** Lists the domains above a name, longest first, without the top-level domain. */
+export function parentDomains(name: string): readonly string[] {
+  const labels = name.split('.');
+  return labels.map((_, at) => labels.slice(at).join('.')).slice(1, -1);
 }

@@ -30,7 +30,7 @@ import type { NodeOfSites, CertificateStatus } from './status.ts';
 import { claimOf, shortFingerprint } from './store.ts';
 import { formatUtcMinute } from './alerts.ts';
 import type { SecretSource } from '../../secrets-api.ts';
-import { hookVariables, type DnsHook } from './dns-hook.ts';
+import { dnsMethod, hookSolver, type DnsMethod, type DnsSolver } from './dns-hook.ts';
 
 interface Parts extends Omit<SyncParts, 'streams'> {
   readonly node: NodeOfSites & Pick<NodeApi, 'fact' | 'emit'>;
@@ -209,38 +209,41 @@ export class Orders {
   }
 
   /**
-   * Returns the DNS hook program if the next attempt should use a DNS challenge. A DNS challenge is also tried after a
-   * failed HTTP challenge, because the domain may be reachable only internally.
+   * Returns null if the next attempt should use an HTTP challenge. The two kinds alternate after failures, because the
+   * domain may be reachable only internally. Behind a proxy, which may intercept HTTP, a built-in provider goes first.
    */
-  #hookFor({ id, last }: CertificateStatus): string | null {
-    const domain = certificateName(id);
-    const isByDns =
-      isWildcard(domain) || (!isAddressName(domain) && (last?.failures ?? 0) % 2 === 1);
-    return isByDns ? (this.#settings.acmeDnsHook ?? null) : null;
+  #dnsMethodFor({ id, last, best }: CertificateStatus): DnsMethod | null {
+    const [domain, settings] = [certificateName(id), this.#settings];
+    if (isWildcard(domain)) return dnsMethod(settings, this.#parts.secrets);
+    const isDnsFirst = settings.trust !== undefined && settings.acmeDnsHook === undefined;
+    if (isAddressName(domain) || (last?.failures ?? 0) % 2 === Number(isDnsFirst)) return null;
+    const method = dnsMethod(settings, this.#parts.secrets);
+    // An unusable secret must not hold up a renewal that may succeed over HTTP.
+    return method !== null && 'fault' in method && best !== null ? null : method;
   }
 
-  /** Returns why the DNS hook cannot run for lack of its credentials, or null. */
+  /** Returns why DNS validation cannot start for lack of credentials, or null. */
   #secretFault(status: CertificateStatus): string | null {
-    if (this.#hookFor(status) === null) return null;
-    const given = hookVariables(this.#settings.acmeDnsSecret, this.#parts.secrets);
-    return 'fault' in given ? given.fault : null;
+    const method = this.#dnsMethodFor(status);
+    return method !== null && 'fault' in method ? method.fault : null;
   }
 
-  #hookWithVariables(status: CertificateStatus): DnsHook | null {
-    const path = this.#hookFor(status);
-    if (path === null) return null;
-    const given = hookVariables(this.#settings.acmeDnsSecret, this.#parts.secrets);
-    if ('fault' in given) throw new OrderError(given.fault);
-    return { path, ...given };
+  async #dnsSolverFor(status: CertificateStatus): Promise<DnsSolver | null> {
+    const method = this.#dnsMethodFor(status);
+    if (method === null) return null;
+    if ('fault' in method) throw new OrderError(method.fault);
+    if ('path' in method) return hookSolver(method, this.#parts.timers);
+    const { providerSolver } = await import('./dns-providers.ts');
+    return providerSolver(method, this.#parts.timers);
   }
 
   async #checkDomain(status: CertificateStatus): Promise<DomainCheck> {
     const domain = certificateName(status.id);
-    if (this.#hookFor(status) !== null) return { obstacle: null, doubt: null };
+    if (this.#dnsMethodFor(status) !== null) return { obstacle: null, doubt: null };
     if (isWildcard(domain))
       return {
         obstacle:
-          'a wildcard certificate requires a DNS hook, set with `trellis env set acme.dnsHook`',
+          'a wildcard certificate requires DNS validation: run `trellis env set acme.dnsSecret NAME`, or set acme.dnsHook',
         doubt: null,
       };
     const thumbprint = this.#parts.store.account?.thumbprint ?? '';
@@ -304,7 +307,7 @@ export class Orders {
       email: settings.acmeEmail ?? null,
       profile: settings.acmeProfile ?? null,
       domain,
-      dnsHook: this.#hookWithVariables(status),
+      dns: await this.#dnsSolverFor(status),
       replaces: held?.origin === origin ? held.pem : null,
       signal: timers.timeout(orderMsMax, hold.signal),
       timers,

@@ -23,7 +23,7 @@ test.each([
   'SSH_ASKPASS',
 ])('refuses the variable %s', (name) => {
   expect(parseHookVariables(`CF_API_TOKEN=x\n${name}=/srv/x`)).toEqual({
-    fault: expect.stringMatching(/^line 2 sets a variable that the DNS hook may not get/),
+    fault: expect.stringMatching(/^line 2 sets a variable that is not allowed/),
   });
 });
 

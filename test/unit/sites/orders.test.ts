@@ -228,5 +228,5 @@ test('waits for the secret of the DNS hook without contacting the authority, and
   setVersion('2');
   credential = { ...credential, version: '2', text: 'LD_PRELOAD=/srv/x.so' };
   expect(await after(0)).toBe(0);
-  expect(orders.tries).toMatchObject([{ reason: expect.stringContaining('may not get') }]);
+  expect(orders.tries).toMatchObject([{ reason: expect.stringContaining('is not allowed') }]);
 });
