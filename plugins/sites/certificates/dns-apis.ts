@@ -49,8 +49,10 @@ const cloudflare: Api = {
 
 const digitalOcean: Api = {
   url: 'https://api.digitalocean.com/v2',
-  findZone: async (call, name) =>
-    (await call('GET', `/domains/${name}`)) === null ? undefined : `/domains/${name}`,
+  async findZone(call, name) {
+    const zone = z.object({ domain: z.object({}) }).nullable();
+    return zone.parse(await call('GET', `/domains/${name}`)) ? `/domains/${name}` : undefined;
+  },
   async change(call, zone, { action, name, value }, relativeName) {
     const path = `${zone}/records`;
     const list = z.object({ domain_records: identified.extend({ data: z.string() }).array() });

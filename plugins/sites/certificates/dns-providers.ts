@@ -63,7 +63,7 @@ async function nsupdate(
   const output = (stderr.trim() || stdout.trim()).replaceAll(/^; /gm, '').replaceAll('\n', ', ');
   if (/BADSIG|BADKEY/.test(output))
     throw new Error(`the TSIG key's name, secret or algorithm is wrong (${output})`);
-  if (/REFUSED|NOTAUTH|NOTZONE|SOA|enclosing zone/.test(output))
+  if (/REFUSED|NOTAUTH|NOTZONE|SOA/.test(output))
     throw new Error(`no zone contains this name, or the key may not update it (${output})`);
   throw new Error(`nsupdate failed: ${output}`);
 }

@@ -10,8 +10,8 @@ import { cloudDescriptions } from '../../testbed/cached-files.ts';
 
 export type Json = ReturnType<typeof JSON.parse>;
 export interface Route {
-  /** A reference to the operation in the API description. */
-  readonly operation: string;
+  /** A reference to the operation in the API description. Without it, nothing is validated. */
+  readonly operation?: string;
   /** The schemas of query parameters that the description defines only in its prose. */
   readonly query?: Json;
   respond(request: { query: Json; body: Json; id: number }): [number, Json?];
@@ -32,17 +32,23 @@ function load(reference: string, from: string): Json {
     JSON.stringify(found, (key, value) => (/^(x-|examples?$)/.test(key) ? undefined : value)),
     (_, value) => {
       if (value?.nullable && !value.type) delete value.nullable;
+      // In OpenAPI, a required field that is read-only is not part of a request.
+      if (Array.isArray(value?.required))
+        value.required = value.required.filter(
+          (name: string) => !branches(value).some((one) => one.properties?.[name]?.readOnly),
+        );
       return value?.$ref ? load(value.$ref, file) : value;
     },
   );
 }
 
+const branches = (one: Json): Json[] => [
+  one,
+  ...(one.allOf ?? one.oneOf ?? one.anyOf ?? []).flatMap(branches),
+];
+
 /** Lists the fields of a value that a schema does not describe. */
 function unknownFields(schemas: Json[], value: Json): string[] {
-  const branches = (one: Json): Json[] => [
-    one,
-    ...(one.allOf ?? one.oneOf ?? one.anyOf ?? []).flatMap(branches),
-  ];
   const all = schemas.flatMap(branches);
   if (Array.isArray(value))
     return value.flatMap((item) =>
@@ -73,23 +79,21 @@ export async function serveApi(token: string, routes: Record<string, Route>) {
   const state = { violations: [] as string[], failure: 0 };
   const answer = (method: string, url: URL, body: Json): [number, Json?] => {
     const route = routes[`${method} ${url.pathname.replace(/\d+$/, '{id}')}`]!;
+    const query = Object.fromEntries(url.searchParams);
+    const request = { query, body, id: Number(url.pathname.split('/').at(-1)) };
+    if (route.operation === undefined) return route.respond(request);
     const {
       parameters = [],
       requestBody,
       responses,
     } = load(route.operation, `${descriptions}/index`);
-    const query = Object.fromEntries(url.searchParams);
     const properties = Object.fromEntries(parameters.map((one: Json) => [one.name, one.schema]));
-    const schemaOf = (part: Json) => part.content['application/json'].schema;
+    const schemaOf = (part: Json) => part.content['application/json'].schema ?? {};
     state.violations.push(
       ...violations({ type: 'object', properties: { ...route.query, ...properties } }, query, true),
       ...(requestBody ? violations(schemaOf(requestBody), body) : []),
     );
-    const [status, data] = route.respond({
-      query,
-      body,
-      id: Number(url.pathname.split('/').at(-1)),
-    });
+    const [status, data] = route.respond(request);
     // Responses have only the fields that Trellis reads.
     if (data && status < 300)
       state.violations.push(

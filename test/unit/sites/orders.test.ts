@@ -230,3 +230,19 @@ test('waits for the secret of the DNS hook without contacting the authority, and
   expect(await after(0)).toBe(0);
   expect(orders.tries).toMatchObject([{ reason: expect.stringContaining('is not allowed') }]);
 });
+
+test('renews over HTTP behind a proxy while the DNS secret is unusable', async () => {
+  const { inputs } = node.committed!;
+  const sites = inputs.sites!.map((site) => ({ ...site, name: 'a.test' }));
+  node.committed = { ...node.committed!, inputs: { ...inputs, sites } };
+  expect(await after(0)).toBe(1);
+  const siteSettings = {
+    acmeDirectory: authority.directory,
+    acmeDnsSecret: 'dns',
+    trust: ['198.51.100.0/24'],
+  };
+  const view = { ...node.envView(), siteSettings };
+  node.envView = () => view;
+  credential = { name: 'dns', version: '1', text: 'OTHER_TOKEN=x', isNeeded: true };
+  expect(await after(lifeMs - dayMs)).toBe(2);
+});
