@@ -13,6 +13,7 @@ import { nestedPaths, pathLeaves } from './nested-mounts.ts';
 import { grantSentences, grantsOf, privilegesOfRoles } from './objects.ts';
 import { newGrants, type Grant, type Rules } from './privilege.ts';
 import { settingPrivilege, settingsOfRoles } from './settings.ts';
+import { levelOf, levelPointer, permissionsLevel } from '../levels.ts';
 
 type Leaves = ReadonlyMap<string, LeafValue>;
 
@@ -63,7 +64,7 @@ export function privilegesOfPuts(
   return [
     ...sentences,
     ...systemFilesUsing(inputs, document, rules),
-    ...newlyNested(withOtherPaths, document, rules),
+    ...newlyNested(withOtherPaths, document),
     ...throughNewRoles(changes, document, rules, active),
   ];
 }
@@ -107,13 +108,13 @@ function throughNewRoles(
 function newlyNested(
   edited: ReadonlyMap<ObjectId, Leaves>,
   document: LeafSource,
-  rules: Rules,
 ): readonly string[] {
   if (edited.size === 0) return [];
   const objects = new Map([...document.objectIds()].map((id) => [id, document.leaves(id)]));
-  const after = nestedPaths([...new Map([...objects, ...edited]).values()], rules !== null);
+  const allowsAnonymous = levelOf(document.leaf('settings', levelPointer)) >= permissionsLevel;
+  const after = nestedPaths([...new Map([...objects, ...edited]).values()], allowsAnonymous);
   if (after.size === 0) return [];
-  const before = nestedPaths([...objects.values()], rules !== null);
+  const before = nestedPaths([...objects.values()], allowsAnonymous);
   return [...after].flatMap(([key, sentence]) => (before.has(key) ? [] : sentence));
 }
 

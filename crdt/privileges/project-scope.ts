@@ -90,9 +90,15 @@ export class ProjectScope {
     return puts.some(({ pointer }) => {
       const [group, name = ''] = segmentsOf(pointer);
       return group === 'images'
-        ? this.ownsImage(name)
+        ? this.ownsImage(name) || this.#usesImage(name)
         : group === 'deployments' && this.projects.includes(name);
     });
+  }
+
+  #usesImage(image: string): boolean {
+    return [...this.#named.values()]
+      .flat()
+      .some((one) => one.image === image && this.#projectOf(one) !== undefined);
   }
 
   #prefixOf(name: string): string | undefined {

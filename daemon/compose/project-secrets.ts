@@ -140,7 +140,7 @@ export function unattendedNotes(
     .filter(([key, value]) => value !== '' && Object.hasOwn(secrets, `${name}.${key}`))
     .map(
       ([key]) =>
-        `${key} in .env is ignored, because it is stored; change it with \`trellis secret put ${name}.${key}\``,
+        `\${${key}} is the stored secret, not the value in the repository; change it with \`trellis secret put ${name}.${key}\``,
     );
 }
 

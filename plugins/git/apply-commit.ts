@@ -85,7 +85,7 @@ export async function applyCommit(
 
 type Applied = ApplyAnswer & { readonly notes: readonly string[] };
 
-function warningsIn({ notes, unused = [], plan }: Applied): readonly string[] {
+function warningsIn({ notes, unused, plan }: Applied): readonly string[] {
   const left = unused.map(
     ({ path, instead }) =>
       `the data in ${path} is no longer mounted${instead === undefined ? '' : `, and ${instead} is used instead`}`,

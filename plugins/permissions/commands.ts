@@ -43,7 +43,7 @@ const changesGrants = {
 
 export default section('cluster', {
   'project grant': command({
-    summary: "Let a project's limited operators, tokens and repository use a domain, port or more",
+    summary: "Let a project's operators, tokens and repository use a domain, port or more",
     about: 'All flags are repeatable. The project does not have to exist yet.',
     ...changesGrants,
     answer: typed<EditAnswer>(),

@@ -22,10 +22,12 @@ import {
 } from '../../daemon/sdk/operations.ts';
 import { newToken, parseToken } from '../../daemon/sdk/trust.ts';
 
-/** The member behind each running node. Operators belong to the cluster, so commands for any environment may use it. */
-export const members = new WeakMap<NodeApi, LocalMember>();
+type Member = Pick<LocalMember, 'node' | 'roster' | 'sessions' | 'keep'>;
 
-export function localMember(context: OperationContext): LocalMember {
+/** The member behind each running node. Operators belong to the cluster, so commands for any environment may use it. */
+export const members = new WeakMap<NodeApi, Member>();
+
+export function localMember(context: OperationContext): Member {
   const node = nodeOf(context);
   const member = members.get(node.at(node.homeEnv));
   if (member === undefined) throw new ClusterError('DAEMON_STARTING');

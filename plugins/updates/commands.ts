@@ -1,6 +1,7 @@
 /** Commands for image updates. */
 import {
   booleanFlag,
+  dryRunFlag,
   changes,
   mutation,
   projectArg,
@@ -43,11 +44,15 @@ export default section('services', {
     positionals: [projectArg],
     flags: [
       noSnapshotFlag,
+      dryRunFlag,
       booleanFlag('force', 'Also update images that may have another major version or origin'),
     ],
     examples: ['trellis image update shop'],
     answer: typed<UpdateAnswer>(),
-    view: (data, { params }) => describeUpdate(String(params['project']), data),
+    view: (data, { params }) =>
+      params['dryRun'] === true
+        ? [`would update ${data.updated.join(', ') || 'nothing'}`, ...data.skipped].join('\n')
+        : describeUpdate(String(params['project']), data),
     isFailure: ({ skipped }) => skipped.length > 0,
   }),
   'image auto-update': command({
@@ -63,6 +68,7 @@ export default section('services', {
         { max: 500 },
       ),
       noSnapshotFlag,
+      dryRunFlag,
       booleanFlag('off', 'Turn automatic updates off'),
     ],
     examples: [
@@ -71,7 +77,8 @@ export default section('services', {
     ],
     audited: ['window'],
     answer: typed<{ readonly project: string; readonly window: string | null }>(),
-    view: describeSchedule,
+    view: (data, { params }) =>
+      `${params['dryRun'] === true ? 'without --dry-run: ' : ''}${describeSchedule(data)}`,
   }),
 });
 

@@ -89,6 +89,8 @@ async function configure(
       list: 'trellis project ls',
     });
   if (!off && !noSnapshot) await takeSnapshot(context, project, true);
+  const answer = { project, window: off ? null : window };
+  if (given.dryRun) return answer;
   if (!off) await setUpAutomation(context, name, project);
   const value = off ? null : [window, noSnapshot ? 'no-snapshot' : 'snapshot'];
   const message = `turn automatic image updates of ${project} ${off ? 'off' : 'on'}`;
@@ -97,5 +99,5 @@ async function configure(
     puts: [{ object: 'settings', pointer: `${autoPointer}/${project}`, value }],
   });
   if (off) await removeAutomation(context, name);
-  return { project, window: off ? null : window };
+  return answer;
 }

@@ -75,6 +75,9 @@ describe('image updates', { timeout: 240_000 }, () => {
           .match(/\w+(?= \/v2\/\w+\/manifests)/g),
       ),
     ).toEqual(new Set(['HEAD']));
+    expect(await json('image update shop --dry-run')).toMatchObject({
+      updated: [`${forge.registry}/web:1.4`],
+    });
     expect(await version('web')).toBe('1.4.0');
   });
 

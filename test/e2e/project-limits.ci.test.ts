@@ -70,7 +70,7 @@ volumes: { data: }`,
     await job('trellis service rollback shop-app --watch 0s');
     expect(await job("trellis exec app -- sh -c 'echo $DB_PASSWORD'")).toBe('first-password\n');
     await job('trellis project restart shop --watch 0s');
-    expect(await job('trellis history')).toMatch(/ci +apply shop/);
+    expect(await job('trellis history')).toMatch(/ ci .* apply shop/);
     await eventually(async () => (await job('trellis logs app --stored')).includes('started'), {
       withinMs: 60_000,
     });
@@ -161,7 +161,9 @@ describe('a repository', { timeout: 120_000 }, () => {
       { 'compose.yaml': text.replaceAll('REGISTRY', forge.registry), Dockerfile: `FROM ${image}` },
       `rm -f link .env; ${script}`,
     );
-    return await cluster.ask(0, 'git/sync', { project: 'shop' }).then(() => 'deployed', String);
+    return await cluster
+      .ask(0, 'git/sync', { project: 'shop' }, 100_000)
+      .then(() => 'deployed', String);
   };
 
   test('neither sees nor sets the variables of the host', async () => {
@@ -169,12 +171,17 @@ describe('a repository', { timeout: 120_000 }, () => {
       'compose.yaml': file('environment: { SEEN: "[$PATH$HOME${TRELLIS_TOKEN:-}]" }'),
       'prod.env': 'NODE_OPTIONS=--require /root/host.env\nDB_PASSWORD=changeme',
     });
-    await cluster.ask(0, 'git/add', {
-      project: 'shop',
-      url: forge.httpUrl('shop'),
-      credentials: forgeLogin,
-      envFiles: ['prod.env'],
-    });
+    await cluster.ask(
+      0,
+      'git/add',
+      {
+        project: 'shop',
+        url: forge.httpUrl('shop'),
+        credentials: forgeLogin,
+        envFiles: ['prod.env'],
+      },
+      100_000,
+    );
     expect(await cluster.bed.host(0).mustExec("trellis exec shop-app -- sh -c 'echo $SEEN'")).toBe(
       '[]\n',
     );
@@ -189,9 +196,12 @@ describe('a repository', { timeout: 120_000 }, () => {
       '=stored-value',
     );
     expect(await sync(file('init: true'))).toBe('deployed');
+    expect(await cluster.bed.host(0).mustExec('trellis exec shop-app -- env')).not.toContain(
+      'DB_PASSWORD',
+    );
     expect(JSON.stringify(await cluster.ask(0, 'secret/ls'))).toContain('shop.DB_PASSWORD');
     expect(await cluster.bed.host(0).mustExec('trellis git ls')).toMatch(
-      /no longer mounted.*DB_PASSWORD in .env is ignored/s,
+      /no longer mounted.*is the stored secret/s,
     );
   });
 

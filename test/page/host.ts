@@ -66,6 +66,7 @@ import { isOnline } from '../../crdt/model.ts';
 import { publishedFact } from '../../daemon/member/current-facts.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { inventoryTopic } from '../../crdt/facts/inventory-fact.ts';
+import { members } from '../../plugins/tokens/records.ts';
 
 /** The state that all hosts of a simulated cluster share. */
 export interface Shared {
@@ -270,6 +271,7 @@ class Daemon {
       caPem,
       address: () => `${addressOf(index)}:${shared.apiPort(index)}`,
     });
+    members.set(node, { ...this.access, node, sessions: this.logins.sessions });
     const lifecycle: Lifecycle = {
       cluster: () => this.access,
       host: { version, stateDir: dir, socket: `${dir}/api.sock` },

@@ -248,9 +248,14 @@ export class TestCluster {
    * Calls the daemon's API on its socket, as the CLI does. Use this for polling, because each CLI command takes 0.2 s
    * of CPU time and all tests share two cores.
    */
-  async ask<T = unknown>(index: number, call: string, params: Params = {}): Promise<T> {
+  async ask<T = unknown>(
+    index: number,
+    call: string,
+    params: Params = {},
+    timeoutMs = askMs,
+  ): Promise<T> {
     const socket = `${this.bed.host(index).rootPath}/run/trellis/trellis.sock`;
-    return (await makeClient(socket).call(call, params, { timeoutMs: askMs })) as T;
+    return (await makeClient(socket).call(call, params, { timeoutMs })) as T;
   }
 
   async apply(

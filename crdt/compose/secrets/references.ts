@@ -40,7 +40,7 @@ export function withReferences(
     (copies[i] ?? []).map(([name, fields]): Named => {
       const { env, command, health } = all[i]!;
       const own = new Map([...env].map(([one, text]) => [one, render(text, `${key}.${one}`, one)]));
-      keepApplied(vault, own, name, key);
+      keepApplied(project, own, name, key);
       const words = (list: readonly string[], field: string, escape = literal): string[] =>
         list.map((word) => render(word, `${key}.${field}`, field, escape));
       const exec = words(health, 'healthcheck', (text) => text);
@@ -131,11 +131,12 @@ function renderer(vault: ProjectSecrets, all: readonly Texts[]): Render {
 
 /** With `--keep-secrets`, restores the applied variables that this client cannot supply. */
 function keepApplied(
-  vault: ProjectSecrets,
+  project: Project,
   env: Map<string, string>,
   service: string,
   key: string,
 ): void {
+  const vault = project.vault!;
   const applied = (vault.options.keepFrom?.[service]?.['env'] ?? {}) as Record<string, string>;
   for (const [name, text] of Object.entries(applied)) {
     const secrets = secretsIn(text);
@@ -143,7 +144,9 @@ function keepApplied(
       secrets.length > 0
         ? (env.get(name) ?? '') === ''
         : vault.withoutEnvFile.has(key) && !env.has(name);
-    if (!isKept) continue;
+    const isRemoved =
+      !env.has(name) && !vault.withoutEnvFile.has(key) && !project.unpassed.has(name);
+    if (!isKept || (isRemoved && vault.options.protectsStored === true)) continue;
     env.set(name, text);
     for (const secret of secrets) vault.keep(secret);
   }

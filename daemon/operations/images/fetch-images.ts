@@ -82,9 +82,14 @@ export async function importImages(
     pointer: pointerOf('images', image),
     value: null,
   }));
+  // Another project may have stored the same image during the transfer, and a limited operator may not replace it.
+  const own = rows.filter(
+    ({ reference, manifest }) =>
+      context.scope === undefined || node.envView().images.get(reference)?.manifest !== manifest,
+  );
   return {
-    images: rows.map(({ reference }) => reference),
-    puts: [...rows.map((row) => putOf(node, row)), ...left],
+    images: own.map(({ reference }) => reference),
+    puts: [...own.map((row) => putOf(node, row)), ...left],
     file: withVersions(file, versions),
   };
 }

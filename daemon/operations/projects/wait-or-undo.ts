@@ -22,7 +22,8 @@ export async function waitOrUndo(
       await waitForServices(context, { services, timeoutMs: undefined, watchMs: watchMsDefault });
       return null;
     } catch (error) {
-      if (asClusterError(error).code !== 'SERVICE_FAILED') throw error;
+      const { code, details } = asClusterError(error);
+      if (code !== 'SERVICE_FAILED' || details['isTemporary'] === true) throw error;
       return messageParts(asClusterError(error))[0]!;
     }
   };

@@ -515,6 +515,7 @@ async function failureOf(
   );
   return new ClusterError('SERVICE_FAILED', {
     services: names,
+    ...(statuses.every(({ judged }) => judged.awaits !== undefined) && { isTemporary: true }),
     reason: [...withMore(causes, failuresNamedMax), ...formatWaiting(waiting)].join('; '),
     todo: (isAlone ? first?.row.todo : null) ?? 'run `trellis status` for details',
     waiting,

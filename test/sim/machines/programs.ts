@@ -59,7 +59,7 @@ export const programs: Readonly<Record<string, Program>> = {
 async function runCli(invocation: Invocation): Promise<number> {
   const [{ args, env }, parent] = [invocation, current()];
   const { runCommand } = await import('./trellis.ts');
-  const { code, stdout } = await runCommand(parent.machine, args.slice(1), {
+  const { code, stdout } = await runCommand(parent.machine, args.slice(2), {
     input: '',
     limitMs: 600_000,
     env,
