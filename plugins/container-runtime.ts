@@ -37,6 +37,8 @@ export interface ContainerRuntime {
     containerId: string,
     options: {
       command: readonly string[];
+      /** Runs a built-in transfer instead of a program. `command` then has its path or port. */
+      transfer?: 'download' | 'upload' | 'connect' | 'probe' | undefined;
       isTty: boolean;
       env?: readonly string[];
       /** The user to run the command as. Defaults to the container's user. */

@@ -31,5 +31,7 @@ export const plugins: readonly string[] = [
   'tokens', // Access tokens for CI jobs and automatic deployments
   'git', // Deployment from Git repositories
   'updates', // Checks for new images, and automatic updates
+  'adopt', // Moving Compose projects in and out
+  'transfer', // Copying files and forwarding ports to containers
   'promotion', // Changes, and their promotion between environments
 ];

@@ -14,6 +14,8 @@ import type { Project } from './reading.ts';
 import { readDeclaredFiles } from './top-files.ts';
 import { readNetworks } from './top-networks.ts';
 import { readVolumes } from './top-volumes.ts';
+import { labelsIn } from './jobs.ts';
+import { flag } from '../file/field-reader.ts';
 
 export function projectOf(
   top: ReadonlyMap<string, MapEntry>,
@@ -29,6 +31,7 @@ export function projectOf(
   projectNetworks: readonly string[],
 ): Project {
   const { name, loading, services, active, idle, imageChecks, vault, markedConfigs } = found;
+  const fromLabels = nodeAt(top.get(extensionKey)?.value, 'sitesFromLabels');
   const containers = new Map(
     active.flatMap(({ key, value }) => {
       const container = textIn(value, 'container_name');
@@ -41,10 +44,17 @@ export function projectOf(
     fieldNames,
     unpassed: new Set(),
     siteHints: [],
+    hasLabelSites:
+      fromLabels !== undefined &&
+      flag(fromLabels, `${extensionKey}.sitesFromLabels`, loading.errors) === true,
+    middlewares: middlewaresIn([...active, ...idle]),
+    adopted: textsOf(nodeAt(top.get(extensionKey)?.value, 'adopted')),
     services,
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsOf(nodeAt(value, 'profiles'))])),
-    off: new Set(active.flatMap(({ key, value }) => (isScaledToZero(value) ? [key] : []))),
+    off: new Set(
+      [...active, ...idle].flatMap(({ key, value }) => (isScaledToZero(value) ? [key] : [])),
+    ),
     checks: new Map(
       active.map(({ key, value }) => [
         key,
@@ -118,4 +128,13 @@ function linksIn(
       if (alias !== name && !known.includes(alias)) links.set(name, [...known, alias]);
     }
   return links;
+}
+
+function middlewaresIn(services: readonly MapEntry[]): Project['middlewares'] {
+  return services
+    .flatMap(({ value }) => [
+      ...labelsIn(nodeAt(value, 'deploy', 'labels')),
+      ...labelsIn(nodeAt(value, 'labels')),
+    ])
+    .filter(([name]) => /^traefik\.http\.middlewares\./i.test(name));
 }

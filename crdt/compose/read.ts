@@ -23,7 +23,7 @@ import { extensionKey, type ComposeText, type Loading } from './parse-file.ts';
 import { mapErrorsToCompose } from './error-mapping.ts';
 import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
-import { addSiteHints, type SiteHint } from './proxies/site-hints.ts';
+import { type SiteHint } from './proxies/site-hints.ts';
 import {
   ServiceReading,
   type ComposeMount,
@@ -49,6 +49,7 @@ import type { SecretOptions, SecretValues } from './secrets/project-secrets.ts';
 import { withReferences } from './secrets/references.ts';
 import { withExternalSecrets } from './secrets/uses.ts';
 import { localVariablesOf } from './local-variables.ts';
+import { projectSites, withSitePorts } from './proxies/label-sites.ts';
 
 export interface ComposeInput extends ComposeText {
   /** Override files, merged over the first file in order. */
@@ -186,11 +187,9 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const project = projectOf(top, found, input.projectNetworks ?? []);
   const extension = nodeAt(tree, extensionKey);
   const labeling = { name: explicitName(input, top.get('name')), extension };
-  const named = withComposeLabels(readServices(project, active, marked), project, labeling);
-  const settings = {
-    ...storageSettings(top.get(extensionKey), errors),
-    sites: sitesOf(nodeAt(extension, 'sites'), services),
-  };
+  const { sites, read } = readServices(project, active, marked, extension);
+  const named = withComposeLabels(read, project, labeling);
+  const settings = { ...storageSettings(top.get(extensionKey), errors), sites };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
   const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
@@ -223,14 +222,6 @@ export function readCompose(input: ComposeInput): ComposeResult {
       inFile: (found) => masked(mapErrorsToCompose(found, project, active, extension), vault),
     },
   };
-}
-
-/** Copies `x-trellis.sites`, and gives the project's services their cluster-wide names. */
-function sitesOf(node: FileNode | undefined, names: Project['services'], key = ''): unknown {
-  if (node?.kind === 'list') return node.items.map((item) => sitesOf(item, names));
-  if (node?.kind !== 'map')
-    return node && ((key === 'service' && names.get(node.text)) || node.value);
-  return Object.fromEntries(node.entries.map((e) => [e.key, sitesOf(e.value, names, e.key)]));
 }
 
 function composeServices(
@@ -277,7 +268,8 @@ function readServices(
   project: Project,
   active: readonly MapEntry[],
   marked: MarkedFiles | null,
-): readonly Named[] {
+  extension: FileNode | undefined,
+): { readonly read: readonly Named[]; readonly sites: unknown } {
   project.vault?.begin(project.name, project.secrets);
   const single = active.map((entry) => readService(project, entry, active));
   const all = new Map(single.map(({ name, fields }) => [name, fields]));
@@ -294,7 +286,14 @@ function readServices(
     const fields = withExtension(service, withWrittenReferences(service, own[0][1]));
     return own.map(([name]): Named => [name, fields]);
   });
-  return withWriters(waitingForAll(extended));
+  const [named, sites] = [
+    withWriters(waitingForAll(extended)),
+    projectSites(project, extension, single),
+  ];
+  return {
+    read: project.hasLabelSites ? withSitePorts(named, sites) : named,
+    sites,
+  };
 }
 
 function masked<T extends { readonly message: string }>(
@@ -362,9 +361,7 @@ function readService(
   const service = new ServiceReading(project, entry, fields);
   if (service.node('image') === undefined && service.node('build') === undefined)
     project.errors.add(entry.at, path, `${path} has no image`);
-  const desired = readFields(service);
-  addSiteHints(service, desired);
-  return { name, fields: desired, service };
+  return { name, fields: readFields(service), service };
 }
 
 /** Whether a service is enabled. A service with profiles is only enabled if one of them is selected. */
@@ -382,7 +379,17 @@ function storageSettings(
 ): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
   if (entry === undefined) return { copied: true, replication: {} };
   const fields = fieldsOf(entry.value, extensionKey, errors, {
-    known: ['composeLabels', 'copies', 'paths', 'secrets', 'role', 'sites', ...replicationKeys],
+    known: [
+      'adopted',
+      'composeLabels',
+      'copies',
+      'paths',
+      'secrets',
+      'role',
+      'sites',
+      'sitesFromLabels',
+      ...replicationKeys,
+    ],
   });
   const role = fields?.get('role');
   if (role !== undefined) label(role.value, `${extensionKey}.role`, errors);

@@ -23,13 +23,18 @@ export interface Project extends Loading {
   readonly fieldNames: readonly string[];
   /** Suggested commands for reverse proxy routes; see `proxies/site-hints.ts`. */
   readonly siteHints: ComposeWarning[];
+  readonly hasLabelSites: boolean;
+  /** The labels of all services that define Traefik middlewares. */
+  readonly middlewares: readonly (readonly [name: string, value: string])[];
+  /** The directories that `trellis adopt` has copied to the project's storage, and that are therefore not uploaded. */
+  readonly adopted: readonly string[];
   /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: Set<string>;
   /** Maps the Compose name of each enabled service to its cluster-wide name. */
   readonly services: ReadonlyMap<string, string>;
   /** The profiles of each service that is not enabled. */
   readonly idle: ReadonlyMap<string, readonly string[]>;
-  /** Enabled services that are scaled to zero. */
+  /** Services that are scaled to zero. */
   readonly off: ReadonlySet<string>;
   /** The source of each enabled service's health check. */
   readonly checks: ReadonlyMap<string, HealthCheck>;

@@ -314,8 +314,9 @@ function resolveProjectPath(
     service.unsupported(at, 'volumes', `${source}, which is neither a file nor a directory`);
     return null;
   }
+  const isAdopted = service.project.adopted.some((path) => partPath(path) === partPath(source));
   // Archive empty directories too, because the container's process may depend on their owner and mode.
-  const packed = kind === 'missing' ? null : files.pack(source);
+  const packed = kind === 'missing' || isAdopted ? null : files.pack(source);
   if (packed !== null && 'refusal' in packed) {
     const todo = packed.isTooLarge === true ? tooLargeHint(service, { source, target, kind }) : '';
     service.error(at, 'volumes', `${source} ${packed.refusal}${todo}`);

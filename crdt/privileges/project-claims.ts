@@ -11,6 +11,7 @@ import type { Service, Storage } from '../objects.ts';
 import { projectsDir } from '../compose/project-name.ts';
 import type { Draft } from './edits.ts';
 import { isPublicPath } from './host-paths.ts';
+import { parseAuthUrl } from '../addresses/auth-url.ts';
 
 export const projectRightsLevel = 8;
 
@@ -99,7 +100,13 @@ function serviceClaims(
 }
 
 function siteClaims(
-  { name, aliases = [], service = '', tls = 'acme' }: Partial<ObjectOf<'site'>> & { name: string },
+  {
+    name,
+    aliases = [],
+    service = '',
+    tls = 'acme',
+    forwardAuth,
+  }: Partial<ObjectOf<'site'>> & { name: string },
   context: ClaimContext,
 ): readonly Claim[] {
   const place = placeOfSite(name);
@@ -107,7 +114,12 @@ function siteClaims(
     // A path that an admin has set up does not give the project the rest of its domain.
     place.kind === 'tcp' ? ['port', String(place.port)] : ['domain', name],
     ...each('domain', aliases),
-    ...each('service', context.isOwnService(service) ? [] : [service]),
+    ...each(
+      'service',
+      [service, parseAuthUrl(forwardAuth)?.service ?? service].filter(
+        (one) => !context.isOwnService(one),
+      ),
+    ),
     ...each('certificate', ['acme', 'off'].includes(tls) ? [] : [tls]),
   ];
 }

@@ -20,7 +20,6 @@ const equivalents: Readonly<Record<string, string>> = {
   compose: '`trellis apply`, `trellis ps`, `trellis logs SERVICE` and `trellis down`',
   container: '`trellis ps`',
   containers: '`trellis ps`',
-  cp: '`trellis exec -T SERVICE -- cat FILE >FILE`',
   create: '`trellis apply`',
   delete: removeHint,
   describe: `\`trellis service show ${service}`,

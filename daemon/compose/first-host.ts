@@ -176,7 +176,7 @@ function migrationHint(
     return `mkdir -p ${target} && cp -a ${shellQuote(directory)}/. ${target}`;
   });
   const there = host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
-  return `to keep them, stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
+  return `to keep them, run \`trellis adopt\` if the containers still exist; or stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
 }
 
 /**

@@ -2,3 +2,4 @@
 export { readFileText } from '../cli/desired-input.ts';
 export { applyFile, printNotes } from '../cli/file-call.ts';
 export { namedBytesMax, packed, readNamed } from '../compose/named-files.ts';
+export { extract, withProgress } from '../cli/archive-stream.ts';

@@ -1,6 +1,6 @@
 /** Command definitions and their text output. The CLI loads this module when it starts, so it must stay light. */
 export { command, section, typed } from '../cli/command.ts';
-export { containerCommands, imagePattern } from '../cli/commands/containers.ts';
+export { containerCommands, imagePattern, overrideFlag } from '../cli/commands/containers.ts';
 export { fileFlags } from '../cli/commands/desired.ts';
 export type { Run, ToConfirm } from '../cli/spec.ts';
 export type { ViewContext } from '../cli/view.ts';

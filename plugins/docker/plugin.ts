@@ -52,6 +52,7 @@ import type { BaseParts } from './parts.ts';
 import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
 import type { PortForwarding } from '../routes-api.ts';
+import { transfer } from './logs/transfers.ts';
 
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */
@@ -381,7 +382,12 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     startedAt: async (containerId) =>
       isClosed(containerId) ? null : await startedAt(engine, containerId),
     exec: async (containerId, options) => {
-      if (!isClosed(containerId)) return await exec(engine, containerId, options);
+      if (!isClosed(containerId))
+        return await (options.transfer === undefined ? exec : transfer)(
+          engine,
+          containerId,
+          options,
+        );
       // A command in a frozen container would hang until it is thawed.
       const reason =
         'cannot run commands in this container because this host does not hold its lease';

@@ -29,6 +29,8 @@ import permissions from '../permissions/commands.ts';
 import tokens from '../tokens/commands.ts';
 import git from '../git/commands.ts';
 import updates from '../updates/commands.ts';
+import adopt from '../adopt/commands.ts';
+import transfer from '../transfer/commands.ts';
 import promotion from '../promotion/commands.ts';
 
 export const pluginCommands = [
@@ -62,5 +64,7 @@ export const pluginCommands = [
   tokens,
   git,
   updates,
+  adopt,
+  transfer,
   promotion,
 ] as const;

@@ -30,6 +30,7 @@ import permissions from '../permissions/daemon.ts';
 import tokens from '../tokens/daemon.ts';
 import git from '../git/daemon.ts';
 import updates from '../updates/daemon.ts';
+import adopt from '../adopt/daemon.ts';
 import promotion from '../promotion/daemon.ts';
 
 export const daemonPlugins = [
@@ -64,5 +65,6 @@ export const daemonPlugins = [
   tokens,
   git,
   updates,
+  adopt,
   promotion,
 ] as const;

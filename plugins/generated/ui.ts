@@ -21,6 +21,7 @@ import upgrade from '../upgrade/ui.ts';
 import tokens from '../tokens/ui.ts';
 import git from '../git/ui.ts';
 import updates from '../updates/ui.ts';
+import adopt from '../adopt/ui.ts';
 import promotion from '../promotion/ui.ts';
 
 export const pluginPages = [
@@ -46,5 +47,6 @@ export const pluginPages = [
   tokens,
   git,
   updates,
+  adopt,
   promotion,
 ] as const;

@@ -17,6 +17,7 @@ import {
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
+  stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import * as views from './cli/views.ts';
@@ -134,6 +135,18 @@ const addFlags = [
     complete: ['http', 'https', 'h2c'],
     ...word,
   },
+  stringFlag(
+    'forward-auth',
+    'URL',
+    "Have http://SERVICE:PORT/path approve each request ('none' removes it)",
+    word,
+  ),
+  stringsFlag(
+    'auth-header',
+    'NAME',
+    "Another header to copy from its response (repeatable; 'none' removes all)",
+    { param: 'authHeaders', ...word, countMax: 30 },
+  ),
   {
     name: 'basic-auth',
     kind: 'strings',

@@ -15,6 +15,7 @@ import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { siteStatuses } from './operations/site-rows.ts';
 import { activeRollouts, instancesOf } from '../../daemon/sdk/services.ts';
+import { parseAuthUrl } from '../../crdt/addresses/auth-url.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;
@@ -41,7 +42,11 @@ export default defineHooks({
   },
   dependents: ({ sites }, kind, name) =>
     [...sites.values()]
-      .filter(({ service }) => kind === 'service' && service === name)
+      .filter(
+        (site) =>
+          kind === 'service' &&
+          [site.service, parseAuthUrl(site.forwardAuth)?.service].includes(name),
+      )
       .map((site) => `site ${site.name}`),
 });
 
@@ -98,7 +103,8 @@ export function siteProblems(node: NodeApi, nowMs: number): readonly Symptom[] {
       fact?.down.some(({ pool }) => pool.startsWith(`${row.service}/`)),
     );
     const unchecked = hosts.find(
-      ({ cause }) => cause === 'errors' || (isFailing && cause === 'service'),
+      ({ cause }) =>
+        cause === 'errors' || cause === 'authentication' || (isFailing && cause === 'service'),
     );
     const hasNoBalancer = hosts.every(({ cause }) => cause === 'balancer' || cause === 'daemon');
     if (!hasNoBalancer && one.fault === null && unchecked === undefined) return [];

@@ -1,13 +1,13 @@
 /** Turns the sites in a plan into each host's load balancer configuration, and explains their changes. */
 import { definePlanHooks } from '../../daemon/plan/plan-hooks.ts';
 import { plannedSites } from './plan/planned-sites.ts';
-import { portKey, renderBalancer } from './plan/render-balancer.ts';
+import { portKey, renderBalancer, withAuthBackends } from './plan/render-balancer.ts';
 import { siteWarnings, siteSideEffects } from './plan/site-warnings.ts';
 import { listenPorts, resolveSites } from './schema/resolve.ts';
 
 export default definePlanHooks({
   ports: (inputs) =>
-    resolveSites(inputs).map((one) => ({
+    withAuthBackends(resolveSites(inputs)).map((one) => ({
       kind: 'site',
       name: one.site.name,
       role: one.role,

@@ -46,6 +46,7 @@ import { volumeBenches } from './volumes.ts';
 import { volumeCloneBenches } from './volume-clone.ts';
 import { storageThroughputFamily } from './storage-throughput.ts';
 import { gitBenches } from './git.ts';
+import { adoptBenches } from './adopt.ts';
 
 const families: readonly BenchGroup[] = [
   simulationFamily,
@@ -77,6 +78,7 @@ const families: readonly BenchGroup[] = [
   volumeCloneBenches,
   taskBenches,
   gitBenches,
+  adoptBenches,
   upgradeBenches,
   promotionBenches,
   webPageFamily,

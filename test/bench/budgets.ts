@@ -180,6 +180,12 @@ export const budgets: readonly Budget[] = [
     unit: '% of a core',
     budget: '0.2 %',
   },
+  {
+    id: 'adopt-outage',
+    what: 'Outage while a project with 2 GB in PostgreSQL is adopted',
+    unit: 's',
+    budget: '10 s more than `docker compose restart`',
+  },
   { id: 'task-10', what: 'Running a command on 10 hosts', unit: 's', budget: '1 s' },
   {
     id: 'address-failover',

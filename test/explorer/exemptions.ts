@@ -60,6 +60,10 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     'It stores a random value as `secret put` does, and no project has a generated secret',
     ['secret renew'],
   ],
+  [
+    'It needs Docker Compose, or the files and ports of real containers',
+    ['adopt', 'eject', 'cp', 'forward'],
+  ],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
   [

@@ -63,3 +63,9 @@ export function nginxFiles(): Promise<string> {
     'mkdir "$1"; cd "$1"; apt-get update -qq; apt-get download -qq nginx; dpkg-deb -x *.deb .';
   return cached('nginx', script);
 }
+
+/** Returns the path of a program from the conda-forge package of the same name. */
+export async function condaProgram(name: string): Promise<string> {
+  const script = `micromamba create -q -y -p "$1" --override-channels -c conda-forge ${name}`;
+  return path.join(await cached(`${name}-conda`, script), 'bin', name);
+}

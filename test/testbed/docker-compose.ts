@@ -4,6 +4,7 @@
  */
 import path from 'node:path';
 import { cached, unpackDebian13 } from './cached-files.ts';
+import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 
 /**
  * Returns the path of the executable, which is the same on this machine and inside its hosts. Needs a Debian mirror on
@@ -12,4 +13,11 @@ import { cached, unpackDebian13 } from './cached-files.ts';
 export async function dockerCompose(): Promise<string> {
   const home = await cached('compose-debian-13', unpackDebian13('docker-compose'));
   return path.join(home, 'usr/libexec/docker/cli-plugins/docker-compose');
+}
+
+/** Makes `docker compose` work on a host. */
+export async function installCompose(host: LocalHost): Promise<void> {
+  await host.mustExec(
+    `mkdir -p /root/.docker/cli-plugins; ln -sf ${await dockerCompose()} /root/.docker/cli-plugins/`,
+  );
 }

@@ -27,7 +27,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
-    git/ls image/outdated project/grants token/ls`,
+    git/ls image/outdated project/grants token/ls project/adoptable`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
@@ -51,13 +51,13 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
     repository/add-key repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
-    upgrade/start project/grant project/revoke`,
+    upgrade/start project/grant project/revoke project/adopt`,
   clusterAdmin: `
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
     totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm`,
   nobody: `
     backup/create cluster/init cluster/join cluster/prepare-image host/reid host/static-ip link/forward
-    lock/prepare operator/link operator/recover`,
+    lock/prepare operator/link operator/recover project/eject`,
 };
 
 export const commandAccess: ReadonlyMap<string, Needed> = new Map(

@@ -16,6 +16,9 @@ export interface ImageOptions {
   readonly changes?: readonly string[];
 }
 
+/** A program that brings the dynamic loader into an image. `ldd` does not list it for Go programs. */
+export const dynamicLoader = '/usr/bin/true';
+
 let count = 0;
 
 /** Builds the image `reference` on the host, and returns its ID. A typical image is 2 MB and takes 100 ms. */

@@ -28,17 +28,31 @@ export interface Exported {
 
 const secretsComment = `Secrets are not included. Trellis uses the stored values for external secrets, and for the variables under \`${extensionKey}.secrets\` that are not set.`;
 
-export function composeText(exported: Exported): string {
-  const { project, services, storage } = exported;
+export function exportContext(exported: Pick<Exported, 'project' | 'services'>): ExportContext {
   const keys = keysOf(exported);
-  const context: ExportContext = {
-    project,
+  return {
+    project: exported.project,
     keyOf: (name) => keys.get(name) ?? name,
     volumes: new Map(),
     networks: new Map(),
     secrets: new Map(),
     variables: new Map(),
   };
+}
+
+/** Quotes strings by YAML 1.1 rules, because Docker Compose reads `1_000` as a number and `2024-01-01` as a date. */
+export function composeYaml(file: object): string {
+  return stringify(file, {
+    aliasDuplicateObjects: false,
+    compat: 'yaml-1.1',
+    lineWidth: 0,
+    nullStr: '',
+  });
+}
+
+export function composeText(exported: Exported): string {
+  const { project, services, storage } = exported;
+  const context = exportContext(exported);
   const written = services.flatMap((service) => {
     if (isReplica(service, services)) return [];
     const copies = 1 + services.filter((other) => isReplicaOf(other, service)).length;
@@ -74,14 +88,7 @@ export function composeText(exported: Exported): string {
     volumes: unlessEmpty(Object.fromEntries(context.volumes)),
     secrets: unlessEmpty(Object.fromEntries(secrets)),
   });
-  // Quote strings by YAML 1.1 rules, because Docker Compose reads an unquoted `1_000` as a number and `2024-01-01` as a
-  // date.
-  const text = stringify(file, {
-    aliasDuplicateObjects: false,
-    compat: 'yaml-1.1',
-    lineWidth: 0,
-    nullStr: '',
-  });
+  const text = composeYaml(file);
   const comments = [
     ...commentsOn(exported, readBack(text, exported)),
     ...(secrets.length + context.variables.size === 0 ? [] : [secretsComment]),
@@ -90,7 +97,10 @@ export function composeText(exported: Exported): string {
 }
 
 /** Maps the cluster-wide name of each service to its name in the Compose file. */
-function keysOf({ project, services }: Exported): ReadonlyMap<string, string> {
+function keysOf({
+  project,
+  services,
+}: Pick<Exported, 'project' | 'services'>): ReadonlyMap<string, string> {
   return new Map(
     services.map(({ name, networks = {} }) => {
       const [written = ''] = Object.values(networks)[0] ?? [];

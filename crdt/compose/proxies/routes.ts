@@ -11,7 +11,14 @@ export interface Route {
   /** The protocol that the service speaks. Defaults to HTTP. */
   readonly protocol?: string | undefined;
   readonly isPrefixStripped?: boolean;
-  /** Settings of the route that the suggested command does not reproduce. */
+  /** Traefik prefers the matching route with the highest priority, whatever its path. */
+  readonly priority?: number;
+  readonly basicAuth?: readonly string[];
+  readonly forwardAuth?: string;
+  readonly authHeaders?: readonly string[];
+  /** The untranslated settings that cannot restrict access. */
+  readonly harmless?: readonly string[];
+  /** Settings of the route that a site does not reproduce. */
   readonly untranslated: readonly string[];
 }
 
@@ -32,8 +39,9 @@ export function caddyRoutes(labels: Settings): Route[] {
       .filter(([name]) => name.startsWith(`${block}.`))
       .map(([name, value]) => [name.slice(block.length + 1), value] as const);
     const isProxy = (name: string): boolean => /(^|\.)(\d+_)?reverse_proxy(_\d+)?$/.test(name);
+    const auth = caddyAuth(new Map(directives));
     const others = directives.flatMap(([name]) =>
-      isProxy(name) || /^(\d+_)?handle(_path)?(_\d+)?$/.test(name)
+      isProxy(name) || auth.used.includes(name) || /^(\d+_)?handle(_path)?(_\d+)?$/.test(name)
         ? []
         : [name.split('.')[0] ?? ''],
     );
@@ -51,11 +59,31 @@ export function caddyRoutes(labels: Settings): Route[] {
             (scheme === 'https' ? '443' : '80'),
           isPlainHttp: /^http:\/\/|:80$/.test(address),
           untranslated: [...new Set(others)],
+          harmless: [
+            'encode',
+            'header',
+            'log',
+            ...(directives.some(([key]) => key.includes('client_auth')) ? [] : ['tls']),
+          ],
+          ...auth.fields,
           protocol: scheme,
           isPrefixStripped: /^(\d+_)?handle_path/.test(name),
         }));
       });
   });
+}
+
+/** Translates the authentication that covers a whole Caddy site. With a matcher, it stays untranslated. */
+function caddyAuth(directives: Settings): { used: readonly string[]; fields: Partial<Route> } {
+  const forward = ['forward_auth', 'forward_auth.uri', 'forward_auth.copy_headers'];
+  const [upstream = '', uri, headers] = forward.map((name) => directives.get(name));
+  if (uri !== undefined && /^(http:\/\/)?[\w.:-]+$/.test(upstream)) {
+    const forwardAuth = `http://${upstream.replace('http://', '')}${uri}`;
+    return { used: forward, fields: { forwardAuth, authHeaders: itemsIn(headers) } };
+  }
+  const used = [...directives.keys()].filter((name) => /^basic_?auth\.[^.]+$/.test(name));
+  const basicAuth = used.map((name) => `${name.split('.')[1]}:${directives.get(name)}`);
+  return { used, fields: used.length === 0 ? {} : { basicAuth } };
 }
 
 const protocols: Readonly<Record<string, string>> = {
@@ -123,33 +151,69 @@ function httpRoutes(labels: Settings, router: string, rule: string): Route[] {
     isPlainHttp:
       !hasTls && entryPoints.length > 0 && entryPoints.every((name) => /^(web|http)$/.test(name)),
     protocol: backend('scheme'),
+    priority: Number(labels.get(`${router}.priority`)) || rule.length,
   };
   return sitesOf(rule).map((site) => ({ ...route, ...middlewaresOf(labels, router, site), site }));
 }
+
+const harmlessMiddlewares = ['buffering', 'compress', 'headers', 'ratelimit', 'retry'];
+const middlewaresMax = 100;
 
 function middlewaresOf(
   labels: Settings,
   router: string,
   site: string,
-): Pick<Route, 'allow' | 'isPrefixStripped' | 'untranslated'> {
+): Partial<Route> & Pick<Route, 'untranslated'> {
   const path = site.replace(/^[^/]*/, '');
-  let isPrefixStripped = false;
-  let allow: readonly string[] = [];
-  const untranslated: string[] = [];
-  for (const name of itemsIn(labels.get(`${router}.middlewares`))) {
-    const own = `traefik.http.middlewares.${name.toLowerCase().replace(/@docker$/, '')}`;
-    const ranges =
-      labels.get(`${own}.ipallowlist.sourcerange`) ?? labels.get(`${own}.ipwhitelist.sourcerange`);
-    if (ranges !== undefined && allow.length === 0) allow = itemsIn(ranges);
-    else if (itemsIn(labels.get(`${own}.stripprefix.prefixes`)).includes(path))
-      isPrefixStripped = true;
-    else if (labels.has(`${own}.basicauth.users`))
-      untranslated.push(`middleware ${name} (use --basic-auth)`);
-    // Skip Traefik's redirect to HTTPS, because Trellis already redirects for every site that has a certificate.
-    else if (labels.get(`${own}.redirectscheme.scheme`) !== 'https')
-      untranslated.push(`middleware ${name}`);
+  let found: Partial<Route> = {};
+  const [untranslated, harmless] = [routerRestrictions(labels, router), [] as string[]];
+  const names = itemsIn(labels.get(`${router}.middlewares`));
+  for (const name of names) {
+    const own = `traefik.http.middlewares.${name.toLowerCase().replace(/@(docker|swarm)$/, '')}.`;
+    const keys = [...labels.keys()].flatMap((key) =>
+      key.startsWith(own) ? key.slice(own.length) : [],
+    );
+    const fields = middlewareFields(keys, (key) => labels.get(own + key), path);
+    if (keys.includes('chain.middlewares') && names.length < middlewaresMax)
+      names.push(...itemsIn(labels.get(`${own}chain.middlewares`)));
+    else if (fields !== null && Object.keys(fields).every((key) => !(key in found)))
+      found = { ...found, ...fields };
+    else untranslated.push(`middleware ${name}`);
+    if (harmlessMiddlewares.includes(keys[0]?.split('.')[0] ?? ''))
+      harmless.push(`middleware ${name}`);
   }
-  return { allow, isPrefixStripped, untranslated };
+  return { ...found, untranslated, harmless };
+}
+
+/** Translates one middleware, given the names and values of its options. */
+function middlewareFields(
+  keys: readonly string[],
+  option: (key: string) => string | undefined,
+  path: string,
+): Partial<Route> | null {
+  // These decide where the client's address and identity come from.
+  if (keys.some((key) => /ipstrategy|headerfield|headersregex|usersfile/.test(key))) return null;
+  const ranges = option('ipallowlist.sourcerange') ?? option('ipwhitelist.sourcerange');
+  const [users, forwardAuth] = [option('basicauth.users'), option('forwardauth.address')];
+  if (ranges) return { allow: itemsIn(ranges) };
+  if (users) return { basicAuth: itemsIn(users) };
+  if (forwardAuth) {
+    const lists = keys.filter((key) => key.startsWith('forwardauth.authresponseheaders'));
+    return { forwardAuth, authHeaders: lists.flatMap((key) => itemsIn(option(key))) };
+  }
+  if (itemsIn(option('stripprefix.prefixes')).includes(path)) return { isPrefixStripped: true };
+  // Trellis already redirects to HTTPS for every site that has a certificate.
+  return option('redirectscheme.scheme') === 'https' ? {} : null;
+}
+
+/** TLS options can require a client certificate, and another entry point can be a private port. */
+function routerRestrictions(labels: Settings, router: string): string[] {
+  const entryPoints = itemsIn(labels.get(`${router}.entrypoints`));
+  const isPublic = entryPoints.some((name) => /^(web|https?)(-?secured?)?$/i.test(name));
+  return [
+    ...(labels.has(`${router}.tls.options`) ? ['tls.options'] : []),
+    ...(isPublic ? [] : entryPoints.map((name) => `entry point ${name}`)),
+  ];
 }
 
 /**
@@ -198,4 +262,11 @@ function frontendRoutes(labels: Settings, prefix: string, rule: string): Route[]
   );
   const route = { port: labels.get(`${prefix}port`), isPlainHttp: false, untranslated };
   return hosts.flatMap((host) => paths.map((path) => ({ ...route, site: host + path })));
+}
+
+/** Whether the arguments, variables or mount points of a proxy add access rules that no route's labels show. */
+export function hasGlobalRules(settings: readonly string[]): boolean {
+  return settings.some((text) =>
+    /entrypoints\S*(middlewares|tls.options)|\/etc\/nginx\/htpasswd/i.test(text),
+  );
 }

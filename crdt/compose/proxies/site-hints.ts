@@ -8,6 +8,7 @@ import { warnAt, type ComposeWarning } from '../warnings.ts';
 import { labelsIn } from '../jobs.ts';
 import { caddyRoutes, nginxProxyRoutes, traefikRoutes, type Route } from './routes.ts';
 import { shellQuote } from '../../text.ts';
+import type { Place } from '../../file/file-tree.ts';
 
 /**
  * A hint that suggests a `trellis site add` command in place of another reverse proxy's route. `path` is the domain
@@ -20,21 +21,7 @@ export type SiteHint = ComposeWarning;
  * `fields` is the service converted to the Trellis format.
  */
 export function addSiteHints(service: ServiceReading, fields: DesiredFields): void {
-  const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
-  const ofSwarm = labelsIn(service.deploy('labels'));
-  const all = new Map([...ofSwarm, ...Object.entries(labels)]);
-  const labelFields = ['labels', 'label_file', 'deploy'];
-  const proxies = [
-    { name: 'Traefik labels', routes: traefikRoutes(all), from: labelFields },
-    { name: 'caddy-docker-proxy labels', routes: caddyRoutes(all), from: labelFields },
-    {
-      name: 'nginx-proxy variables',
-      routes: nginxProxyRoutes(new Map(Object.entries(env))),
-      from: ['environment', 'env_file'],
-    },
-  ];
-  for (const { name, routes, from } of proxies) {
-    const at = service.at(from.find((field) => service.fields.has(field)) ?? '');
+  for (const { name, routes, at } of routesOf(service, fields)) {
     for (const [site, route] of bySite(routes)) {
       const isValid = 'name' in readSiteName(route.site);
       const todo = isValid
@@ -44,6 +31,28 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
       warnAt(service.project.siteHints, at, isValid ? site : '', message);
     }
   }
+}
+
+/** Lists a service's routes for each kind of proxy. */
+export function routesOf(
+  service: ServiceReading,
+  fields: DesiredFields,
+): readonly { name: string; routes: readonly Route[]; at: Place }[] {
+  const { labels = {}, env = {} } = fields as Record<string, Record<string, string> | undefined>;
+  const ofSwarm = labelsIn(service.deploy('labels'));
+  const all = new Map([...service.project.middlewares, ...ofSwarm, ...Object.entries(labels)]);
+  const placeOf = (...from: string[]): Place =>
+    service.at(from.find((field) => service.fields.has(field)) ?? '');
+  const at = placeOf('labels', 'label_file', 'deploy');
+  return [
+    { name: 'Traefik labels', routes: traefikRoutes(all), at },
+    { name: 'caddy-docker-proxy labels', routes: caddyRoutes(all), at },
+    {
+      name: 'nginx-proxy variables',
+      routes: nginxProxyRoutes(new Map(Object.entries(env))),
+      at: placeOf('environment', 'env_file'),
+    },
+  ];
 }
 
 /**
@@ -61,7 +70,12 @@ function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
 }
 
 function commandFor(service: ServiceReading, fields: DesiredFields, route: Route): string {
-  const { site, port, protocol = 'http', isPlainHttp, allow = [], untranslated } = route;
+  const { site, port, protocol = 'http', isPlainHttp, allow = [] } = route;
+  const untranslated = [
+    ...route.untranslated,
+    ...(route.basicAuth === undefined ? [] : ['its passwords (use --basic-auth)']),
+    ...(route.forwardAuth === undefined ? [] : ['its forward authentication (use --forward-auth)']),
+  ];
   const command = [
     site,
     '--service',

@@ -47,6 +47,14 @@ const instanceFlag = stringFlag('instance', 'I', 'Limit to this instance, such a
   max: 200,
 });
 
+export const overrideFlag = booleanFlag(
+  'override',
+  'Run although the environment requires approval; this raises an alarm',
+  {
+    isOptional: true,
+  },
+);
+
 const logFlags = [
   followFlag('Stream new output until interrupted'),
   integerFlag('tail', 'N', 'Show only the last N lines of each instance', {
@@ -115,13 +123,17 @@ const execContextFlags = [
     min: 1,
     max: 4_096,
   }),
-  booleanFlag('override', 'Run although the environment requires approval; this raises an alarm', {
-    isOptional: true,
-  }),
+  overrideFlag,
 ] as const;
 const terminalSize = { kind: 'integer', min: 1, max: 10_000, only: 'api' } as const;
 const execFlags = [
   ...execContextFlags,
+  stringFlag(
+    'transfer',
+    'KIND',
+    'Instead of running a program, read or write a path as a tar archive, or connect to or test a port',
+    { choices: ['download', 'upload', 'connect', 'probe'], only: 'api' },
+  ),
   booleanFlag('is-tty', 'Allocate a TTY', { only: 'api' }),
   { ...terminalSize, name: 'columns', summary: 'Width of the TTY' },
   { ...terminalSize, name: 'rows', summary: 'Height of the TTY' },

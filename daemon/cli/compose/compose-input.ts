@@ -18,6 +18,7 @@ import type { ProjectGround } from '../../operations/projects/project-answers.ts
 import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { Confinement } from './confinement.ts';
+import { sendBlob } from '../../compose/send-blob.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const { confine } = run.params;
@@ -58,7 +59,8 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     ...(images && { images: { ...images, builds } }),
     send: async () => {
       for (const directory of confinement ? [] : (made.directories ?? [])) makeDirectory(directory);
-      await files.send(run, String(made.params['text']));
+      for (const [hash, archive] of files.archivesIn(String(made.params['text'])))
+        await sendBlob(run, hash, archive);
     },
   };
 }

@@ -17,9 +17,7 @@ import type {
 } from '../../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../../crdt/file/file-text.ts';
 import { reasonOf, invalid } from '../../errors.ts';
-import type { Run } from '../spec.ts';
 import { Salting, type ProjectSalt } from '../../compose/salt.ts';
-import { sendBlob } from '../../compose/send-blob.ts';
 import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
 import type { Confinement } from './confinement.ts';
 
@@ -29,8 +27,8 @@ interface ProjectDirectory extends ProjectFiles {
    * files keep their hashes.
    */
   follow(project: ProjectSalt | null): void;
-  /** Uploads the archived local files that this desired-state text refers to. */
-  send(run: Run, text: string): Promise<void>;
+  /** Returns the archives that this desired-state text refers to, with their hashes. */
+  archivesIn(text: string): readonly (readonly [string, Uint8Array])[];
 }
 
 export function projectDirectory(
@@ -90,10 +88,7 @@ export function projectDirectory(
       return known;
     },
     packText: (text, rights) => keep(tarOf([{ path: '', bytes: Buffer.from(text), rights }])),
-    send: async (run, text) => {
-      for (const [hash, archive] of bytes)
-        if (text.includes(hash)) await sendBlob(run, hash, archive);
-    },
+    archivesIn: (text) => [...bytes].filter(([hash]) => text.includes(hash)),
   };
 }
 

@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
-import { asClusterError, ClusterError, reasonOf, invalid } from '../../errors.ts';
+import { asClusterError, ClusterError, reasonOf, invalid, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
@@ -383,8 +383,10 @@ async function serviceExec(
   try {
     return await runOn(context, one.host, call, context.io ?? undefined);
   } catch (error) {
-    const isNew = options.user !== undefined || options.workdir !== undefined;
+    const isNew = (options.user ?? options.workdir ?? options.transfer) !== undefined;
     if (!isNew || asClusterError(error).code !== 'USAGE') throw error;
+    if (options.transfer !== undefined)
+      refuse(`${one.host.name} runs a release without \`cp\` and \`forward\``, 'upgrade that host');
     const reason = `${one.host.name} runs an older release that cannot set the user or working directory of a command`;
     const todo = 'upgrade that host, or omit --user and --workdir';
     throw new ClusterError('CONFLICT', { reason, todo }, error);
@@ -403,6 +405,7 @@ async function localExec(
   const { io, result } = ioOf(context);
   const session = await runtime.exec(fact.containerId, {
     command: given.cmd,
+    transfer: given.transfer,
     isTty: given.isTty,
     env: Object.entries(given.environment).map(([name, value]) => `${name}=${value}`),
     ...(given.user === undefined ? {} : { user: given.user }),

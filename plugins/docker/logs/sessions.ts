@@ -155,7 +155,7 @@ export async function exec(
 }
 
 /** Resolves when the command has consumed its buffered input or will never read again. */
-async function waitForDrain(stream: Duplex): Promise<void> {
+export async function waitForDrain(stream: Duplex): Promise<void> {
   const { promise, resolve } = Promise.withResolvers<void>();
   const ends = ['drain', 'close', 'error'] as const;
   for (const event of ends) stream.once(event, resolve);

@@ -6,30 +6,12 @@
 import { lstat, mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { secretMountBlobs } from '../../../crdt/containers/carried-blobs.ts';
-import type { Hash } from '../../../crdt/ids.ts';
 import type { DesiredInstance, DesiredMount, PluginContext } from '../../api.ts';
 import { namesIn } from '../state-files.ts';
 import type { MountSource } from './mount-source.ts';
-import { mustRunTool } from '../../shared/tools.ts';
 import { existsSync } from 'node:fs';
 import { KeyedQueue } from '../queues.ts';
-
-const unpackTimeoutMs = 60_000;
-
-/**
- * Downloads an archive and unpacks it to `directory/content`, preserving modes and owners. Files get the current time
- * as their modification time, so that web servers can tell browsers that they changed. Rejects if the archive is
- * unavailable.
- */
-export async function unpack(
-  context: PluginContext,
-  { blob, directory }: { blob: string; directory: string },
-): Promise<string> {
-  const file = await context.blobs.fetch(blob as Hash, {});
-  const args = ['-x', '-m', '-p', '--numeric-owner', '-f', file, '-C', directory, '--', 'content'];
-  await mustRunTool('tar', args, { timeoutMs: unpackTimeoutMs });
-  return join(directory, 'content');
-}
+import { unpack } from '../../shared/unpack.ts';
 
 export class DeployedFiles implements MountSource {
   readonly #context: PluginContext;

@@ -14,12 +14,12 @@ import { basename, dirname, join, relative } from 'node:path';
 import { replicatedName, missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import type { DesiredMount, DesiredStorage, DesiredInstance } from '../../api.ts';
 import { deployWritableFile } from './writable-files.ts';
-import { unpack, type DeployedFiles } from './deployed-files.ts';
+import { type DeployedFiles } from './deployed-files.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
 import { ImageUsers } from '../images/image-users.ts';
 import type { Volumes } from './volumes.ts';
-import { volumeParts } from './volume-parts.ts';
+import { volumeParts } from '../../shared/volume-parts.ts';
 import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
 import { hostError } from '../../shared/host-error.ts';
@@ -27,6 +27,7 @@ import { findUnsafeLink } from '../containers/host-resources.ts';
 import { mustRunTool } from '../../shared/tools.ts';
 import type { EngineParts } from '../engine/engine.ts';
 import { orNull } from '../../shared/system-calls.ts';
+import { unpack } from '../../shared/unpack.ts';
 
 /** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;

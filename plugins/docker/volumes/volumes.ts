@@ -24,7 +24,7 @@ import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts';
 import { containerNameOf, isOurs, label, hostFilter, type Self } from '../labels.ts';
 import { VolumeData } from './volume-data.ts';
-import { freePaths } from './volume-parts.ts';
+import { freePaths } from '../../shared/volume-parts.ts';
 import { inspectImage, listVolumes } from '../engine/calls.ts';
 import { z } from 'zod';
 import { formatVersion } from '../state-files.ts';

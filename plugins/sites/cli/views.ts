@@ -127,6 +127,7 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
     ['aliases', site.aliases.join(', ')],
     ['allowed clients', site.allow?.join(', ') ?? 'any'],
     ['users', site.users?.join(', ') ?? ''],
+    ['authentication', site.forwardAuth ?? ''],
     ['protocol', site.protocol === 'http' ? '' : (site.protocol ?? '')],
     ['near', site.near ?? ''],
     ['prefix', site.stripPrefix === true ? 'removed from requests' : ''],

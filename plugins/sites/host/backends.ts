@@ -8,10 +8,20 @@
  */
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
-import { backendOf, checkerOf, digest, entryOf, serverOf, aclLines, client } from './labels.ts';
+import {
+  backendOf,
+  checkerOf,
+  digest,
+  entryOf,
+  serverOf,
+  aclLines,
+  client,
+  serverAddress,
+} from './labels.ts';
 import { withClientTls } from './relay.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { certificatePath, files } from './labels.ts';
+import { authRules } from './forward-auth.ts';
 
 const dayMs = 86_400_000;
 const checkMsMin = 2_000;
@@ -71,12 +81,17 @@ export function userLists(sites: readonly DesiredSite[]): string[][] {
  * Generates a site's backend. If `isOn` is false, all entries are disabled, so the text does not depend on where
  * instances run.
  */
-export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: boolean): string[] {
+export function backendLines(
+  site: DesiredSite,
+  pool: DesiredPool | null,
+  isOn: boolean,
+  controlSocket: string,
+): string[] {
   const isTcp = placeOfSite(site.name).kind === 'tcp';
   const hasCookie = site.isSticky && !isTcp;
   return [
     `backend ${backendOf(site.name)} from trellis`,
-    ...(isTcp ? tcpLines(site) : httpLines(site)),
+    ...(isTcp ? tcpLines(site) : httpLines(site, controlSocket)),
     ...(pool?.key === apiService ? apiLines : []),
     ...(isTcp ? site.include : site.include.map(withClientTls)),
     ...(pool?.candidates ?? []).flatMap((candidate) =>
@@ -85,7 +100,7 @@ export function backendLines(site: DesiredSite, pool: DesiredPool | null, isOn: 
   ];
 }
 
-function httpLines(site: DesiredSite): readonly string[] {
+function httpLines(site: DesiredSite, controlSocket: string): readonly string[] {
   const { name, allow, isSticky, timeoutMs, protocol } = site;
   const path = name.replace(/^[^/]*/, '');
   // haproxy sets its cookie for the whole domain, so sites that share a domain need different cookie names.
@@ -105,6 +120,7 @@ function httpLines(site: DesiredSite): readonly string[] {
           `http-request auth realm ${name} unless { http_auth(${backendOf(name)}) }`,
           'http-request del-header authorization',
         ]),
+    ...authRules(site, controlSocket),
     ...(site.isPrefixStripped === true && path !== '' ? stripLines(path) : []),
     // Certificates are not verified, because instances have none for their IP addresses.
     ...(protocol === 'https'
@@ -170,8 +186,4 @@ function entryLines(
 
 export function weightOf({ serving }: Pick<Candidate, 'serving'>): number {
   return Math.min(weightMax, Math.max(1, serving));
-}
-
-function serverAddress({ address, port }: Candidate, number: number): string {
-  return `${address.includes(':') ? `[${address}]` : address}:${port ?? number}`;
 }

@@ -7,6 +7,7 @@ import { requestRules } from './frontends.ts';
 import { backendOf, files, aclLines } from './labels.ts';
 import { relaySections } from './relay.ts';
 import { listenPorts } from '../schema/resolve.ts';
+import { authGlobalLines, authSections, usesAuth } from './forward-auth.ts';
 
 /** The properties of the host that affect the haproxy configuration. */
 export interface HostProperties {
@@ -50,15 +51,19 @@ export function renderConfig(input: ConfigInput, description: string | null): st
     (port) => !machine.taken.has(port) && shared?.ports.has(port) !== true,
   );
   const sections = [
-    globalLines(machine, adopted !== null, description ?? ''),
+    [
+      ...globalLines(machine, adopted !== null, description ?? ''),
+      ...(usesAuth(balancer.sites) ? authGlobalLines : []),
+    ],
     defaultLines(),
     ...webLines(input, ports),
     ...relaySections(balancer.sites, machine.socket),
     ...userLists(balancer.sites),
     ...balancer.sites.flatMap((site) => tcpFrontend(site, ports, machine)),
     ...balancer.pools.map(checkerLines),
+    ...authSections(balancer, machine.socket),
     ...balancer.sites.map((site) =>
-      backendLines(site, pools.get(site.pool ?? '') ?? null, description !== null),
+      backendLines(site, pools.get(site.pool ?? '') ?? null, description !== null, machine.socket),
     ),
   ];
   const own = sections.map(([head, ...lines]) => [head, ...lines.map((line) => `  ${line}`)]);

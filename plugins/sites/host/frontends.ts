@@ -10,6 +10,7 @@ import type { DesiredBalancer, DesiredSite } from '../schema/desired.ts';
 import { backendOf, files, aclLines, client, host, isOurs, site } from './labels.ts';
 import { guardedLines, siteRules } from './paths.ts';
 import { relayRules } from './relay.ts';
+import { authScript, usesAuth } from './forward-auth.ts';
 
 const scheme = 'txn.trellis_scheme';
 /** The maximum length of a chain of trusted proxies in front of the load balancer. */
@@ -100,7 +101,7 @@ function headerRules(hasTrust: boolean, when: (condition?: string) => string): r
   ];
 }
 
-/** Returns the contents of the routing map files, by file name. They change only together with the configuration. */
+/** Returns the contents of the routing maps and scripts, by file name. They change only together with the configuration. */
 export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string, string>> {
   const lines = { sites: [] as string[], wildcards: [] as string[], aliases: [] as string[] };
   for (const { name, aliases } of sites) {
@@ -115,6 +116,7 @@ export function routeMaps(sites: readonly DesiredSite[]): Readonly<Record<string
     [files.guarded]: longestFirst(guardedLines(sites)),
     [files.wildcards]: lines.wildcards.join(''),
     [files.aliases]: lines.aliases.join(''),
+    ...(usesAuth(sites) && { [files.authScript]: authScript }),
   };
 }
 

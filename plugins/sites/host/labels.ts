@@ -20,6 +20,7 @@ export const files = {
   secure: 'secure.map',
   challenges: 'challenges.map',
   certificates: 'certificates.list',
+  authScript: 'forward-auth.lua',
   clusterCa: 'cluster-ca.crt',
 } as const;
 
@@ -75,4 +76,8 @@ export function aclLines(head: string, patterns: readonly string[]): readonly st
   for (let from = 0; from < patterns.length; from += wordsInLineMax)
     lines.push(`acl ${head} ${patterns.slice(from, from + wordsInLineMax).join(' ')}`);
   return lines;
+}
+
+export function serverAddress({ address, port }: Candidate, number: number): string {
+  return `${address.includes(':') ? `[${address}]` : address}:${port ?? number}`;
 }

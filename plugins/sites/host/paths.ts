@@ -94,8 +94,8 @@ function guardedDomains(
   return domains;
 }
 
-function isRestricted({ allow, basicAuth }: DesiredSite): boolean {
-  return allow !== null || basicAuth !== undefined;
+function isRestricted({ allow, basicAuth, auth }: DesiredSite): boolean {
+  return allow !== null || basicAuth !== undefined || auth !== undefined;
 }
 
 /**

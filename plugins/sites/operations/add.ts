@@ -151,7 +151,7 @@ function siteFields(given: Given, hasPort: boolean): object {
   const list = (words: readonly string[]): readonly string[] | undefined =>
     words.join() === 'none' ? undefined : words.flatMap((one) => one.split(','));
   const { port, lb, tls, aliases, allow, sticky, requestTimeoutMs } = given;
-  const { protocol, credentials, stripPrefix } = given;
+  const { protocol, credentials, stripPrefix, forwardAuth, authHeaders } = given;
   return {
     ...(hasPort && port !== undefined ? { port } : {}),
     ...(lb === undefined ? {} : { lb }),
@@ -162,6 +162,10 @@ function siteFields(given: Given, hasPort: boolean): object {
     ...(requestTimeoutMs === undefined ? {} : { timeout: `${requestTimeoutMs}ms` }),
     ...(protocol === undefined ? {} : { protocol: protocol === 'http' ? undefined : protocol }),
     ...(credentials === undefined ? {} : { basicAuth: list(credentials) }),
+    ...(forwardAuth === undefined
+      ? {}
+      : { forwardAuth: forwardAuth === 'none' ? undefined : forwardAuth }),
+    ...(authHeaders === undefined ? {} : { authHeaders: list(authHeaders) }),
     ...(stripPrefix === undefined ? {} : { stripPrefix: stripPrefix || undefined }),
   };
 }

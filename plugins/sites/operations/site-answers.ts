@@ -44,6 +44,8 @@ export interface SiteDetails extends SiteRow {
   readonly protocol?: string;
   /** The user names for basic authentication. Omitted if no password is required. */
   readonly users?: readonly string[];
+  /** The URL that must approve each request. */
+  readonly forwardAuth?: string;
   readonly stripPrefix?: boolean;
   /** The key of host metadata by which load balancers prefer hosts. */
   readonly near?: string;

@@ -8,7 +8,7 @@ import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../sc
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
 import { describePortConflict } from '../host/listeners.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { poolKey } from '../plan/render-balancer.ts';
+import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
 import type { CertificateRow, SiteOnHost, SiteRow } from './site-answers.ts';
 import type { Site } from '../schema/site.ts';
@@ -28,7 +28,7 @@ export interface SiteHostStatus extends Omit<SiteOnHost, 'count'> {
    * instance passes the health check. `errors`: requests fail although the check passes. `daemon`: the host is
    * unreachable, so the state is unknown.
    */
-  readonly cause: 'balancer' | 'service' | 'errors' | 'daemon' | null;
+  readonly cause: 'balancer' | 'service' | 'authentication' | 'errors' | 'daemon' | null;
 }
 
 export interface SiteStatus {
@@ -127,6 +127,12 @@ function onHost(
       'service',
       `${name} cannot reach the API of any host`,
       'run `trellis doctor` there',
+    );
+  if (one.auth !== undefined && fact.empty.includes(authPoolKey(one)))
+    return down(
+      'authentication',
+      `its authentication service ${one.auth.service.name} is not responding, so every request is refused`,
+      `check \`trellis ps ${one.auth.service.name}\``,
     );
   if (!one.isApi && fact.failing.includes(one.site.name))
     return down(

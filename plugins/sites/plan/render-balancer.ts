@@ -15,6 +15,7 @@ import {
   domainsOf,
   timeoutMsOf,
   type ResolvedSite,
+  authBackendOf,
 } from '../schema/resolve.ts';
 import type { DesiredView } from '../../api.ts';
 import type { Candidate, DesiredPool, DesiredSite } from '../schema/desired.ts';
@@ -28,6 +29,7 @@ import { apiPool } from './api-pool.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import type { RoutePort, SiteRequest, SiteName } from '../../routes-api.ts';
 import { contentLines } from '../../../crdt/text.ts';
+import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -52,13 +54,22 @@ export function renderBalancer(
       requests.has(one.service) ? { ...one, siteRequests: requests.get(one.service)! } : one,
     ),
     siteNames: siteNames(all, context),
-    balanced: [...new Set(all.flatMap((one) => portKey(one) ?? []))],
+    balanced: [...new Set(withAuthBackends(all).flatMap((one) => portKey(one) ?? []))],
   };
   if (own.length === 0 && adopted === null) return everywhere;
-  const pools = poolsOf(own, context, requests);
+  const pools = poolsOf(withAuthBackends(own), context, requests);
   const keys = new Set(pools.map(({ key }) => key));
   const sites = own.map((one) => desiredSite(one, keys));
   return { ...everywhere, balancer: { sites, pools, trust, adopted, plan: pointerHash } };
+}
+
+export function withAuthBackends(sites: readonly ResolvedSite[]): readonly ResolvedSite[] {
+  return [...sites, ...sites.flatMap((one) => authBackendOf(one) ?? [])];
+}
+
+export function authPoolKey(one: ResolvedSite): string {
+  const backend = authBackendOf(one);
+  return (backend && poolKey(backend)) ?? '';
 }
 
 export function poolKey(one: ResolvedSite): string | null {
@@ -84,6 +95,13 @@ export function desiredSite(one: ResolvedSite, pools: ReadonlySet<string>): Desi
     timeoutMs: timeoutMsOf(one),
     ...(protocol === undefined ? {} : { protocol }),
     ...(basicAuth === undefined ? {} : { basicAuth }),
+    ...(site.forwardAuth !== undefined && {
+      auth: {
+        pool: pools.has(authPoolKey(one)) ? authPoolKey(one) : null,
+        path: parseAuthUrl(site.forwardAuth)?.path ?? '/',
+        headers: site.authHeaders ?? [],
+      },
+    }),
     ...(isPrefixStripped === undefined ? {} : { isPrefixStripped }),
     include: contentLines(site.include ?? ''),
   };

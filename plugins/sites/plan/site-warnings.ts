@@ -135,6 +135,8 @@ function opened(was: Sites, is: Sites): readonly string[] {
     if (above === undefined) return [];
     if (site.allow === undefined && above.allow !== undefined)
       return `site ${site.name} is open to everyone: the allow list of ${above.name} does not apply to it`;
+    if (site.forwardAuth === undefined && above.forwardAuth !== undefined)
+      return `site ${site.name} requires no login: the forwardAuth of ${above.name} does not apply to it`;
     return site.basicAuth === undefined && above.basicAuth !== undefined
       ? `site ${site.name} requires no password: the basicAuth of ${above.name} does not apply to it`
       : [];
@@ -144,6 +146,8 @@ function opened(was: Sites, is: Sites): readonly string[] {
     if (above === undefined) return [];
     if (site.allow !== undefined && above.allow === undefined)
       return `${site.name} will be served by site ${above.name}, which is open to everyone`;
+    if (site.forwardAuth !== undefined && above.forwardAuth === undefined)
+      return `${site.name} will be served by site ${above.name}, which requires no login`;
     return site.basicAuth !== undefined && above.basicAuth === undefined
       ? `${site.name} will be served by site ${above.name}, which requires no password`
       : [];

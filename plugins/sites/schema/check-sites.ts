@@ -8,6 +8,7 @@ import type { ImageEntry } from '../../../crdt/objects.ts';
 import type { ServiceSpec } from '../../../crdt/kinds/service.ts';
 import type { SiteSpec } from './kind.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
+import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 type KnownService = NonNullable<ReturnType<SiteContext['service']>>;
 
@@ -36,6 +37,11 @@ export function checkSites(
   // `file` omits services that have errors. Add their names anyway, so that sites that refer to them are not reported
   // as further errors.
   for (const name of keysIn(tree, 'services')) services.set(name, null);
+  // Without the cluster, the authentication service of another project cannot be checked.
+  for (const { service } of file.sites.flatMap(
+    ({ forwardAuth }) => parseAuthUrl(forwardAuth) ?? [],
+  ))
+    if (existing === undefined) services.set(service, null);
   for (const service of file.services) {
     const ports = (service.ports ?? []).map(
       (port) => ({ protocol: 'tcp', expose: 'members', ...port }) as const,

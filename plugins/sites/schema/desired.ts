@@ -35,6 +35,12 @@ export interface DesiredSite {
   readonly protocol?: SiteProtocol;
   /** Basic authentication entries as 'USER:HASH'. Omitted if the site needs no password. */
   readonly basicAuth?: readonly string[];
+  /** Forward authentication. Without a pool, every request is refused. */
+  readonly auth?: {
+    readonly pool: string | null;
+    readonly path: string;
+    readonly headers: readonly string[];
+  };
   readonly isPrefixStripped?: true;
   /** Extra haproxy configuration lines for the site's backend. */
   readonly include: readonly string[];

@@ -21,6 +21,7 @@ import { siteProtocols, type Site, type SiteProtocol } from './site.ts';
 import type { Form, Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
 import { isText, isTexts, mark, nameOf, oneLeaf, oneOf, time } from '../../../crdt/kinds/forms.ts';
 import { listForm, networksForm } from '../../../crdt/kinds/lists.ts';
+import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 export interface SiteSpec
   extends ObjectSpec, Omit<Site, keyof Named | 'isSticky' | 'isPrefixStripped'> {
@@ -92,6 +93,27 @@ const basicAuth = oneLeaf<readonly string[]>({
   isGood: isTexts,
   fault: basicAuthError,
 });
+
+function authUrlError(text: string): string | null {
+  return parseAuthUrl(text) === null ? 'must have the form http://SERVICE:PORT/path' : null;
+}
+
+const forwardAuth: Form<string> = oneLeaf({
+  type: 'a URL with the name of a service',
+  schema: { type: 'string' },
+  read: (node, path, errors) => {
+    const text = String(valueOf(node)).trim();
+    const fault = authUrlError(text);
+    return fault === null ? text : reportInvalid(node, path, errors, fault);
+  },
+  isGood: isText,
+  fault: authUrlError,
+});
+
+function readHeaderName(text: string): string | null {
+  const isFraming = /^(connection|content.length|host|transfer.encoding)$/i.test(text);
+  return /^[\w-]{1,64}$/.test(text) && !isFraming ? text : null;
+}
 
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
@@ -229,6 +251,28 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       privilege: 'none',
       isFreeText: true,
     },
+    forwardAuth: {
+      title: 'forward authentication',
+      promotion: 'initial',
+      about:
+        'The URL of a service, such as Authelia or oauth2-proxy, that must approve each request with a 2xx status.',
+      example: 'http://site:80/verify',
+      form: forwardAuth,
+      level: 8,
+      change: 'nothing',
+      privilege: 'none',
+    },
+    authHeaders: {
+      title: 'identity headers',
+      promotion: 'initial',
+      about:
+        'Headers that the service gets only from the response of `forwardAuth`, in addition to those of Authelia, Authentik and oauth2-proxy.',
+      example: '[X-User]',
+      form: listForm({ words: 'the name of a header', countMax: 30, read: readHeaderName }),
+      level: 8,
+      change: 'nothing',
+      privilege: 'none',
+    },
     isPrefixStripped: {
       title: 'path prefix stripping',
       promotion: 'travels',
@@ -271,7 +315,7 @@ function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: Fi
   if (place.kind === 'tcp' && spec.tls !== 'off')
     report('tls', 'only applies to domains: a TCP site forwards traffic unchanged');
   if (place.kind === 'tcp')
-    for (const field of ['protocol', 'basicAuth'])
+    for (const field of ['protocol', 'basicAuth', 'forwardAuth'])
       report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
   if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');

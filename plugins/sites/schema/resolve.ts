@@ -8,6 +8,7 @@ import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { memoized } from '../../../crdt/memoized.ts';
+import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 /** The role whose hosts serve all sites that do not specify another role. */
 export const balancerRole = 'lb';
@@ -29,6 +30,8 @@ export interface ResolvedSite {
   readonly tls: string;
   /** Set if the site publishes the API of Trellis. It then has no service, port or fault. */
   readonly isApi?: true;
+  /** The service port that `forwardAuth` names, if it exists. */
+  readonly auth?: { readonly service: Service; readonly port: ServicePort };
 }
 
 /** The data needed to resolve sites. A plan's inputs can be used. */
@@ -58,6 +61,15 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
   const hasBalancers = inputs.hosts.some((host) => balancerRoles(host).includes(balancerRole));
   const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
+  const authOf = ({ forwardAuth }: Site): Partial<Pick<ResolvedSite, 'auth' | 'fault'>> => {
+    if (forwardAuth === undefined) return {};
+    const url = parseAuthUrl(forwardAuth);
+    const service = services.get(url?.service ?? '');
+    if (url === null || service === undefined)
+      return { fault: `the service in ${forwardAuth} does not exist` };
+    const port = portOfSite(url, service, images.get(service.image));
+    return typeof port === 'string' ? { fault: port } : { auth: { service, port } };
+  };
   return sorted.map((site): ResolvedSite => {
     const siblings = byDomain.get(domainKey(site.name)) ?? [site];
     const place = placeOfSite(site.name);
@@ -75,9 +87,16 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
       return { site, place, service, port: null, fault: null, role, tls, isApi: true };
     return typeof port === 'string'
       ? { site, place, service, port: null, fault: port, role, tls }
-      : { site, place, service, port, fault: null, role, tls };
+      : { site, place, service, port, fault: null, role, tls, ...authOf(site) };
   });
 });
+
+/** Returns the backend of a site's forward authentication in the form of a site, or null if there is none. */
+export function authBackendOf(one: ResolvedSite): ResolvedSite | null {
+  if (one.auth === undefined) return null;
+  const { id, name, source } = one.site;
+  return { ...one, ...one.auth, site: { id, name, source, service: one.auth.service.name } };
+}
 
 /** The API's default is an hour, because a push is answered only after a second host has copied the image. */
 export function timeoutMsOf({ site, isApi }: ResolvedSite): number {

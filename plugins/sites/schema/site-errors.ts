@@ -7,6 +7,7 @@ import { isWildcard, placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { Site, SiteSettings } from './site.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import type { ErrorDetails } from '../../../crdt/file/file-tree.ts';
+import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
 export interface SiteError extends ErrorDetails {
   readonly site: string;
@@ -46,6 +47,7 @@ export function siteErrors(
     const siblings = byDomain.get(domainKey(site.name)) ?? [];
     const found: readonly (readonly [string | null, string | null, ErrorDetails?])[] = [
       serviceError(site, context),
+      ['forwardAuth', authError(site, context)],
       [null, portError(site, hasDomains), { takenPort: site.name }],
       ['tls', tlsError(site, siblings, context.settings)],
       ['tls', disagreement(site, siblings, 'tls')],
@@ -99,13 +101,21 @@ function serviceError(site: CheckedSite, context: SiteContext): readonly [string
   return [field, typeof port === 'string' && !isOpen ? port : null];
 }
 
+function authError({ name, forwardAuth }: CheckedSite, context: SiteContext): string | null {
+  const url = parseAuthUrl(forwardAuth);
+  const error = url && serviceError({ name, ...url }, context)[1];
+  return error && `for its forward authentication, ${error}`;
+}
+
 function apiError(site: CheckedSite, { trust }: SiteSettings): readonly [string, string | null] {
   const subject = 'a site for Trellis itself';
   if (/[/*:]/.test(site.name))
     return ['service', `${subject} needs a whole domain, such as trellis.example.com`];
   if (site.tls === 'off' && trust === undefined)
     return ['tls', `${subject} needs HTTPS; if a proxy in front provides it, set lb.trust`];
-  const field = (['port', 'protocol', 'basicAuth', 'near'] as const).find((key) => site[key]);
+  const field = (['port', 'protocol', 'basicAuth', 'forwardAuth', 'near'] as const).find(
+    (key) => site[key],
+  );
   return [field ?? 'service', field ? `${field} does not apply to ${subject}; remove it` : null];
 }
 

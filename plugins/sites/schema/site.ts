@@ -32,6 +32,9 @@ export interface Site {
   readonly protocol?: SiteProtocol;
   /** The 'USER:HASH' entries for HTTP basic authentication; see `basic-auth.ts`. By default no password is required. */
   readonly basicAuth?: readonly string[];
+  /** The URL that must approve each request, and more headers to copy from its response. */
+  readonly forwardAuth?: string;
+  readonly authHeaders?: readonly string[];
   readonly isPrefixStripped?: true;
   /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;

@@ -87,6 +87,7 @@ function About({ site, tone }: PartProps) {
       {aliases.length > 0 && <p>Redirects from: {aliases.join(', ')}</p>}
       {protocol !== 'http' && <p>Backend protocol: {protocol}</p>}
       {users !== undefined && <p>Password required; users: {users.join(', ')}</p>}
+      {site.forwardAuth !== undefined && <p>Login required; checked by {site.forwardAuth}</p>}
       {site.near !== undefined && <p>Load balancers prefer hosts with the same {site.near}.</p>}
       {stripPrefix === true && <p>The path prefix is removed from requests.</p>}
       {failing.map(({ host, answer }) => (

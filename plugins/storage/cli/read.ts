@@ -1,15 +1,11 @@
 /** Implements `trellis storage cat` and `storage cp`, which stream files from quarantined data. */
 import { mkdir, rm } from 'node:fs/promises';
-import { pipeline } from 'node:stream/promises';
 import type { Params } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
-import { formatBytes } from '../../shared/sizes.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
 import type { CallParams } from '../../../daemon/sdk/operations.ts';
-import { startProgram } from '../../shared/start-program.ts';
-
-const progressIntervalMs = 2_000;
+import { extract, withProgress } from '../../../daemon/sdk/cli-files.ts';
 
 export async function run(run: Run): Promise<number> {
   const { directory, ...params } = run.params;
@@ -43,19 +39,6 @@ async function copy(run: Run, params: Params, directory: string): Promise<number
   return 0;
 }
 
-async function extract(archive: AsyncIterable<Buffer>, directory: string): Promise<void> {
-  // Services chose these files, so do not let them become setuid programs of this machine's users.
-  const asCaller = ['--no-same-owner', '--no-same-permissions'];
-  // Without `--ignore-zeros`, tar exits before the host has confirmed that the archive is complete.
-  const args = ['-x', ...asCaller, '--ignore-zeros', '-f', '-'];
-  const tar = startProgram('tar', args, { cwd: directory, stdio: ['pipe', 'ignore', 'pipe'] });
-  const [sent] = await Promise.allSettled([pipeline(archive, tar.child.stdin)]);
-  const { code, stderr } = await tar.ended;
-  if (sent.status === 'rejected' && sent.reason instanceof ClusterError) throw sent.reason;
-  if (code !== 0) throw new Error(stderr.split('\n')[0]);
-  if (sent.status === 'rejected') throw sent.reason;
-}
-
 async function* download({ client }: Run, params: Params): AsyncIterable<Buffer> {
   const call = await client.open('storage/cat', params as CallParams<'storage/cat'>);
   try {
@@ -63,19 +46,5 @@ async function* download({ client }: Run, params: Params): AsyncIterable<Buffer>
       if (line.type === 'data') yield Buffer.from((line.data as FileChunk).bytes, 'base64');
   } finally {
     call.close();
-  }
-}
-
-async function* withProgress(
-  { terminal }: Run,
-  chunks: AsyncIterable<Buffer>,
-): AsyncIterable<Buffer> {
-  let [bytes, shownMs] = [0, performance.now()];
-  for await (const chunk of chunks) {
-    yield chunk;
-    bytes += chunk.length;
-    if (performance.now() < shownMs + progressIntervalMs) continue;
-    shownMs = performance.now();
-    terminal.note(terminal.style.dim(`copied ${formatBytes(bytes)}`));
   }
 }

@@ -71,15 +71,8 @@ async function apply() {
     { text, fileName: 'compose.yaml', directory: dir, isPipe: false, isChosen: true },
   );
   applied = JSON.parse(String(params['text'])) as Desired;
-  const open = async (_: string, { hash }: { hash: string }) => ({
-    send: ({ bytes }: { bytes?: string }) => {
-      if (bytes !== undefined) writeFileSync(at(hash), Buffer.from(bytes, 'base64'));
-      return true;
-    },
-    lines: [],
-    close: () => undefined,
-  });
-  await files.send({ client: { open }, params: {} } as never, String(params['text']));
+  for (const [hash, bytes] of files.archivesIn(String(params['text'])))
+    writeFileSync(at(hash), bytes);
   const hashes = Object.values(applied.services!).flatMap(({ carries }) => Object.values(carries!));
   expect(new Set(hashes).size).toBe(1);
   const { uid, mode } = permissionsIn(readFileSync(at(hashes[0] as string)).subarray(1024));

@@ -58,6 +58,7 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
   const file = JSON.parse(made.ok.text) as {
     services: Record<string, Record<string, unknown>>;
     storage: unknown;
+    sites?: unknown;
   };
   return {
     errors: [],
@@ -72,6 +73,7 @@ export function read(text: string, more: Partial<ComposeInput> & { beside?: Besi
     hints: made.ok.siteHints.map(({ line, message }) => `${line}: ${message}`),
     services: file.services,
     storage: file.storage,
+    sites: file.sites,
     packed,
     builds: made.ok.images.builds,
     looks: Object.fromEntries(made.ok.images.looks),

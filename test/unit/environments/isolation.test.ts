@@ -101,6 +101,7 @@ describe('a production host with --env staging', () => {
         'audit ls',
         'network routes',
         'task report',
+        'project adoptable',
       ].map((name) => `${name}: WRONG_ENVIRONMENT`),
     );
   });

@@ -1,0 +1,352 @@
+/** `trellis adopt`. The project's storage waits for its data until one edit initializes it and adds the services. */
+import { firstOf } from '../../crdt/listed.ts';
+import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { apply, applyParsed, describeDifference, parse } from '../../daemon/sdk/apply.ts';
+import { callOf, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { reasonOf } from '../shared/reason.ts';
+import type { Storage } from '../../crdt/objects.ts';
+import { isProxy } from './proxy.ts';
+import { formatBytes } from '../shared/sizes.ts';
+import {
+  assertMayInitialize,
+  awaitingStorage,
+  primariesOf,
+  storageDataKey,
+} from '../storage/service.ts';
+import type { Outcome } from './answers.ts';
+import type commands from './commands.ts';
+import { copyInUse, requireSpace } from './copy.ts';
+import { hasServices, isCommitted, journalKey, type Entry, type Journal } from './journal.ts';
+import { containerIds, docker, inspectContainers, nameOf, stopOriginals } from './originals.ts';
+import { readFiles, type ProjectFiles } from './project-files.ts';
+import { assertUnshared, survey, type Survey } from './survey.ts';
+import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
+import type { Edit } from '../../crdt/document/leaves.ts';
+import { beginLeaf } from '../../crdt/kinds/storage.ts';
+import { shellQuote } from '../../crdt/text.ts';
+import { isApprovalOn, viewAfter } from '../../daemon/sdk/edits.ts';
+import { requireProgram } from '../shared/installation.ts';
+import { setAside, storedPaths } from './earlier-data.ts';
+
+type ApplyParams = Parameters<typeof apply>[1];
+
+const defaults = {
+  fileName: 'file',
+  prune: true,
+  overwrite: true,
+  noPlan: false,
+  noPush: false,
+  pull: false,
+  dryRun: false,
+  wait: false,
+  timeoutMs: undefined,
+};
+
+export async function adopt(
+  context: OperationContext,
+  tools: HostTools,
+  given: ParamsOf<typeof commands.adopt>,
+): Promise<Outcome> {
+  const [node, journal, { name = '' }] = [nodeOf(context), tools.plugin(journalKey), given];
+  const project = plainName(name);
+  if (isApprovalOn(node))
+    refuse('an adoption cannot wait for approval', 'turn approval off for its duration');
+  if (given.undo) return await undo(context, journal, project, given.dryRun);
+  if (!given.dryRun) await journal.settle(project);
+  const isResumed =
+    (journal.find(project)?.phase ?? 'adopted') !== 'adopted' && !isCommitted(node, project);
+  if (!isResumed && (node.envView().storage.has(project) || hasServices(node, project)))
+    refuse(`${project} already exists in Trellis`, `see \`trellis ps --project ${project}\``);
+  const found = await survey(context, { ...given, name, project });
+  const { files, sources, originals, losses } = found;
+  const bytes = await requireSpace(sources, projectsDir);
+  const plan = await planOf(context, found, bytes);
+  if (losses.length > 0 && !given.force)
+    refuse(
+      `${name} is left as it is, because:\n${losses.map((line) => `  ${line}`).join('\n')}`,
+      `resolve each point, or add --force to accept them`,
+    );
+  if (given.dryRun) return { plan, result: [] };
+  const entry: Entry = {
+    project,
+    name,
+    phase: 'copying',
+    services: files.services.map((one) => one.name),
+    originals,
+    hints: files.hints,
+  };
+  await journal.save(project, entry);
+  try {
+    await switchOver(context, tools, { ...found, entry, bytes });
+  } catch (error) {
+    context.timers.stopped.throwIfAborted();
+    // Some errors, such as the end of the login, do not show that the project has failed.
+    if (
+      isCommitted(node, project) &&
+      !['SERVICE_FAILED', 'TIMED_OUT'].includes(asClusterError(error).code)
+    )
+      refuse(
+        `${project} has moved to Trellis, but: ${reasonOf(error)}`,
+        `check \`trellis ps --project ${project}\``,
+      );
+    const result = await moveBack(context, journal, project).catch((cause: unknown) => [
+      `the way back failed too: ${reasonOf(cause)}; run \`trellis adopt ${name} --undo\``,
+    ]);
+    throw new ClusterError(
+      'DEPLOYMENT_FAILED',
+      { reason: `cannot adopt ${name}: ${reasonOf(error)}`, todo: result.join('; ') },
+      error,
+    );
+  }
+  await journal.settle(project);
+  const result = [
+    `${project} now runs under Trellis, with its data in ${projectsDir}/${project}`,
+    `deploy changes with \`trellis apply ${files.applyArguments.map(shellQuote).join(' ')}\`, and no longer with Docker Compose`,
+    `to go back: \`trellis adopt ${name} --undo\` with the old data, or \`trellis eject ${project} DIRECTORY\` with the new`,
+  ];
+  return { plan, result };
+}
+
+function paramsOf({ params, directory, project }: ProjectFiles): ApplyParams {
+  return { ...defaults, text: '', ...params, directory, profiles: project?.profiles };
+}
+
+async function planOf(
+  context: OperationContext,
+  { request, files, sources, proxies, losses }: Survey,
+  bytes: number,
+): Promise<readonly string[]> {
+  const preview = await apply(context, { ...paramsOf(files), dryRun: true }).catch(
+    (error: unknown) => {
+      throw files.inFile?.(error) ?? error;
+    },
+  );
+  const [unplaced] = preview.plan?.unplaceable ?? [];
+  if (unplaced !== undefined)
+    refuse(
+      `no host can run ${unplaced.service}`,
+      `see \`trellis plan -f ${shellQuote(files.directory)}\``,
+    );
+  const stopped = [...new Set([...request.containers, ...proxies])].filter(
+    ({ State }) => State.Running,
+  );
+  return [
+    `copy ${formatBytes(bytes)} to ${projectsDir}/${request.project} while the project runs`,
+    ...[...sources].map(([part, source]) => `  ${source} to ${part}`),
+    ...(stopped.length === 0
+      ? []
+      : [`stop ${firstOf(stopped.map(nameOf), 10)}, and copy the last changes`]),
+    `start ${firstOf(
+      files.services.map(({ name }) => name),
+      10,
+    )} under Trellis`,
+    ...Object.entries(files.sites).map(describeSite),
+    ...(await storedPaths(request.project)).aside.map(
+      (path) => `move ${path} to the quarantined data, which \`trellis storage ls\` lists`,
+    ),
+    ...(files.hints === null ? [] : [`write ${files.hints[0]}`]),
+    ...[...files.notes, ...(files.report?.(preview).differences.map(describeDifference) ?? [])].map(
+      (note) => `note: ${note}`,
+    ),
+    ...[...losses, ...(preview.plan?.powers ?? [])].map((line) => `warning: ${line}`),
+  ];
+}
+
+function describeSite([name, site]: readonly [string, Readonly<Record<string, unknown>>]): string {
+  const rules = ['allow', 'basicAuth', 'forwardAuth'].filter((field) => field in site);
+  const tls =
+    site['tls'] === undefined
+      ? "; this orders a certificate, and accepts its authority's terms"
+      : '';
+  return `serve ${name} from ${String(site['service'])}, ${rules.length === 0 ? 'open to everyone' : `protected by ${rules.join(' and ')}`}${tls}`;
+}
+
+/** Does all that can be done before the outage, and returns the storage. */
+async function prepare(
+  context: OperationContext,
+  { request: { project }, files, images }: Survey,
+): Promise<Storage> {
+  const [node, options] = [nodeOf(context), { progress: (text: string) => context.progress(text) }];
+  await requireProgram({ program: 'rsync', purpose: 'copy the data' }, options);
+  if (Object.keys(files.sites).length > 0)
+    await requireProgram(
+      { program: 'haproxy', purpose: 'serve sites', units: ['haproxy.service'] },
+      options,
+    );
+  const whole = paramsOf(files);
+  const { apiVersion, storage } = JSON.parse(whole.text) as Record<string, unknown>;
+  const params = {
+    ...whole,
+    text: JSON.stringify({ apiVersion, storage }),
+    secrets: undefined,
+    localVariables: undefined,
+  };
+  const file = await parse(context, node, params);
+  if (file.storage?.[0]?.driver === 'iscsi')
+    refuse('a project cannot be adopted into an iSCSI volume', 'remove `x-trellis.volume`');
+  const value = beginLeaf(awaitingStorage(node, project, '').begin!);
+  const beforeWrite = (edit: Edit): Promise<Edit> => {
+    const { id } = viewAfter(node, edit.puts).storage.get(project)!;
+    const puts = [
+      ...edit.puts.filter(({ pointer }) => pointer !== '/begin'),
+      { object: id, pointer: '/begin', value },
+    ];
+    return Promise.resolve({
+      ...edit,
+      message: `create storage ${project} for its adoption`,
+      puts,
+    });
+  };
+  await applyParsed(context, params, { file, was: undefined, beforeWrite });
+  const made = node.envView().storage.get(project)!;
+  assertMayInitialize(node, made, selfHost(node));
+  for (const [image, id] of images) {
+    if (
+      node
+        .envView()
+        .services.values()
+        .some((one) => one.image === image)
+    )
+      continue;
+    // Docker Compose may have given a built image another name.
+    if (!image.includes('@')) await docker('tag', id, image);
+    await context.remote(node.self.host, callOf('image/push', { image }));
+  }
+  return made;
+}
+
+async function switchOver(
+  context: OperationContext,
+  tools: HostTools,
+  found: Survey & { readonly entry: Entry; readonly bytes: number },
+): Promise<void> {
+  const [node, journal, { entry, sources, bytes }] = [
+    nodeOf(context),
+    tools.plugin(journalKey),
+    found,
+  ];
+  const storage = await prepare(context, found);
+  const stop = async (): Promise<void> => {
+    const existing = await containerIds('--all');
+    if (!entry.originals.every(({ id }) => existing.includes(id)))
+      refuse('its containers were recreated during the copy', 'try again');
+    await journal.save(entry.project, { ...entry, phase: 'switching' });
+    context.progress('stopping the original containers');
+    await stopOriginals(entry.originals);
+  };
+  await tools.plugin(storageDataKey).replaceData(storage.id, {
+    bytes,
+    signal: context.signal,
+    fill: async (target, signal) => {
+      await copyInUse(context, { sources, target, signal }, stop);
+      assertUnshared(await inspectContainers(), sources);
+    },
+    beforeSwap: () => undefined,
+  });
+  // Single files are deployed with their service, so they must be read after their last write.
+  const hasWrittenFiles = found.files.services.some(({ keeps }) => keeps !== undefined);
+  const files = hasWrittenFiles ? await readFiles(context, found.request) : found.files;
+  await files.send();
+  context.signal.throwIfAborted();
+  context.progress('starting the project under Trellis');
+  const value = beginLeaf({ host: node.self.host, use: storage.begin!.use + 1 });
+  const params = { ...paramsOf(files), wait: true };
+  const beforeWrite = (edit: Edit): Promise<Edit> =>
+    Promise.resolve({
+      ...edit,
+      message: `adopt ${entry.project}`,
+      puts: [...edit.puts, { object: storage.id, pointer: '/begin', value }],
+    });
+  await applyParsed(detached(context), params, {
+    file: await parse(context, node, params),
+    was: undefined,
+    beforeWrite,
+  });
+}
+
+/** Returns a context for work that must end even if its caller disconnects. */
+function detached(context: OperationContext): OperationContext {
+  return { ...context, signal: context.timers.stopped };
+}
+
+async function undo(
+  context: OperationContext,
+  journal: Journal,
+  project: string,
+  isDryRun: boolean,
+): Promise<Outcome> {
+  const [node, entry, existing] = [
+    nodeOf(context),
+    journal.find(project),
+    await containerIds('--all'),
+  ];
+  const storage = node.envView().storage.get(project);
+  const leave = `move it out with \`trellis eject ${project} DIRECTORY\``;
+  if (entry === undefined || (entry.phase === 'copying' && isCommitted(node, project)))
+    refuse(`${project} was not adopted on this host`, 'list its projects with `trellis adopt`');
+  if (entry.phase === 'adopted' && !entry.originals.every(({ id }) => existing.includes(id)))
+    refuse(`the original containers of ${project} were removed`, leave);
+  if (
+    storage &&
+    isCommitted(node, project) &&
+    primariesOf(node, storage).some(({ id }) => id !== node.self.host)
+  )
+    refuse(
+      `${project} runs on another host now`,
+      `run \`trellis project move ${project} ${selfHost(node).name}\`, or ${leave}`,
+    );
+  const hasProxy = (await inspectContainers()).some(
+    (one) => isProxy(one) && !one.State.Running && entry.originals.some(({ id }) => id === one.Id),
+  );
+  const site = node
+    .envView()
+    .sites.values()
+    .find(({ source }) => source !== project);
+  if (hasProxy && site !== undefined)
+    refuse(
+      `the original reverse proxy needs the ports of site ${site.name}`,
+      'undo later adoptions first',
+    );
+  const plan = [
+    `remove ${project} from Trellis`,
+    ...(!hasProxy &&
+    node
+      .envView()
+      .sites.values()
+      .some(({ source }) => source === project)
+      ? [
+          'remove its sites; its reverse proxy stays stopped until you undo the adoption that replaced it',
+        ]
+      : []),
+    ...(entry.phase === 'copying'
+      ? []
+      : [
+          `start the original containers WITHOUT the writes since the adoption; to keep those, ${leave}`,
+        ]),
+  ];
+  return { plan, result: isDryRun ? [] : await moveBack(context, journal, project) };
+}
+
+/** Removes the project from Trellis, starts the originals, and describes the result. */
+async function moveBack(
+  context: OperationContext,
+  journal: Journal,
+  project: string,
+): Promise<readonly string[]> {
+  const entry = journal.find(project)!;
+  const hasRun = entry.phase === 'adopted' || isCommitted(nodeOf(context), project);
+  context.progress('returning to the original');
+  if (hasRun) await journal.save(project, { ...entry, phase: 'switching' });
+  else await journal.settle(project);
+  const removal = { ...defaults, source: project, text: 'apiVersion: trellis/v1\n' };
+  await apply(detached(context), { ...removal, ...(hasRun && { wait: true, watchMs: 0 }) });
+  await journal.settle(project);
+  const aside = await setAside(project, context.clock.wallMs());
+  await journal.save(project, null);
+  return [
+    `${entry.name} is with Docker Compose, and its volumes are unchanged`,
+    ...(aside !== null ? [`anything that it wrote under Trellis is only in ${aside}`] : []),
+  ];
+}

@@ -1,0 +1,42 @@
+/** Moves Docker Compose projects in and out. The code that reads Compose files is loaded on demand. */
+import { definePlugin } from '../../daemon/plugin.ts';
+import { handle } from '../../daemon/sdk/operations.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
+import commands from './commands.ts';
+import { Journal, journalKey } from './journal.ts';
+import { composeLabel, composeProjects, inspectContainers } from './originals.ts';
+
+export default definePlugin({
+  operations: (tools) => [
+    handle(commands['project adoptable'], async () => {
+      const { entries } = tools.plugin(journalKey).file.now;
+      const stopped = entries.flatMap(({ phase, originals }) =>
+        phase === 'adopted' ? originals : [],
+      );
+      return [...composeProjects(await inspectContainers())].map(([name, own]) => ({
+        name,
+        directory: composeLabel(own[0]!, 'project.working_dir'),
+        containers: own.length,
+        running: own.filter(({ State }) => State.Running).length,
+        isAdopted: own.every(({ Id }) => stopped.some(({ id }) => id === Id)),
+      }));
+    }),
+    handle(commands.adopt, async (context, given) => {
+      const { adopt } = await import('./adopt.ts');
+      if (given.dryRun) return await adopt(context, tools, given);
+      return await tools.plugin(journalKey).exclusively(() => adopt(context, tools, given));
+    }),
+    handle(commands.eject, async (context, given) =>
+      (await import('./eject.ts')).eject(context, tools, given),
+    ),
+  ],
+  host: (context) => {
+    const journal = new Journal(context);
+    return {
+      plugin: backgroundPlugin('adopt', { purge: () => journal.file.remove() }),
+      ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
+      services: { [journalKey]: journal },
+      background: { start: () => journal.watch(), faults: () => journal.faults },
+    };
+  },
+});

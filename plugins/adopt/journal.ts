@@ -1,0 +1,169 @@
+/**
+ * Remembers the containers that an adoption stops. Which side runs after a crash depends only on whether the project's
+ * services are in the configuration, so recovery needs no login.
+ */
+import { readFile, rm, stat } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { z } from 'zod';
+import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
+import type { Parsed } from '../../crdt/shapes.ts';
+import { refuse } from '../../daemon/errors.ts';
+import type { Symptom } from '../../daemon/health/problem.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { PluginKey } from '../api.ts';
+import { reasonOf } from '../shared/reason.ts';
+import { defineState, StateFile } from '../shared/state.ts';
+import { containerIds, originalShape, startOriginals } from './originals.ts';
+import { instanceRows } from '../../daemon/sdk/services.ts';
+import { writeByRename } from '../shared/managed-file.ts';
+import { oneAtATime } from '../shared/one-at-a-time.ts';
+import { orNull } from '../shared/system-calls.ts';
+
+const entryShape = z.object({
+  project: z.string(),
+  /** The project's name in Docker Compose. */
+  name: z.string(),
+  /** While `switching`, the originals may be stopped, and must start again unless the project runs under Trellis. */
+  phase: z.enum(['copying', 'switching', 'adopted']),
+  services: z.array(z.string()),
+  originals: z.array(originalShape),
+  /** The path of the hints file, its new text, and its previous text or ''. */
+  hints: z.tuple([z.string(), z.string(), z.string()]).nullable(),
+});
+
+export type Entry = Parsed<typeof entryShape>;
+
+const journalState = defineState({
+  name: 'journal.json',
+  shape: z.object({ entries: z.array(entryShape) }),
+  empty: { entries: [] },
+  ifDamaged: {
+    report: 'a project whose adoption was interrupted may be stopped; check with `trellis adopt`',
+  },
+});
+
+export const journalKey: PluginKey<Journal> = 'adoptions';
+
+export function hasServices(node: NodeApi, project: string): boolean {
+  return node
+    .envView()
+    .services.values()
+    .some(({ source }) => source === project);
+}
+
+/** A large edit is saved in parts, and the last one initializes the storage. */
+export function isCommitted(node: NodeApi, project: string): boolean {
+  return (
+    hasServices(node, project) && !isAwaitingRestore(node.envView().storage.get(project) ?? {})
+  );
+}
+
+export class Journal {
+  faults: readonly Symptom[] = [];
+  readonly file: StateFile<typeof journalState.empty>;
+  readonly #context: HostContext;
+  readonly #inTurn = oneAtATime();
+  #isBusy = false;
+  #cancelCheck = (): void => {};
+
+  constructor(context: HostContext) {
+    this.#context = context;
+    this.file = new StateFile(journalState, context.statePlace('adopt'));
+  }
+
+  find(project: string): Entry | undefined {
+    return this.file.now.entries.find((one) => one.project === project);
+  }
+
+  save(project: string, entry: Entry | null): Promise<void> {
+    const others = this.file.now.entries.filter((one) => one.project !== project);
+    return this.file.replace({ entries: entry === null ? others : [...others, entry] });
+  }
+
+  async exclusively<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#isBusy)
+      refuse('another adoption is in progress on this host', 'wait until it has ended');
+    [this.#isBusy, this.faults] = [true, []];
+    try {
+      return await this.#inTurn(work);
+    } finally {
+      this.#isBusy = false;
+      this.watch();
+    }
+  }
+
+  /** Ends the phase `switching`, in whichever direction the configuration says. */
+  async settle(project: string): Promise<void> {
+    const [entry, { member, timers }] = [this.find(project), this.#context];
+    if (entry?.phase !== 'switching') return;
+    if (isCommitted(member.node, project)) {
+      if (entry.hints !== null) await writeHints(entry.hints[0], entry.hints[1]);
+      return await this.save(project, { ...entry, phase: 'adopted' });
+    }
+    // Both sides may mount the same directories of the host.
+    const isGone = (): boolean =>
+      !instanceRows(member.node, {}).some(
+        ({ service, state }) => state === 'running' && entry.services.includes(service),
+      );
+    if (!(await timers.poll({ everyMs: 200, timeoutMs: 120_000, signal: timers.stopped }, isGone)))
+      refuse(`containers of ${project} still run under Trellis`, 'see `trellis ps`');
+    await startOriginals(entry.originals, timers);
+    const [path = '', written, previous = ''] = entry.hints ?? [];
+    if ((await orNull(readFile(path, 'utf8'))) === written) await writeHints(path, previous);
+    await this.save(project, { ...entry, phase: 'copying' });
+  }
+
+  /** Recovers after a crash, and notices originals that were started again. */
+  watch(delayMs = 500): void {
+    this.#cancelCheck();
+    if (this.file.now.entries.length > 0)
+      this.#cancelCheck = this.#context.timers.after(delayMs, () => void this.#check());
+  }
+
+  async #check(): Promise<void> {
+    if (this.#isBusy) return;
+    if (!this.#context.isSynced()) return this.watch();
+    const faults: Symptom[] = [];
+    await this.#inTurn(async () => {
+      for (const { project } of this.file.now.entries) {
+        const fault = await this.#faultOf(project).catch((error: unknown) => ({
+          text: `cannot complete or check the adoption of ${project}: ${reasonOf(error)}`,
+          todo: 'fix the cause; Trellis tries again',
+        }));
+        if (fault !== null) faults.push({ subject: `adoption ${project}`, ...fault });
+      }
+    });
+    this.faults = faults;
+    this.watch(faults.length > 0 ? 5_000 : 30_000);
+  }
+
+  async #faultOf(project: string): Promise<Pick<Symptom, 'text' | 'todo'> | null> {
+    await this.settle(project);
+    const [{ name, phase }, { node }] = [this.find(project)!, this.#context.member];
+    if (phase === 'copying' && node.envView().storage.has(project) && !isCommitted(node, project))
+      return {
+        text: `the adoption of ${name} was interrupted, and Docker Compose still runs it`,
+        todo: `run \`trellis adopt ${name}\` again, or \`trellis adopt ${name} --undo\``,
+      };
+    const isRunning = node
+      .envView()
+      .services.values()
+      .some((one) => one.source === project && one.isEnabled);
+    const filters = [`project=${name}`, 'oneoff=False'].map(
+      (label) => `--filter=label=com.docker.compose.${label}`,
+    );
+    if (!isRunning || (await containerIds(...filters)).length === 0) return null;
+    return {
+      text: `${name} runs under both Trellis and Docker Compose, each with its own data`,
+      todo: `run \`docker compose -p ${name} down\`, and disable the unit or job that started it`,
+    };
+  }
+}
+
+/** The file belongs to the owner of its directory, who edits the project. */
+async function writeHints(path: string, text: string): Promise<void> {
+  if (text === '') return await rm(path);
+  const { uid, gid } = await stat(dirname(path));
+  await writeByRename(path, { bytes: Buffer.from(text), mode: 0o644, uid, gid });
+}

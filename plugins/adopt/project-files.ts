@@ -1,0 +1,140 @@
+/** Reads the files that Docker Compose started a project from, with the hints that keep a later `apply` the same. */
+import { statSync } from 'node:fs';
+import { basename, dirname, join, relative, resolve } from 'node:path';
+import { parseDocument } from 'yaml';
+import { objectsIn } from '../../crdt/compose/export/objects.ts';
+import type { Service } from '../../crdt/objects.ts';
+import { refuse } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import {
+  projectDirectory,
+  readProject,
+  type ComposeClient,
+  type DesiredInput,
+} from '../../daemon/sdk/apply.ts';
+import { callOf, selfHost } from '../../daemon/sdk/operations.ts';
+import { composeLabel, type Container } from './originals.ts';
+
+export const hintsName = 'trellis.hints.yaml';
+
+export interface Request {
+  readonly project: string;
+  readonly role: string | undefined;
+  readonly profile: readonly string[] | undefined;
+  readonly containers: readonly Container[];
+  readonly sitesFromLabels: boolean;
+  /** The services of the reverse proxy that sites replace. */
+  readonly replaced: readonly string[];
+}
+
+export interface ProjectFiles extends DesiredInput {
+  readonly directory: string;
+  readonly services: readonly Service[];
+  readonly sites: Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+  /** The change to the hints file, if it needs one. */
+  readonly hints: readonly [path: string, text: string, previous: string] | null;
+  /** The arguments with which `trellis apply` reads the same files. */
+  readonly applyArguments: readonly string[];
+}
+
+export async function readFiles(
+  context: OperationContext,
+  request: Request,
+): Promise<ProjectFiles> {
+  const { project, role, profile, containers } = request;
+  const newest = containers.toSorted((a, b) => Date.parse(b.Created) - Date.parse(a.Created))[0]!;
+  const directory = composeLabel(newest, 'project.working_dir');
+  const pathsIn = (label: string): string[] =>
+    composeLabel(newest, label)
+      .split(',')
+      .flatMap((name) => (name === '' ? [] : resolve(directory, name)));
+  const [paths, envPaths] = [pathsIn('project.config_files'), pathsIn('project.environment_file')];
+  const todo = `put it back, or run \`docker compose -p ${composeLabel(newest, 'project')} up -d --force-recreate\` in the directory that has it now`;
+  const files = projectDirectory(directory);
+  const read = (path: string): { fileName: string; text: string } => ({
+    fileName: relative(directory, path),
+    text:
+      files.text(path) ?? refuse(`${path}, from which ${project} was started, is missing`, todo),
+  });
+  const [
+    first = refuse(`the containers of ${project} do not name their Compose file`, todo),
+    ...more
+  ] = paths.map(read);
+  if (dirname(paths[0]!) !== directory)
+    refuse(
+      `${project} was started with --project-directory`,
+      `move ${basename(paths[0]!)} to ${directory}, and start it from there`,
+    );
+  const before = files.text(hintsName) ?? '';
+  const hints = withHints(before, directory, request);
+  const hintsText = hints ?? before;
+  const node = nodeOf(context);
+  const client: ComposeClient = {
+    params: { project, role, profile, beginOn: selfHost(node).name, empty: true },
+    isApplied: true,
+    files,
+    variables: { PWD: directory, HOME: /^\/home\/[^/]+/.exec(directory)?.[0] ?? '/root' },
+    call: (name, params) => context.remote(node.self.host, callOf(name, params)),
+    placeOf: (_info, _made, services) => ({
+      project: { directory, services, isOthers: false },
+      refusal: null,
+    }),
+  };
+  const input = await readProject(client, {
+    ...first,
+    directory,
+    isPipe: false,
+    isChosen: false,
+    more: hintsText === '' ? more : [...more, { fileName: hintsName, text: hintsText }],
+    ...(envPaths.length > 0 && { envFiles: envPaths.map(read) }),
+  });
+  const text = String(input.params['text']);
+  const { sites = {}, ...objects } = JSON.parse(text) as Partial<Pick<ProjectFiles, 'sites'>>;
+  return {
+    ...input,
+    directory,
+    services: objectsIn(JSON.stringify(objects)).services,
+    sites,
+    hints: hints === null ? null : [join(directory, hintsName), hints, before],
+    applyArguments: [
+      '--project',
+      project,
+      ...paths.flatMap((path) => ['-f', path]),
+      ...envPaths.flatMap((path) => ['--env-file', path]),
+    ],
+    send: async () => {
+      for (const [, archive] of files.archivesIn(text)) await context.blobs.put(archive);
+    },
+  };
+}
+
+function withHints(
+  text: string,
+  directory: string,
+  { containers, sitesFromLabels, replaced }: Request,
+): string | null {
+  const hints = parseDocument(text);
+  const [error] = hints.errors;
+  if (error !== undefined)
+    refuse(
+      `${join(directory, hintsName)} is not valid: ${error.message.split('\n')[0]}`,
+      'correct it',
+    );
+  // These may be too large to upload, and their copies are newer after the adoption.
+  const adopted = containers
+    .flatMap(({ Mounts }) => Mounts)
+    .filter(
+      ({ Type, RW, Source }) =>
+        Type === 'bind' && RW && statSync(Source, { throwIfNoEntry: false })?.isDirectory(),
+    )
+    .map(({ Source }) => relative(directory, Source) || '.');
+  if (adopted.length > 0) hints.setIn(['x-trellis', 'adopted'], [...new Set(adopted)].toSorted());
+  if (sitesFromLabels) hints.setIn(['x-trellis', 'sitesFromLabels'], true);
+  for (const name of replaced)
+    hints.setIn(['services', name], { profiles: ['replaced-by-sites'], scale: 0 });
+  if (text === '')
+    hints.commentBefore =
+      ' `trellis apply` merges this file into the Compose file. Keep the two together.';
+  return adopted.length + replaced.length > 0 || sitesFromLabels ? String(hints) : null;
+}

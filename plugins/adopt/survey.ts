@@ -1,0 +1,266 @@
+/** Works out what an adoption copies, stops and loses. It changes nothing. */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { firstOf } from '../../crdt/listed.ts';
+import type { Service } from '../../crdt/objects.ts';
+import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { runtimeOf } from '../../daemon/sdk/images.ts';
+import { callOf } from '../../daemon/sdk/operations.ts';
+import { changesIn, recreateAdvice, sourcesOf } from './compare.ts';
+import type { Sources } from './copy.ts';
+import {
+  composeLabel,
+  composeProjects,
+  inspectContainers,
+  inspectImage,
+  isManaged,
+  nameOf,
+  originalOf,
+  type Container,
+  type Original,
+} from './originals.ts';
+import { hintsName, readFiles, type ProjectFiles, type Request } from './project-files.ts';
+import { hasRoutes, isProxy, lacksSite, refuseOwnRules } from './proxy.ts';
+import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
+import { storedPaths } from './earlier-data.ts';
+
+export interface Survey {
+  readonly request: Request;
+  readonly files: ProjectFiles;
+  readonly sources: Sources;
+  readonly originals: readonly Original[];
+  /** The reverse proxies that sites replace, which may belong to another project. */
+  readonly proxies: readonly Container[];
+  /** The ID of the running image, by its name in the project. */
+  readonly images: ReadonlyMap<string, string>;
+  /** What needs `--force`. */
+  readonly losses: readonly string[];
+}
+
+type Given = Pick<Request, 'project' | 'role' | 'profile'> & {
+  readonly name: string;
+  readonly noSites: boolean;
+};
+
+export async function survey(context: OperationContext, given: Given): Promise<Survey> {
+  const all = await inspectContainers();
+  const containers = composeProjects(all).get(given.name);
+  if (containers === undefined)
+    throw new ClusterError('NOT_FOUND', {
+      kind: 'Docker Compose project on this host',
+      name: given.name,
+      list: 'trellis adopt',
+    });
+  const { request, files, proxies } = await withSites(
+    context,
+    { ...given, containers, sitesFromLabels: false, replaced: [] },
+    given.noSites ? null : all,
+  );
+  const pairs = pairsOf(
+    files,
+    given.project,
+    containers.filter((one) => !proxies.includes(one)),
+  );
+  const [sources, images, losses] = [
+    new Map<string, string>(),
+    new Map<string, string>(),
+    [] as string[],
+  ];
+  for (const [container, service] of pairs) {
+    for (const [part, source] of await sourcesOf(container, service)) {
+      if ((sources.get(part) ?? source) !== source)
+        refuse(`the containers use two directories for ${part}`, recreateAdvice);
+      if (!existsSync(source))
+        refuse(`the daemon cannot see ${source}`, 'run the daemon as root, outside a container');
+      sources.set(part, source);
+    }
+    await assertSameImage(context, container, service, files);
+    images.set(service.image, container.Image);
+    if (
+      !container.State.Running &&
+      !files.services.some(({ waitFor }) => waitFor?.[service.name] === 'done')
+    )
+      losses.push(`${nameOf(container)} is not running, and would be started`);
+    losses.push(
+      ...(await changesIn(
+        container,
+        service,
+        (files.params['secrets'] ?? {}) as Record<string, string>,
+      )),
+    );
+  }
+  const others = all.filter(
+    (one) => one.State.Running && !containers.includes(one) && !proxies.includes(one),
+  );
+  assertUnshared(others, sources);
+  const rankOf = ({ waitFor = {} }: Service): number =>
+    1 + Math.max(0, ...files.services.filter(({ name }) => name in waitFor).map(rankOf));
+  const ranked = pairs.map(([container, service]) => originalOf(container, rankOf(service)));
+  const top = Math.max(...ranked.map(({ rank }) => rank));
+  const originals = [...ranked, ...proxies.map((one) => originalOf(one, top))];
+  losses.push(...effectsOn(others, { containers, proxies, sources }));
+  losses.push(...(await earlierData(context, given.project)));
+  return { request, files, sources, originals, proxies, images, losses };
+}
+
+/** Reads the project, and decides whether sites replace its reverse proxy. `all` is null if they must not. */
+async function withSites(
+  context: OperationContext,
+  plain: Request,
+  all: readonly Container[] | null,
+): Promise<Pick<Survey, 'request' | 'files' | 'proxies'>> {
+  const { containers } = plain;
+  const isRouted = all !== null && containers.some(hasRoutes);
+  const proxies = isRouted
+    ? all.filter((one) => one.State.Running && isProxy(one) && !isManaged(one))
+    : [];
+  const replaced = proxies.flatMap((one) =>
+    containers.includes(one) ? composeLabel(one, 'service') : [],
+  );
+  let request = { ...plain, replaced };
+  let files = await readFiles(context, request);
+  const declared = Object.keys(files.sites);
+  if (isRouted && containers.some((one) => !proxies.includes(one) && lacksSite(one, declared))) {
+    // The proxy may have been stopped for another project, but its rules were meant for this one too.
+    for (const proxy of proxies.length > 0 ? proxies : all.filter(isProxy))
+      await refuseOwnRules(proxy, join(files.directory, hintsName));
+    request = { ...request, sitesFromLabels: true };
+    files = await readFiles(context, request);
+  }
+  if (Object.keys(files.sites).length > 0 && proxies.length === 0) {
+    const {
+      taken: [taken],
+    } = await context.remote(nodeOf(context).self.host, callOf('lb/look', { ports: [80, 443] }));
+    if (taken !== undefined)
+      refuse(`sites need port ${taken.port}, which ${taken.by} uses`, 'stop it, or add --no-sites');
+  }
+  return { request, files, proxies };
+}
+
+/** A project that was removed with `trellis down` may have newer data than the original. */
+async function earlierData(context: OperationContext, project: string): Promise<readonly string[]> {
+  const { hosts } = await context.remote(
+    nodeOf(context).self.host,
+    callOf('project/ground', { project }),
+  );
+  const isHere = (await storedPaths(project)).current.length > 0;
+  return hosts
+    .filter(({ hasFiles, isSelf }) => hasFiles && (isHere || !isSelf))
+    .map(
+      ({ name }) =>
+        `${name} has the data of an earlier ${project} in ${projectsDir}, which may be newer and would be quarantined (see \`trellis storage ls\`)`,
+    );
+}
+
+/** Finds the service that replaces each container. */
+function pairsOf(
+  { services }: ProjectFiles,
+  project: string,
+  containers: readonly Container[],
+): readonly (readonly [Container, Service])[] {
+  const pairs = containers.map((container) => {
+    const name = clusterName(project, composeLabel(container, 'service'));
+    const replica = `${name}-${composeLabel(container, 'container-number')}`;
+    const isReplica = !containers.some(
+      (one) => clusterName(project, composeLabel(one, 'service')) === replica,
+    );
+    const service =
+      services.find((one) => isReplica && one.name === replica) ??
+      services.find((one) => one.name === name) ??
+      refuse(
+        `${nameOf(container)} is not a service in the Compose file`,
+        `name its profile with --profile, or run \`docker rm -f ${nameOf(container)}\``,
+      );
+    return [container, service] as const;
+  });
+  for (const service of services) {
+    if (service.subnets !== undefined)
+      refuse(
+        `${service.name} has a fixed subnet, which the original network still uses`,
+        'remove `ipam` from the file and recreate the project, or copy the volumes by hand',
+      );
+    if (service.count.perRole?.max !== 0 && !pairs.some(([, one]) => one === service))
+      refuse(
+        `${service.name} has no container, so its data cannot be found`,
+        'run `docker compose up --no-start` with its profile, or move it to a profile that you do not use',
+      );
+  }
+  return pairs;
+}
+
+/** Another version of an image could migrate the data. */
+async function assertSameImage(
+  context: OperationContext,
+  container: Container,
+  { image }: Service,
+  files: ProjectFiles,
+): Promise<void> {
+  const isBuilt = files.images?.builds.some((build) => build.image === image) === true;
+  const id = (await inspectImage(image))?.Id ?? (isBuilt ? container.Image : '');
+  if (id !== container.Image)
+    refuse(
+      `${nameOf(container)} does not run the image that is now named ${image}`,
+      `run \`docker compose up -d\` to update it, or \`docker tag ${container.Image.slice(7, 19)} ${image}\` to keep its version`,
+    );
+  const { images, services } = nodeOf(context).envView();
+  const [stored, user] = [images.get(image), services.values().find((one) => one.image === image)];
+  if (
+    stored &&
+    user &&
+    stored.imageId !== id &&
+    (await runtimeOf(context).compareImage(id, stored)) !== 'same'
+  )
+    refuse(
+      `${user.name} runs another version of ${image}`,
+      'give this project a tag of its own with `docker tag`, and use it in the file',
+    );
+}
+
+function mountsOn({ Mounts }: Container, sources: Sources): Container['Mounts'] {
+  const paths = [...sources.values()];
+  return Mounts.filter(({ Source }) => paths.some((path) => `${Source}/`.startsWith(`${path}/`)));
+}
+
+/** Throws if a running container can write to data that is copied. */
+export function assertUnshared(containers: readonly Container[], sources: Sources): void {
+  for (const container of containers) {
+    const mount = mountsOn(container, sources).find(({ RW }) => RW);
+    if (container.State.Running && mount !== undefined)
+      refuse(
+        `${nameOf(container)} is running and can write to ${mount.Name ?? mount.Source}, so the copy would miss its writes`,
+        'stop it, or make it a service of this project',
+      );
+  }
+}
+
+function effectsOn(
+  others: readonly Container[],
+  {
+    containers,
+    proxies,
+    sources,
+  }: Pick<Survey, 'proxies' | 'sources'> & Pick<Request, 'containers'>,
+): readonly string[] {
+  const networksOf = (one: Container): string[] =>
+    Object.keys(one.NetworkSettings.Networks).filter(
+      (name) => !['bridge', 'host', 'none'].includes(name),
+    );
+  const networks = new Set(containers.flatMap(networksOf));
+  const line = (isAffected: (one: Container) => boolean, effect: string): string[] => {
+    const names = others.filter(isAffected).map(nameOf);
+    return names.length === 0 ? [] : [`${firstOf(names, 5)} ${effect}`];
+  };
+  return [
+    ...line(
+      (one) => proxies.length > 0 && hasRoutes(one),
+      'would have no reverse proxy until adopted too',
+    ),
+    ...line(
+      (one) => networksOf(one).some((name) => networks.has(name)),
+      'would share no network with this project until adopted too',
+    ),
+    ...line((one) => mountsOn(one, sources).length > 0, 'would keep reading the old data'),
+  ];
+}

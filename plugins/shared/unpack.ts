@@ -1,0 +1,21 @@
+import { join } from 'node:path';
+import type { PluginContext } from '../api.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import { mustRunTool } from './tools.ts';
+
+const unpackTimeoutMs = 60_000;
+
+/**
+ * Downloads an archive and unpacks it to `directory/content`, preserving modes and owners. Files get the current time
+ * as their modification time, so that web servers can tell browsers that they changed. Rejects if the archive is
+ * unavailable.
+ */
+export async function unpack(
+  context: Pick<PluginContext, 'blobs'>,
+  { blob, directory }: { blob: string; directory: string },
+): Promise<string> {
+  const file = await context.blobs.fetch(blob as Hash, {});
+  const args = ['-x', '-m', '-p', '--numeric-owner', '-f', file, '-C', directory, '--', 'content'];
+  await mustRunTool('tar', args, { timeoutMs: unpackTimeoutMs });
+  return join(directory, 'content');
+}
