@@ -28,7 +28,7 @@ import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { shellQuote } from '../../crdt/text.ts';
 import { isApprovalOn, viewAfter } from '../../daemon/sdk/edits.ts';
 import { requireProgram } from '../shared/installation.ts';
-import { setAside, storedPaths } from './earlier-data.ts';
+import { putBack, setAside, storedPaths } from './earlier-data.ts';
 
 type ApplyParams = Parameters<typeof apply>[1];
 
@@ -92,7 +92,7 @@ export async function adopt(
         `check \`trellis ps --project ${project}\``,
       );
     const result = await moveBack(context, journal, project).catch((cause: unknown) => [
-      `the way back failed too: ${reasonOf(cause)}; run \`trellis adopt ${name} --undo\``,
+      `the rollback failed too: ${reasonOf(cause)}; run \`trellis adopt ${name} --undo\``,
     ]);
     throw new ClusterError(
       'DEPLOYMENT_FAILED',
@@ -242,6 +242,7 @@ async function switchOver(
     fill: async (target, signal) => {
       await copyInUse(context, { sources, target, signal }, stop);
       assertUnshared(await inspectContainers(), sources);
+      await putBack(entry.project);
     },
     beforeSwap: () => undefined,
   });

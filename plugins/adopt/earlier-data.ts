@@ -1,5 +1,5 @@
 /** Keeps what a project has written under Trellis before an undo or a removal, where no later `apply` starts from it. */
-import { mkdir, readdir, rename } from 'node:fs/promises';
+import { mkdir, readdir, rename, rmdir } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { orNull } from '../shared/system-calls.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
@@ -27,4 +27,14 @@ export async function setAside(project: string, nowMs: number): Promise<string |
   await mkdir(aside, { mode: 0o700 });
   for (const path of current) await rename(path, join(aside, basename(path)));
   return aside;
+}
+
+/** Reverses `setAside` just before the data is quarantined, so that `trellis storage restore` gives a usable project. */
+export async function putBack(project: string): Promise<void> {
+  const { current, aside } = await storedPaths(project);
+  const latest = aside.toSorted().at(-1);
+  if (latest === undefined || current.length > 0) return;
+  for (const name of await readdir(latest))
+    await rename(join(latest, name), join(projectsDir, project, name));
+  await rmdir(latest);
 }

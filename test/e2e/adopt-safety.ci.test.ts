@@ -127,7 +127,7 @@ describe('adopt', { timeout: 240_000 }, () => {
     await run('truncate -s 200M /root/notes/directory/large');
     await adopt('notes');
     const [aside] = /aside-\S*replaced[\w.-]*/.exec(await run('trellis storage ls'))!;
-    expect(await run(`trellis storage files notes ${aside}`)).toContain('abandoned-');
+    expect(await run(`trellis storage files notes ${aside} volumes/named`)).toContain('log');
     expect(await cluster.json(0, ['apply', '-f', '/root/notes'])).toMatchObject({ changed: 0 });
     expect(await expectWhole('notes')).toBe('trellis');
     expect(await run(`curl -s ${host.ip}:8080/log`)).toContain(witnessed('notes').slice(0, 36));

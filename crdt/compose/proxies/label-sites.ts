@@ -48,7 +48,9 @@ export function projectSites(
           'labels',
           `has a route without an equivalent (${route.site}); ${byHand}`,
         );
-      if (name === null || taken.has(name) || (route.isPlainHttp && secure.has(name))) continue;
+      if (name === null || (route.isPlainHttp && secure.has(name))) continue;
+      translated.push({ ...route, name, service });
+      if (taken.has(name)) continue;
       const site = siteOf(service, name, route);
       if (Object.hasOwn(found, name) && JSON.stringify(found[name]) !== JSON.stringify(site))
         service.error(
@@ -57,10 +59,9 @@ export function projectSites(
           `has one of several different routes for ${name}; ${declareAdvice(name)}`,
         );
       found[name] = site;
-      translated.push({ ...route, name, service });
     }
   }
-  for (const inner of translated) refuseOpenedPaths(inner, translated);
+  for (const inner of translated) if (!taken.has(inner.name)) refuseOpenedPaths(inner, translated);
   return { ...found, ...declared };
 }
 
@@ -74,6 +75,7 @@ type Translated = Route & {
 function refuseOpenedPaths(inner: Translated, all: readonly Translated[]): void {
   const { name, service, at } = inner;
   const hasMore = (one: Route, other: Route): boolean =>
+    one.untranslated.some((setting) => one.harmless?.includes(setting) !== true) ||
     (['allow', 'basicAuth', 'forwardAuth'] as const).some(
       (key) => one[key] !== undefined && String(one[key]) !== String(other[key]),
     );

@@ -42,7 +42,10 @@ function lineOf(
 ): Omit<PlannedService, 'name'> | null {
   if (is === undefined) return { what: 'is removed', how: 'its service keeps running' };
   if (was === undefined)
-    return { what: `${targetOf(is)}, through ${formatHosts(is.hosts)}`, how: describeTls(is) };
+    return {
+      what: `${targetOf(is)}, through ${formatHosts(is.hosts)}`,
+      how: describeTls(is) + (is.site.forwardAuth === undefined ? '' : '; requires a login'),
+    };
   const fields = changedFields(was.site, is.site).filter(
     (field) => !['id', 'source', 'service', 'port', 'lb', 'aliases', 'allow'].includes(field),
   );

@@ -119,3 +119,14 @@ test('a declared site replaces its route, and may use the authentication of anot
     { 'a.test': { service: 'p-web', port: 3000, forwardAuth } },
   ]);
 });
+
+test('declaring a protected site does not open a path that its route has priority over', () => {
+  const labels = [
+    ...traefik(),
+    `${router}.priority=999`,
+    `${router}2.rule=Host(\`a.test\`) && PathPrefix(\`/api\`)`,
+  ];
+  expect(project(labels, {}, { 'a.test': { service: 'web' } }).errors.join()).toContain(
+    'priority over a.test/api',
+  );
+});
