@@ -167,7 +167,7 @@ export class Remote {
       for (const [name, text] of Object.entries(files))
         await writeFile(join(home, name), `${text}\n`, { mode: 0o600 });
       const result = await runTool(program, args, {
-        env: variablesFor(home, source.hostKey),
+        env: variablesFor(home, source.hostKey, args[0] === 'ls-remote'),
         timeoutMs,
         signal,
         charsMax: 32 << 20,
@@ -216,13 +216,19 @@ const causes: readonly (readonly [output: RegExp, reason: string, todo: string])
   ],
 ];
 
-function variablesFor(home: string, hostKey: string): Readonly<Record<string, string>> {
+function variablesFor(
+  home: string,
+  hostKey: string,
+  isPoll: boolean,
+): Readonly<Record<string, string>> {
   const ssh = [
     'exec ssh -F /dev/null -i "$HOME/key"',
     'UserKnownHostsFile="$HOME/hosts"',
     'GlobalKnownHostsFile=/dev/null',
     `StrictHostKeyChecking=${hostKey === '' ? 'accept-new' : 'yes'}`,
     'CheckHostIP=no -o UpdateHostKeys=no -o IdentitiesOnly=yes -o BatchMode=yes -o ConnectTimeout=10 -o LogLevel=ERROR',
+    // The post-quantum default of OpenSSH 9 costs ten times the rest of a poll, which reveals only branches and hashes.
+    ...(isPoll ? ['KexAlgorithms=^ecdh-sha2-nistp256,curve25519-sha256'] : []),
   ];
   return {
     HOME: home,
