@@ -64,3 +64,8 @@ export async function open(path: fs.Path, flags?: string | number, mode?: number
     })),
   };
 }
+
+export async function mkdtempDisposable(prefix: string) {
+  const path = await mkdtemp(prefix);
+  return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
+}
