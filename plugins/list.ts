@@ -33,5 +33,6 @@ export const plugins: readonly string[] = [
   'updates', // Checks for new images, and automatic updates
   'adopt', // Moving Compose projects in and out
   'transfer', // Copying files and forwarding ports to containers
+  'variables', // The variables of a project, with their origins
   'promotion', // Changes, and their promotion between environments
 ];

@@ -58,6 +58,8 @@ export interface ApplyInputs {
    * by someone else. The next apply of an object's own file treats the edit as if a command had made it.
    */
   readonly was?: DesiredFile;
+  /** With `was`, the project that gets the objects which the user added. Otherwise they belong to no file. */
+  readonly project?: string | undefined;
   /** Returns a unique ID for a new object. */
   readonly newId: (kind: ObjectKind, name: string) => ObjectId;
 }
@@ -158,7 +160,7 @@ class EditBuilder {
       return;
     }
     if (id === null || was === null) {
-      wanted.set('/source', commandSource);
+      wanted.set('/source', this.#inputs.project ?? commandSource);
       this.#create(kind, name, wanted);
       return;
     }

@@ -30,6 +30,7 @@ export interface CommandSpec<
       Operation,
       | 'access'
       | 'isClusterWide'
+      | 'isOwnLogin'
       | 'isMutation'
       | 'isSocketOnly'
       | 'otherEnv'

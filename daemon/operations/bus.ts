@@ -97,7 +97,14 @@ export interface BusOptions {
 
 type Guarded = Pick<
   Operation,
-  'group' | 'command' | 'access' | 'isMutation' | 'isSocketOnly' | 'isClusterWide' | 'projectRule'
+  | 'group'
+  | 'command'
+  | 'access'
+  | 'isMutation'
+  | 'isSocketOnly'
+  | 'isClusterWide'
+  | 'isOwnLogin'
+  | 'projectRule'
 >;
 
 export class Bus {
@@ -344,6 +351,7 @@ export class Bus {
     // Reject changes on a removed host, because no other host would ever receive them.
     const removed = operation.isMutation && needed !== 'viewer' ? removedError(node) : null;
     if (removed !== null) throw removed;
+    if (operation.isOwnLogin) return true;
     if (!this.#options.mayAct(session, needed, env ?? node.env)) {
       if (env !== undefined) assertExists(node, env);
       const projects = this.#projectsOf(caller, env ?? node.env);

@@ -91,6 +91,7 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
     summary,
     access,
     isClusterWide: spec.isClusterWide,
+    isOwnLogin: spec.isOwnLogin,
     get publicParams() {
       return publicParamsOf(spec);
     },

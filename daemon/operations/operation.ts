@@ -46,6 +46,8 @@ export interface Operation<Params = unknown, Data = unknown> {
   readonly access: Access;
   /** Set if the operation affects all environments, so that the permission must apply to all of them. */
   readonly isClusterWide?: true | undefined;
+  /** Set if the operation concerns the caller's own login, and so needs no permission in this environment. */
+  readonly isOwnLogin?: true | undefined;
   /** The parameters whose text the audit log may contain. */
   readonly publicParams?: ReadonlySet<string>;
   /**

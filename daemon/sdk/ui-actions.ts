@@ -22,7 +22,10 @@ export {
   Field,
   FormDialog,
   optional,
+  RequestForm,
   Select,
+  SelectField,
+  showOnce,
   Switch,
   wordsOf,
 } from '../ui/parts/forms.tsx';

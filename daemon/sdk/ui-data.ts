@@ -1,10 +1,10 @@
 /** The web UI's typed calls, live data, routes and formatters. */
 export type { Params } from '../ui/client/api.ts';
-export { call, type Operation } from '../ui/data/api.ts';
+export { call, type Answer, type Operation } from '../ui/data/api.ts';
 export { base64, fromBase64, save } from '../ui/data/bytes.ts';
 export { nowMs } from '../ui/data/clock.ts';
 export { discard, draft } from '../ui/data/drafts.ts';
-export { missingPermission } from '../ui/data/permissions.ts';
+export { hasPermission, missingPermission } from '../ui/data/permissions.ts';
 export {
   useAbortable,
   useAnswer,
@@ -16,3 +16,7 @@ export { namesOf, rolesNow, store } from '../ui/data/store.ts';
 export { stripAnsi } from '../ui/log/ansi.ts';
 export { dayOf, formatTime } from '../ui/log/times.ts';
 export { at, go, route, setQuery } from '../ui/route.ts';
+export type { ProjectProps } from '../ui/plugin-page.ts';
+export { isStorageOf, servicesIn, useSites } from '../ui/projects/summary.tsx';
+export { databasePorts } from '../ui/services/open-ports.ts';
+export { selectedEnv } from '../ui/data/environment.ts';

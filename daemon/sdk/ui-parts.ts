@@ -9,6 +9,7 @@ export {
   Empty,
   ListTable,
   PageHead,
+  PageOrCard,
   Row,
   Table,
   withNote,

@@ -7,8 +7,8 @@ import { ActionDialog } from './actions/action-dialog.tsx';
 import { NoticeBar } from './actions/notice-bar.tsx';
 import { Connection } from './frame/connection.tsx';
 import { Header } from './frame/header.tsx';
-import { Login } from './frame/login.tsx';
-import { Navigation } from './frame/navigation.tsx';
+import { Login, Enrollment } from './frame/login.tsx';
+import { Navigation, SectionTabs } from './frame/navigation.tsx';
 import { Palette } from './frame/palette.tsx';
 import { lazy } from './parts/lazy.tsx';
 import { route, at } from './route.ts';
@@ -20,6 +20,12 @@ import { pluginPages } from '../../plugins/generated/ui.ts';
 import { Problem } from './parts/status.tsx';
 import { ChainWarningDialog } from './actions/chain-warning.tsx';
 import { openDialog } from './parts/open-dialog.ts';
+import { enrollmentCode } from './data/url-fragment.ts';
+import { currentPage, allowedPages } from './frame/pages.ts';
+import { identity, hasAccess, identityProblem } from './data/permissions.ts';
+import { selectedEnv, selectEnv } from './data/environment.ts';
+import { Button } from './parts/buttons.tsx';
+import { streamError } from './data/live.ts';
 
 /** The views, keyed by the first segment of the URL path. */
 const views: Readonly<Record<string, ComponentType>> = {
@@ -30,7 +36,9 @@ const views: Readonly<Record<string, ComponentType>> = {
   leases: lazy(() => import('./views/leases.tsx')),
   map: lazy(() => import('./views/map.tsx')),
   me: lazy(() => import('./views/me.tsx')),
-  projects: lazy(() => import('./views/project-edit.tsx')),
+  projects: lazy(() => import('./views/projects.tsx')),
+  operators: lazy(() => import('./views/operators.tsx')),
+  settings: lazy(() => import('./views/settings.tsx')),
   services: Services,
   ...Object.fromEntries(pluginPages.map(({ path, load }) => [path, lazy(load)])),
 };
@@ -39,9 +47,9 @@ const views: Readonly<Record<string, ComponentType>> = {
 const removed = computed(() => cluster()?.removed);
 
 export function App() {
+  if (enrollmentCode.value !== null) return <Enrollment code={enrollmentCode.value} />;
   if (session.value === null) return <Login />;
   if (route.value.path[0] === 'kiosk') return <Kiosk />;
-  const View = views[route.value.path[0] ?? ''] ?? NotFound;
   return (
     <>
       <a class="skip" href="#main">
@@ -52,11 +60,7 @@ export function App() {
       <Navigation />
       <div class="content">
         <main id="main" tabIndex={-1}>
-          {removed.value === null || View === views['me'] ? (
-            <View />
-          ) : (
-            <NoView why={removed.value} />
-          )}
+          <CurrentView />
         </main>
         <NoticeBar />
       </div>
@@ -69,12 +73,45 @@ export function App() {
   );
 }
 
+function CurrentView() {
+  const page = currentPage();
+  if (page === undefined) return <NotFound />;
+  if (identity.value === null) return <NoView why={undefined} />;
+  if (!allowedPages().includes(page)) return <NoPermission />;
+  if (removed.value !== null && page.access !== 'login') return <NoView why={removed.value} />;
+  const View = views[page.path] ?? NotFound;
+  return (
+    <>
+      <SectionTabs />
+      <View />
+    </>
+  );
+}
+
+function NoPermission() {
+  const { rights = [], env: home } = identity.value ?? {};
+  const others = new Set(rights.flatMap(({ env }) => (hasAccess.value ? [] : (env ?? []))));
+  return (
+    <section class="card empty">
+      <h1>You do not have permission to see this page in {selectedEnv ?? home}</h1>
+      <p>An admin can grant it under Settings, Operators.</p>
+      {[...others].map((env) => (
+        <Button key={env} onClick={() => selectEnv(env === home ? null : env, at([]))}>
+          Switch to {env}
+        </Button>
+      ))}
+    </section>
+  );
+}
+
 /**
  * Replaces the current view while no data is available: before the first update arrives, or after this host was removed
  * from the cluster.
  */
 function NoView({ why }: { readonly why: string | undefined }) {
-  if (why === undefined) return <p class="muted">Loading…</p>;
+  const problem = identityProblem.value ?? streamError.value?.message;
+  if (why === undefined)
+    return problem ? <Problem text={problem} /> : <p class="muted">Loading…</p>;
   return (
     <section class="card empty">
       <h1>This host is no longer in the cluster</h1>

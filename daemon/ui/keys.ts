@@ -20,11 +20,12 @@ export const areKeysOn = preference('keys', (text) => text !== 'off' && text !==
 
 const sections: readonly (readonly [string, string, readonly string[]])[] = [
   ['o', 'Overview', []],
+  ['p', 'Projects', ['projects']],
   ['s', 'Services', ['services']],
   ['h', 'Hosts', ['hosts']],
   ['d', 'Storage', ['storage']],
   ['l', 'Leases', ['leases']],
-  ['c', 'Changes', ['changes']],
+  ['c', 'Plan', ['changes']],
   ['m', 'Map', ['map']],
   ['a', 'Activity', ['activity']],
 ];

@@ -1,14 +1,49 @@
-/** What a plugin's `ui.ts` adds to the web UI: one page and its entry in the navigation. */
+/** What a plugin's `ui.ts` adds to the web UI: one page, and optionally a section of each project's page. */
 import type { ComponentType } from 'preact';
 
-export interface PluginPage {
+/** The entries of the navigation. */
+export type Section = 'Overview' | 'Projects' | 'Hosts' | 'Data' | 'Activity' | 'Settings';
+
+export const settingsGroups = [
+  'Access',
+  'Deployment',
+  'Network',
+  'Monitoring',
+  'Infrastructure',
+] as const;
+
+export type ProjectTab =
+  | 'overview'
+  | 'logs'
+  | 'variables'
+  | 'versions'
+  | 'data'
+  | 'usage'
+  | 'edit'
+  | 'settings';
+
+export interface ProjectProps {
+  readonly project: string;
+}
+
+export type Loader<Props> = () => Promise<{ readonly default: ComponentType<Props> }>;
+
+export interface Page {
   /** The first segment of the page's URL path. */
   readonly path: string;
   readonly title: string;
-  /** The navigation icon, imported from `icon:NAME`. */
-  readonly icon: string;
+  /** The section that has the page as a tab, or its heading in Settings. */
+  readonly group: Section | (typeof settingsGroups)[number];
+  /** What the page is for. Settings shows it, and the search reads it. */
+  readonly about: string;
+  /** Who may open the page. The default is `viewer`, and `project` adds operators who are limited to projects. */
+  readonly access?: 'login' | 'project' | 'viewer' | 'admin';
+}
+
+export interface PluginPage extends Page {
   /** Imports the page when it is first opened. */
-  readonly load: () => Promise<{ readonly default: ComponentType }>;
+  readonly load: Loader<Partial<ProjectProps>>;
+  readonly inProject?: Partial<Record<ProjectTab, Loader<ProjectProps>>>;
 }
 
 export function definePage(page: PluginPage): PluginPage {

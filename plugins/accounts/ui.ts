@@ -1,9 +1,9 @@
-import icon from 'icon:users';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'accounts',
   title: 'Accounts',
-  icon,
+  group: 'Access',
+  about: 'SSH logins and keys on the hosts',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,10 @@
-import icon from 'icon:import';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'adopt',
   title: 'Move in',
-  icon,
+  group: 'Deployment',
+  about: 'Adopt a running Docker Compose project',
   load: () => import('./ui/page.tsx'),
+  inProject: { settings: () => import('./ui/project.tsx') },
 });

@@ -1,9 +1,10 @@
-import icon from 'icon:archive';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'backups',
   title: 'Backups',
-  icon,
+  group: 'Data',
+  about: 'Repositories, schedules and restore',
   load: () => import('./ui/page.tsx'),
+  inProject: { data: () => import('./ui/project.tsx') },
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:database';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'pools',
   title: 'Pools',
-  icon,
+  group: 'Infrastructure',
+  about: 'iSCSI volumes (experimental)',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:scaling';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'capacity',
   title: 'Capacity',
-  icon,
+  group: 'Infrastructure',
+  about: 'Autoscaling and rented hosts',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:check';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'checks',
   title: 'Checks',
-  icon,
+  group: 'Monitoring',
+  about: 'Checks of commands, files and URLs',
   load: () => import('./ui/page.tsx'),
 });

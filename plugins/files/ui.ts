@@ -1,9 +1,9 @@
-import icon from 'icon:file-text';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'files',
   title: 'Files',
-  icon,
+  group: 'Deployment',
+  about: 'Configuration files and values',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:shield';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'firewall',
   title: 'Firewall',
-  icon,
+  group: 'Network',
+  about: 'Who can reach which port',
   load: () => import('./ui/page.tsx'),
 });

@@ -31,6 +31,7 @@ import git from '../git/commands.ts';
 import updates from '../updates/commands.ts';
 import adopt from '../adopt/commands.ts';
 import transfer from '../transfer/commands.ts';
+import variables from '../variables/commands.ts';
 import promotion from '../promotion/commands.ts';
 
 export const pluginCommands = [
@@ -66,5 +67,6 @@ export const pluginCommands = [
   updates,
   adopt,
   transfer,
+  variables,
   promotion,
 ] as const;

@@ -31,6 +31,7 @@ import tokens from '../tokens/daemon.ts';
 import git from '../git/daemon.ts';
 import updates from '../updates/daemon.ts';
 import adopt from '../adopt/daemon.ts';
+import variables from '../variables/daemon.ts';
 import promotion from '../promotion/daemon.ts';
 
 export const daemonPlugins = [
@@ -66,5 +67,6 @@ export const daemonPlugins = [
   git,
   updates,
   adopt,
+  variables,
   promotion,
 ] as const;

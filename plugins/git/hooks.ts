@@ -69,7 +69,13 @@ function check(
   const find: Check['find'] = (node) =>
     gitProjects(node).flatMap((git) => {
       const problem = problemOf(node, git);
-      return problem === null ? [] : { subject: subjectOf(git), ...problem };
+      return problem === null
+        ? []
+        : {
+            subject: subjectOf(git),
+            objects: [{ kind: 'project', name: git.project }],
+            ...problem,
+          };
     });
   return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
 }

@@ -1,9 +1,9 @@
-import icon from 'icon:link';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'links',
   title: 'Links',
-  icon,
+  group: 'Network',
+  about: 'Links to other clusters',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:search';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'logs',
   title: 'Logs',
-  icon,
+  group: 'Activity',
+  about: 'Search the stored logs',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:cpu';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'machines',
   title: 'Machines',
-  icon,
+  group: 'Infrastructure',
+  about: 'Bare-metal installation (experimental)',
   load: () => import('./ui/page.tsx'),
 });

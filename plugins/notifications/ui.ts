@@ -1,9 +1,9 @@
-import icon from 'icon:bell';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'notifications',
   title: 'Notifications',
-  icon,
+  group: 'Monitoring',
+  about: 'Alerts by mail, chat or webhook',
   load: () => import('./ui/page.tsx'),
 });

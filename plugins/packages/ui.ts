@@ -1,9 +1,9 @@
-import icon from 'icon:package';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'packages',
   title: 'Packages',
-  icon,
+  group: 'Deployment',
+  about: 'Ready-made databases and signed packages',
   load: () => import('./ui/page.tsx'),
 });

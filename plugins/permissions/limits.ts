@@ -33,6 +33,10 @@ export class Limits {
     [this.#context, this.scope, this.node] = [context, context.scope!, nodeOf(context)];
   }
 
+  get operator(): string | undefined {
+    return this.#context.caller.session?.operator;
+  }
+
   require(isAllowed: boolean, action: string): void {
     if (!isAllowed) throw forbidden(this.#context, action);
   }

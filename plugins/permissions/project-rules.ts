@@ -53,13 +53,9 @@ function rows<Key extends string>(kind: string, key: Key) {
   return { filter };
 }
 
-function checkApply(
-  limits: Limits,
-  params: CallParams<'plan/show'> & { was?: string | undefined },
-): void {
+function checkApply(limits: Limits, params: CallParams<'plan/show'>): void {
   limits.project(params.source);
   limits.require(params.text !== undefined && params.without === undefined, 'see the whole plan');
-  limits.require(params.was === undefined, 'edit an export');
   limits.require(Object.keys(params.set ?? {}).length === 0, 'set configuration values');
   limits.require(
     params.firstRole === undefined,
@@ -126,6 +122,12 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   'history/ls': open,
   'history/undo': { plans: true },
   'site/ls': rows('site', 'name'),
+  'site/show': {
+    filter: (limits, site) => {
+      limits.object('site', site.name);
+      return site;
+    },
+  },
   'site/add': { check: (limits, { service }) => limits.selection({ service }), plans: true },
   'site/rm': { plans: true },
   'site/hash-password': open,
@@ -134,6 +136,13 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
 
 const ofServices: typeof ofDeployment = {
   'project/ls': rows('project', 'name'),
+  // The stream leaves out other projects itself.
+  'cluster/live': {
+    check: (limits, { host }) => limits.require(host === undefined, 'watch a host'),
+  },
+  'project/show': project,
+  'project/variables': source,
+  'project/set-variables': { ...source, plans: true },
   'project/grants': rows('project', 'project'),
   'project/start': rollout,
   'project/stop': rollout,
@@ -202,6 +211,19 @@ const ofData: typeof ofDeployment = {
   'storage/restore': named('storage', 'name'),
   'storage/discard': named('storage', 'name'),
   'storage/begin': { ...named('storage', 'name'), ...step },
+  'volume/ls': {
+    filter: ({ scope }, all) => all.filter((one) => scope.owns('service', one.service)),
+  },
+  'repository/ls': {
+    filter: (limits, all) =>
+      all.map((one) => ({
+        ...one,
+        url: '',
+        source: '',
+        check: { ...one.check, error: null },
+        storage: rows('storage', 'name').filter(limits, one.storage),
+      })),
+  },
   'backup/run': named('storage', 'storage'),
   'backup/resume': named('storage', 'storage'),
   'backup/restore': named('storage', 'name', 'as'),
@@ -216,9 +238,13 @@ const ofData: typeof ofDeployment = {
 
 const ofOwnLogin: typeof ofDeployment = {
   'cluster/info': open,
-  'operator/whoami': open,
-  'operator/logout': open,
   'operator/passwd': open,
+  'totp/status': {
+    filter: ({ operator }, status) => ({
+      ...status,
+      operators: status.operators.filter(({ name }) => name === operator),
+    }),
+  },
   'totp/prepare': open,
   'totp/enable': open,
   'totp/disable': open,

@@ -1,9 +1,9 @@
-import icon from 'icon:git-merge';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'promotion',
   title: 'Promotion',
-  icon,
+  group: 'Projects',
+  about: 'Promote from the previous environment',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:package';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'images',
   title: 'Images',
-  icon,
+  group: 'Deployment',
+  about: "The cluster's image registry",
   load: () => import('./ui/page.tsx'),
 });

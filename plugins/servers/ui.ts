@@ -1,9 +1,9 @@
-import icon from 'icon:route';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'network',
   title: 'Network',
-  icon,
+  group: 'Network',
+  about: 'Floating addresses, DNS, time and mail',
   load: () => import('./ui/page.tsx'),
 });

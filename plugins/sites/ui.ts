@@ -1,9 +1,11 @@
-import icon from 'icon:globe';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'sites',
   title: 'Sites',
-  icon,
+  group: 'Projects',
+  about: 'Domains and certificates',
+  access: 'project',
   load: () => import('./ui/page.tsx'),
+  inProject: { overview: () => import('./ui/project.tsx') },
 });

@@ -1,9 +1,10 @@
-import icon from 'icon:terminal';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'tasks',
   title: 'Tasks',
-  icon,
+  group: 'Infrastructure',
+  about: 'Run a command on hosts',
+  access: 'admin',
   load: () => import('./ui/page.tsx'),
 });

@@ -1,9 +1,9 @@
-import icon from 'icon:circle-arrow-up';
 import { definePage } from '../../daemon/ui/plugin-page.ts';
 
 export default definePage({
   path: 'upgrade',
   title: 'Upgrade',
-  icon,
+  group: 'Infrastructure',
+  about: 'Upgrade Trellis on all hosts',
   load: () => import('./ui/page.tsx'),
 });

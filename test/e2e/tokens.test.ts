@@ -1,7 +1,7 @@
 /** An admin sets up a token and a repository in the web UI. The token then builds, publishes, backs up and removes its project. */
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { browserOn, openPage } from '../testbed/browser.ts';
+import { browserOn, openPage, navigate } from '../testbed/browser.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { forgeLogin, startForge, type Forge } from '../testbed/forge.ts';
 import { webImage } from '../testbed/image.ts';
@@ -20,8 +20,7 @@ const admin = (line: string) =>
 const job = (line: string) =>
   runner.mustExec(`cd /root/shop; ${line} 2>&1`, { env, timeoutMs: 120_000 });
 const press = (name: string | RegExp) => page.getByRole('button', { name }).last().click();
-const open = (name: string) =>
-  page.getByRole('navigation').getByRole('link', { name, exact: true }).click();
+const open = (name: string) => navigate(page, 'Settings', name);
 
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 1, engines: true, daemonEnv: relaxedTimeouts });

@@ -6,7 +6,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
-import { browserOn, openPage } from '../testbed/browser.ts';
+import { browserOn, openPage, navigate } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 
@@ -59,7 +59,7 @@ it('a host that loses power produces one finding within seconds, and the Hosts p
   const findings = page.getByRole('region', { name: /Needs attention/ }).getByRole('row');
   await findings.filter({ hasText: 'h3' }).first().waitFor({ timeout: 15_000 });
   expect(await findings.filter({ hasText: 'h3' }).count()).toBe(1);
-  await page.getByRole('navigation').getByRole('link', { name: 'Hosts' }).click();
+  await navigate(page, 'Hosts');
   await page.getByRole('heading', { name: 'Hosts', level: 1 }).waitFor();
   const row = page.getByRole('row').filter({ has: page.getByRole('link', { name: 'h3' }) });
   await row.filter({ hasText: /Offline\s*Last seen/ }).waitFor();
@@ -116,7 +116,7 @@ it('both sides report a partition and accept changes, and one click resolves the
   await cluster.bed.switch.healAll();
   await left.getByText('3 of 3 hosts reachable').waitFor({ timeout: 60_000 });
 
-  await left.getByRole('navigation').getByRole('link', { name: 'Changes' }).click();
+  await navigate(left, 'Activity', 'Plan');
   const conflict = left.getByRole('region', { name: /Conflict: host h3/ });
   await conflict.getByRole('button', { name: /^Use/ }).click({ timeout: 30_000 });
   await left.getByRole('dialog').getByRole('button', { name: /^Use/ }).click();

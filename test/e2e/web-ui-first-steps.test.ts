@@ -5,7 +5,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
-import { browserOn, openPage } from '../testbed/browser.ts';
+import { browserOn, openPage, navigate } from '../testbed/browser.ts';
 import type { WatchedPage } from '../testbed/browser.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
@@ -61,7 +61,7 @@ it('a service created with four form fields runs, and its page opens', async () 
 });
 
 it('an invited host is shown while it joins', async () => {
-  await page.getByRole('navigation').getByRole('link', { name: 'Invite host' }).click();
+  await navigate(page, 'Hosts', 'Invite host');
   await page.getByRole('button', { name: 'Create join command' }).click();
   const line = await page.locator('pre.line').textContent({ timeout: 30_000 });
   await page.getByText('Waiting for the new host').waitFor();

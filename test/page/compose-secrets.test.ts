@@ -35,7 +35,7 @@ test('keeps the values of a pasted project out of its plan, its draft and the co
   const { page, go } = await pageOf(browser, { world, base });
   await go('services/new?by=file');
   await page.getByLabel('File', { exact: true }).fill(project);
-  await page.getByText('Options: project').click();
+  await page.getByText('Options: role').click();
   await page.getByRole('textbox', { name: 'Store as secrets' }).fill('LICENSE');
   const request = page.waitForRequest('**/api/v1/desired/apply');
   await page.getByRole('button', { name: 'Show plan' }).click();

@@ -1,4 +1,5 @@
 /** Tests the web UI behind a reverse proxy that terminates TLS and adds a path prefix. */
+import { navigate } from '../testbed/browser.ts';
 import { createServer } from 'node:http';
 import type { Server } from 'node:http';
 import { request } from 'node:https';
@@ -51,7 +52,7 @@ test('supports login, navigation, live updates and actions behind a proxy', asyn
   await page.getByRole('button', { name: 'Log in' }).click();
   await page.getByText(/^Connected to/).waitFor();
   expect(page.url()).toBe(`${base}/ui/`);
-  await page.getByRole('navigation').getByRole('link', { name: 'Services' }).first().click();
+  await navigate(page, 'Projects', 'Services');
   await page.getByRole('main').getByRole('link', { name: 'site', exact: true }).first().click();
   expect(page.url()).toBe(`${base}/ui/services/site`);
   await page.reload();

@@ -1,8 +1,7 @@
 /** Checks every view for accessibility, for fitting a phone screen, and for showing user input as plain text. */
-import { readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, test } from 'vitest';
+import { axe, overhang, violations } from './accessibility.ts';
 import { launch, pageOf, settled } from './browser.ts';
 import { changingWorld } from './changing.ts';
 import { hostile, smallWorld } from './small.ts';
@@ -13,35 +12,11 @@ import type { PageWorld } from './world.ts';
 import { approvingWorld } from './approving.ts';
 
 let browser: Browser;
-const axe = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
 
 beforeAll(async () => {
   browser = await launch();
 });
 afterAll(() => browser?.close());
-
-interface Violation {
-  readonly id: string;
-  readonly help: string;
-  readonly nodes: readonly { readonly html: string }[];
-}
-
-async function violations(page: Page, only?: string): Promise<readonly string[]> {
-  const options = only === undefined ? {} : { runOnly: { type: 'rule', values: [only] } };
-  const found = (await page.evaluate(
-    `axe.run(document, ${JSON.stringify({ resultTypes: ['violations'], ...options })}).then((result) => result.violations)`,
-  )) as readonly Violation[];
-  return found.flatMap(({ id, help, nodes }) =>
-    nodes.map(({ html }) => `${id}: ${help}: ${html.slice(0, 160)}`),
-  );
-}
-
-/** Returns how many pixels wider the page is than the viewport. */
-function overhang(page: Page): Promise<unknown> {
-  return page.evaluate(
-    'document.documentElement.scrollWidth - document.documentElement.clientWidth',
-  );
-}
 
 /** Returns the lines of the map that overflow their box when rendered in a font wider than Helvetica. */
 async function overflowingMapText(page: Page): Promise<unknown> {

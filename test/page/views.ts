@@ -46,6 +46,11 @@ export const views: readonly View[] = [
       await page.locator('.log-line').first().waitFor();
     },
   },
+  { name: 'projects', path: 'projects' },
+  { name: 'settings', path: 'settings' },
+  { name: 'operators', path: 'operators' },
+  { name: 'operator-add', path: 'operators', open: press('Add operator') },
+  { name: 'enrollment', path: '#enroll=code', isLoggedOut: true },
   { name: 'services', path: 'services' },
   {
     name: 'project-menu',

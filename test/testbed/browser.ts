@@ -26,6 +26,7 @@ export async function browserOn(
   bed: Testbed,
   host: LocalHost,
   trusted: readonly LocalHost[],
+  flags: readonly string[] = [],
 ): Promise<Browser> {
   if (host.initPid === null) throw new Error(`${host.name} is off`);
   const program = path.join(bed.dir, `browser-${host.name}`);
@@ -34,7 +35,7 @@ export async function browserOn(
   const keys = trusted.map(keyHashOf).join(',');
   return chromium.launch({
     executablePath: program,
-    args: [...chromiumFlags, `--ignore-certificate-errors-spki-list=${keys}`],
+    args: [...chromiumFlags, ...flags, `--ignore-certificate-errors-spki-list=${keys}`],
   });
 }
 
@@ -73,4 +74,14 @@ export async function openPage(
     if (message.type() === 'error' && !isOfNetwork) errors.push(message.text());
   });
   return { page, errors };
+}
+
+/** Opens a section of the navigation, and then follows links by their names. */
+export async function navigate(page: Page, section: string, ...links: string[]): Promise<void> {
+  await page
+    .getByRole('navigation', { name: 'Sections' })
+    .getByRole('link', { name: section })
+    .click();
+  for (const name of links)
+    await page.getByRole('main').getByRole('link', { name, exact: true }).first().click();
 }

@@ -15,6 +15,7 @@ export type Needed =
 const commands: Readonly<Partial<Record<Needed, string>>> = {
   anyone: `
     link/identify link/read machine/report operator/enter operator/login operator/redeem`,
+  login: 'operator/logout operator/whoami',
   viewer: `
     account/ls account/target address/ls alert/ls audit/ls audit/seen backup/copies backup/ls capacity/show
     cert/ls change/ls change/show channel/ls check/ls cluster/doctor cluster/findings cluster/info cluster/live
@@ -22,8 +23,8 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     desired/export display/ls env/diff env/ls env/show events/ls file/ls file/show firewall/show history/ls
     host/load host/ls host/show host/sole-copies host/wait hw/ls hw/show image/ls instance/ends instance/logs
     invite/ls invite/watch job/history job/ls job/wait lb/look lb/show lease/ls lease/show link/ls log/read
-    log/search names/show network/routes network/show operator/logins operator/logout operator/ls operator/passwd
-    operator/whoami plan/advise plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
+    log/search names/show network/routes network/show operator/logins operator/ls operator/passwd
+    plan/advise project/show project/variables plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
@@ -42,6 +43,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     role/create role/delete role/rm role/start role/stop secret/compare secret/import secret/put secret/renew
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
+    project/set-variables
     storage/begin storage/cat storage/clone storage/convert storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot
     storage/verify upgrade/approve volume/rm git/finish git/pause git/resume git/sync image/update`,
@@ -74,7 +76,8 @@ export const limitedCommands = `
   backup/ls backup/restore backup/resume backup/run cluster/info desired/apply desired/diff desired/export file/put
   file/salt git/finish git/ls git/pause git/resume git/sync history/ls history/undo image/find image/ls image/outdated
   image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search
-  operator/logout operator/passwd operator/whoami plan/show project/grants project/ground project/ls project/restart
+  cluster/live project/show project/variables project/set-variables repository/ls site/show totp/status volume/ls
+  operator/passwd plan/show project/grants project/ground project/ls project/restart
   project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
   service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
   service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard

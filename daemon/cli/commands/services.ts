@@ -2,7 +2,11 @@
 import type { ApplyAnswer } from '../../operations/desired/desired-answers.ts';
 import type { EditAnswer } from '../../operations/edit-answers.ts';
 import type { ServiceLoadAnswer } from '../../operations/hosts/load-answers.ts';
-import type { ProjectGround, ProjectRow } from '../../operations/projects/project-answers.ts';
+import type {
+  ProjectGround,
+  ProjectRow,
+  ProjectDetails,
+} from '../../operations/projects/project-answers.ts';
 import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts';
 import type {
   InstanceRow,
@@ -38,6 +42,7 @@ import {
   serviceShow,
   describeMoveError,
   projectMoved,
+  projectShow,
 } from '../views/services.ts';
 import { applyReport } from '../views/desired.ts';
 import { serviceLoad } from '../views/load.ts';
@@ -249,6 +254,14 @@ export const serviceCommands = section('services', {
     examples: ['trellis project ls'],
     answer: typed<readonly ProjectRow[]>(),
     view: projectLs,
+  }),
+  'project show': command({
+    summary: 'Show the state of a project, and whether it survives the loss of a host',
+    ...reads,
+    positionals: [{ name: 'PROJECT', param: 'project', complete: 'project', max: 4_096 }],
+    examples: ['trellis project show shop'],
+    answer: typed<ProjectDetails>(),
+    view: projectShow,
   }),
   'project move': {
     call: 'lease/switch',

@@ -7,7 +7,7 @@ import type {
   ServiceDetails,
   ServiceRow,
 } from '../../operations/services/service-answers.ts';
-import type { ProjectRow } from '../../operations/projects/project-answers.ts';
+import type { ProjectRow, ProjectDetails } from '../../operations/projects/project-answers.ts';
 import { ago, pairs, size, state, table, listView } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
@@ -40,6 +40,18 @@ export const projectLs = listView<ProjectRow>('no projects', (row, style) => ({
   SERVICES: String(row.services.length),
   STATE: conditionsText(row.services, style),
 }));
+
+export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: ViewContext): string {
+  const failover = obstacles?.length === 0 ? 'ready' : 'not protected against the loss of a host';
+  const lines = [
+    ['project', row.name],
+    ['services', conditionsText(row.services, style)],
+    ['hosts', row.hosts.join(', ')],
+    ['failover', obstacles === null ? 'not checked' : failover],
+  ] as const;
+  const hints = (obstacles ?? []).map(({ message, remedy }) => `${message} ${remedy}`);
+  return withHints(pairs(lines, style), hints, style);
+}
 
 export function serviceShow(data: ServiceDetails, { style }: ViewContext): string {
   const text = pairs(

@@ -2,7 +2,7 @@
  * Response types for cluster membership, operators and the audit log. These are a stable API: add fields, but never
  * change or remove one.
  */
-import type { LoginAnswer } from '../operators/operator-answers.ts';
+import type { LoginAnswer, OperatorRow } from '../operators/operator-answers.ts';
 
 /**
  * Information about this host. The fields up to `socket` are always present; the others are omitted if the host is not
@@ -64,6 +64,9 @@ export interface WhoAnswer {
   readonly session: string | null;
   readonly expiresAt: string | null;
   readonly via: 'socket' | 'https' | 'peer';
+  /** The environment of this host, and the operator's permissions. Present only over HTTPS. */
+  readonly env?: string;
+  readonly rights?: OperatorRow['rights'];
 }
 
 /** Result of logging out on this host, or of logging out the current token. */

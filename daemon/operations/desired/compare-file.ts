@@ -34,6 +34,9 @@ import { newFileErrors, setPuts } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { tryDocument } from '../edit-document.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+import { objectKinds, specsIn } from '../../../crdt/kinds/kinds.ts';
+import { forbidden } from '../environments/access.ts';
 
 const sourceDefault = 'file';
 
@@ -43,8 +46,8 @@ export interface FileParams extends ProjectOrigin {
   readonly fileName: string;
   readonly source?: string | undefined;
   /**
-   * The file's text before a user edited it by hand. If set, only the user's changes are written, and `source` and
-   * `prune` are ignored.
+   * The file's text before a user edited it by hand. If set, only the user's changes are written, and `prune` is
+   * ignored. `source` counts only if it is a Compose project, which then gets the added objects.
    */
   readonly was?: string | undefined;
   readonly sent?: readonly SentFile[] | undefined;
@@ -84,7 +87,7 @@ export function compare(
   const compared = applyEdits({
     file,
     ...sources,
-    ...(was === undefined ? {} : { was }),
+    ...(was === undefined ? {} : { was, project: composeProject(view, given.source) }),
     current: { view, reader },
     lastApplied: last(source) ?? (former === undefined ? null : last(former.name)),
     options: { prune: given.prune, overwrite: given.overwrite },
@@ -118,6 +121,10 @@ export function compare(
   const reason = newFileErrors(node, changed.after);
   if (reason !== '') throw new ClusterError('FILE_INVALID', { file: given.fileName, reason });
   return { result, role };
+}
+
+function composeProject(view: EnvView, source = ''): string | undefined {
+  return view.storage.get(source)?.source === source ? source : undefined;
 }
 
 export function appliedTo(
@@ -157,7 +164,14 @@ export async function parseOriginalText(
   node: NodeApi,
   { was }: Pick<FileParams, 'was'>,
 ): Promise<DesiredFile | undefined> {
-  return was === undefined ? undefined : await parse(context, node, { text: was, fileName: 'was' });
+  if (was === undefined) return undefined;
+  const file = await parse(context, node, { text: was, fileName: 'was' });
+  // The comparison would report the current values of another project's object.
+  for (const kind of objectKinds)
+    for (const { name } of specsIn(file, kind))
+      if (context.scope?.owns(kind, name) === false)
+        throw forbidden(context, `access ${kind} ${name}`);
+  return file;
 }
 
 /** Parses a desired state file. Throws FILE_INVALID, NOT_SUPPORTED or EDIT_TOO_LARGE. */

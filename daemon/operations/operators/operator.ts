@@ -18,6 +18,8 @@ import { isoOf } from '../format-time.ts';
 import type { Clock } from '../../ports.ts';
 import { CodeVerifier } from '../../trust/second-factor.ts';
 import { loginWithCode, remindOfTotp, totpOperations } from './totp.ts';
+import { permissionRows } from './permission-list.ts';
+import { hex } from '../../../crdt/ids.ts';
 
 export interface OperatorDeps {
   readonly lifecycle: Lifecycle;
@@ -58,9 +60,14 @@ export function operatorOperations(deps: OperatorDeps): readonly Operation[] {
     ...loginsOperations(deps.lifecycle, deps.tokens),
     handle(clusterCommands.whoami, ({ node, caller: { session, via } }) => {
       if (node !== null) refuseRemoved(node);
-      return session === null
-        ? { operator: null, session: null, expiresAt: null, via }
-        : { ...describeLogin(session), via };
+      if (session === null) return { operator: null, session: null, expiresAt: null, via };
+      if (node === null || via !== 'https') return { ...describeLogin(session), via };
+      const { roster } = clusterOf(deps.lifecycle);
+      const own = roster.operators().filter(({ name }) => name === session.operator);
+      const rights = permissionRows(
+        own.flatMap(({ publicKey }) => roster.rightsOf(hex(publicKey))),
+      );
+      return { ...describeLogin(session), via, env: node.homeEnv, rights };
     }),
   ];
 }

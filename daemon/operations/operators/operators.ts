@@ -34,7 +34,7 @@ import { isHome } from '../environments/access.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { warningMark } from '../wire.ts';
 import { notFound } from '../only-match.ts';
-import { permissionList } from './permission-list.ts';
+import { permissionList, permissionRows } from './permission-list.ts';
 
 const rights = ['viewer', 'operator', 'admin'] as const;
 export const passphraseParam = z.string().min(1).max(1_024);
@@ -55,11 +55,7 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
           name: record.name,
           key: key.slice(0, 12),
           state,
-          rights: all.map(({ right, env, project }) => ({
-            right,
-            env: env ?? null,
-            ...(project && { project }),
-          })),
+          rights: permissionRows(all),
           expiresAt: state === 'active' ? null : isoOf(record.expiresAt ?? 0),
         };
       };

@@ -5,6 +5,7 @@ import { projectRightsLevel } from '../../../crdt/privileges/project-claims.ts';
 import { ClusterError, invalid } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperatorPermissions } from '../../trust/operator-codes.ts';
+import type { OperatorRow } from './operator-answers.ts';
 
 export interface PermissionFlags {
   readonly right: string;
@@ -33,4 +34,14 @@ export function assertLevelEverywhere(node: NodeApi, field: string): void {
     const [level, needs] = [node.at(env).envView().needs ?? firstLevel, projectRightsLevel];
     if (level < needs) throw new ClusterError('LEVEL_TOO_LOW', { field, needs, env, level });
   }
+}
+
+export function permissionRows(
+  all: OperatorPermissions | OperatorRow['rights'],
+): OperatorRow['rights'] {
+  return all.map(({ right, env, project }) => ({
+    right,
+    env: env ?? null,
+    ...(project && { project }),
+  }));
 }

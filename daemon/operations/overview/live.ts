@@ -16,6 +16,7 @@ import { RowCache } from '../row-cache.ts';
 import { situationOf, type Situation } from '../../health/situation.ts';
 import { monitoringCommands as commands, liveTopics } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
+import { ProjectFilter } from '../../live/project-filter.ts';
 
 /** The maximum number of concurrent subscribers. */
 const followersMax = 64;
@@ -90,7 +91,9 @@ async function follow(
       isDisplay || (given.service === undefined && host === undefined)
         ? null
         : new OwnInstances(shared, { service: given.service, host: host?.name });
-    let seen = changeOf(given.after, shared.run);
+    const filter = context.scope && new ProjectFilter(context.scope.projects);
+    // A new filter does not know which rows the subscriber has.
+    let seen = filter ? null : changeOf(given.after, shared.run);
     let sentAtMs = Number.NEGATIVE_INFINITY;
     while (!context.signal.aborted) {
       const rows = shared.table.since(seen, topics);
@@ -98,12 +101,15 @@ async function follow(
       const nowMs = context.clock.monotonicMs();
       if (!rows.isEmpty || instances !== null || nowMs - sentAtMs >= heartbeatMs) {
         const set = context.isViewer === true ? withConflictsHidden(rows.set) : rows.set;
+        const changes = {
+          set: instances === null ? set : { ...set, instances: instances.set },
+          gone: instances === null ? rows.gone : { ...rows.gone, instances: instances.gone },
+        };
         await io.send({
           mark: `${shared.run}.${rows.change}`,
           isWhole: rows.isWhole,
           at: isoOf(context.clock.wallMs()),
-          set: instances === null ? set : { ...set, instances: instances.set },
-          gone: instances === null ? rows.gone : { ...rows.gone, instances: instances.gone },
+          ...(filter?.apply(changes, node.envView()) ?? changes),
         } satisfies LiveMessage);
         sentAtMs = nowMs;
       }

@@ -18,6 +18,8 @@ import {
   type Action,
   type ActionAnswer,
   type ActionLabels,
+  backToForm,
+  waitingForm,
 } from './action.ts';
 import { cluster } from '../data/store.ts';
 import { Field, submitting } from '../parts/forms.tsx';
@@ -73,7 +75,7 @@ function Confirmation({ action }: { readonly action: Action }) {
   const known = cluster();
   const place = known?.environments === undefined ? '' : ` (${known.env})`;
   return (
-    <Dialog title={labeled.title + place} isWide onClose={() => (current.value = null)}>
+    <Dialog title={labeled.title + place} isWide onClose={problem.value ? backToForm : close}>
       <form ref={form} onSubmit={submitting(make)}>
         <Paragraphs texts={action.about} hasCode />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
@@ -84,9 +86,7 @@ function Confirmation({ action }: { readonly action: Action }) {
         )}
         <div class="buttons">
           <span role="status">{progress.value}</span>
-          <Button onClick={() => (current.value = null)}>
-            {progress.value === null ? 'Cancel' : 'Continue in background'}
-          </Button>
+          <LeaveButtons isRunning={progress.value !== null} />
           {problem.value?.code === 'SOLE_COPY' && action.withDataLoss && (
             <ActionButton of={action.withDataLoss}>Review the data loss…</ActionButton>
           )}
@@ -96,6 +96,19 @@ function Confirmation({ action }: { readonly action: Action }) {
         </div>
       </form>
     </Dialog>
+  );
+}
+
+function close(): void {
+  current.value = null;
+}
+
+function LeaveButtons({ isRunning }: { readonly isRunning: boolean }) {
+  return (
+    <>
+      {waitingForm.value && !isRunning && <Button onClick={backToForm}>Back</Button>}
+      <Button onClick={close}>{isRunning ? 'Continue in background' : 'Cancel'}</Button>
+    </>
   );
 }
 

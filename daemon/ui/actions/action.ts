@@ -77,6 +77,15 @@ export function confirmAction(action: Action): void {
   current.value = action;
 }
 
+/** Whether the current action comes from a form, which closes together with the confirmation. */
+export const waitingForm = signal(false);
+
+/** Closes the confirmation, and shows its form again if there is one. */
+export function backToForm(): void {
+  waitingForm.value = false;
+  current.value = null;
+}
+
 export interface Notice {
   readonly text: string;
   /** The hash of the configuration change, which is needed to undo it. */

@@ -21,6 +21,7 @@ import {
   notes,
   problem,
   beside,
+  variables,
   sourcesOf,
 } from './new-file.ts';
 import { Notes, PlanPart, openAppliedServices, missingSecrets } from './plan-part.tsx';
@@ -130,7 +131,7 @@ function ExtraFileList() {
 /** The options that a Compose file does not specify. The daemon's validation error may require one of them to be set. */
 function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
   const { project, role, beginOn, isEmpty } = fields();
-  const element = useRef<HTMLDetailsElement>(null);
+  const element = useRef<HTMLDivElement>(null);
   const asked = refusal === null ? null : fieldAsked(refusal.text);
   // Keep the options section open once an error has opened it, so that it does not collapse while the user fills it in.
   const isNeeded = useRef(false);
@@ -140,32 +141,41 @@ function ComposeChoices({ refusal }: { readonly refusal: ApplyError | null }) {
       element.current?.querySelector<HTMLElement>(`[data-field="${asked}"]`)?.focus();
   }, [refusal]);
   return (
-    <details ref={element} open={isNeeded.current}>
-      <summary>Options: project, role, initial host, secrets</summary>
-      <div class="fields below">
-        <Field label="Project" hint="Defaults to the project name in the file" text={project} />
-        <Field
-          label="Role"
-          hint="The project runs on hosts that have this role"
-          placeholder="Optional if there is only one role"
-          choices={rolesNow()}
-          text={role}
-        />
-        <Field
-          label="Initial host"
-          hint="The host that first stores the data, which can later move automatically"
-          placeholder="Any host"
-          choices={namesOf('hosts')}
-          text={beginOn}
-        />
-        <Check
-          word="Start empty, even if a host has earlier data for this project"
-          isOn={isEmpty.value !== ''}
-          onChange={(isOn) => (isEmpty.value = isOn ? 'yes' : '')}
-        />
-        <SecretChoices />
-      </div>
-    </details>
+    <div ref={element} class="file">
+      <Field label="Project" hint="Defaults to the project name in the file" text={project} />
+      <Field
+        label="Variables"
+        hint="NAME=value lines for ${NAME}, as in .env. They stay in this environment, and passwords become secrets"
+        rows={3}
+        isCode
+        text={variables}
+      />
+      <details open={isNeeded.current}>
+        <summary>Options: role, initial host, secrets</summary>
+        <div class="fields below">
+          <Field
+            label="Role"
+            hint="The project runs on hosts that have this role"
+            placeholder="Optional if there is only one role"
+            choices={rolesNow()}
+            text={role}
+          />
+          <Field
+            label="Initial host"
+            hint="The host that first stores the data, which can later move automatically"
+            placeholder="Any host"
+            choices={namesOf('hosts')}
+            text={beginOn}
+          />
+          <Check
+            word="Start empty, even if a host has earlier data for this project"
+            isOn={isEmpty.value !== ''}
+            onChange={(isOn) => (isEmpty.value = isOn ? 'yes' : '')}
+          />
+          <SecretChoices />
+        </div>
+      </details>
+    </div>
   );
 }
 

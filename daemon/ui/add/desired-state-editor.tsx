@@ -5,7 +5,7 @@
 import type { ComponentChildren } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { discard, draft } from '../data/drafts.ts';
-import { at, go } from '../route.ts';
+import { go } from '../route.ts';
 import { FilePlan, type PreparedFile, type ApplyOptions } from './file-plan.ts';
 import { FileText } from './file-text.tsx';
 import { PlanPart, missingSecrets } from './plan-part.tsx';
@@ -32,13 +32,11 @@ interface DesiredStateEditorProps {
 }
 
 export function DesiredStateEditor(props: DesiredStateEditorProps) {
-  const { name, load, missing, next } = props;
+  const { load, missing } = props;
   const { data, problem } = useLoaded(async (signal) => ({ was: await load(signal) }), []);
   return (
     <>
-      <h1>
-        <a href={at(['services'])}>Services</a> / <a href={next}>{name}</a> / Edit
-      </h1>
+      {data === null && problem === null && <p class="muted">Loading…</p>}
       <Problem text={data?.was === null ? missing : problem} />
       {data?.was && <Editor {...props} was={data.was} />}
     </>

@@ -26,6 +26,9 @@ export const beside = signal<readonly ExtraFile[]>([]);
  */
 let extraFileChanges = 0;
 beside.subscribe(() => void extraFileChanges++);
+/** Lines to add to `.env`. They may contain secrets, and so are not saved in drafts. */
+export const variables = signal('');
+variables.subscribe(() => void extraFileChanges++);
 /** Warnings about parts of a `docker run` command that could not be converted. */
 export const notes = signal<readonly string[]>([]);
 /** The error to show when a file or command could not be read. */
@@ -52,6 +55,7 @@ export function fields() {
 export function forget(): void {
   discard(begin);
   beside.value = [];
+  variables.value = '';
   notes.value = [];
 }
 
@@ -89,12 +93,24 @@ function choicesNow(): Choices {
   };
 }
 
+function withVariables(files: readonly ExtraFile[]): readonly ExtraFile[] {
+  if (variables.value.trim() === '') return files;
+  const chosen = files.find(({ path }) => path === '.env');
+  const decoded = chosen === undefined ? { text: '' } : decodeFile(chosen.bytes);
+  // The preview reports a file that cannot be decoded.
+  if ('fault' in decoded) return files;
+  const bytes = new TextEncoder().encode(
+    [decoded.text, variables.value].filter(Boolean).join('\n'),
+  );
+  return [...files.filter((file) => file !== chosen), { path: '.env', bytes }];
+}
+
 export function fileNow(): UploadedFile {
   const { text, fileName } = fields();
   return {
     text: text.value,
     fileName: fileName.value,
-    beside: beside.value,
+    beside: withVariables(beside.value),
     source: sourceNow(),
     choices: choicesNow(),
   };

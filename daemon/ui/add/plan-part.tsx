@@ -30,6 +30,7 @@ import { submitting } from '../parts/forms.tsx';
 import { Button } from '../parts/buttons.tsx';
 import { useLifetime } from '../data/requests.ts';
 import { Table } from '../parts/page.tsx';
+import { composeProjectOf } from '../services/list-order.ts';
 
 const changesShown = 200;
 const valueCharsMax = 80;
@@ -239,7 +240,7 @@ function notesOf(answer: ApplyAnswer): readonly string[] {
 }
 
 /**
- * Navigates to the services that a file started, or to the log if it started only one. `source` identifies the applied
+ * Navigates to the project, or to the log of the only service of another file. `source` identifies the applied
  * file. It is '' or `command` if the services do not belong to a project.
  */
 export function openAppliedServices({ changes, plan }: ApplyAnswer, source: string): void {
@@ -249,10 +250,12 @@ export function openAppliedServices({ changes, plan }: ApplyAnswer, source: stri
   ];
   const services = [...new Set(named)];
   const [only] = services;
-  if (only === undefined) go(at(['services']));
+  if (services.some((name) => composeProjectOf({ name, source }) !== null))
+    go(at(['projects', source]));
+  else if (only === undefined) go(at(['services']));
   else if (services.length === 1 || source === '' || source === 'command')
     go(at(['services', only], { to: 'log' }));
-  else go(at(['services'], { project: source }));
+  else go(at(['projects', source]));
 }
 
 /** Returns the reason why text from a draft cannot be applied until the user enters its secrets again. */

@@ -8,6 +8,7 @@ import { isPageActive } from './visibility.ts';
 import { syncClock } from './clock.ts';
 import { forgetInstances, applyMessage } from './store.ts';
 import { useEffect } from 'preact/hooks';
+import { hasAccess } from './permissions.ts';
 
 /** The stream timeout. The host sends a message every three seconds, even if nothing has changed. */
 const silenceMsMax = 8_000;
@@ -45,7 +46,7 @@ function open(next: Scope): void {
 export function start(): void {
   effect(() => {
     const ending = new AbortController();
-    if (isPageActive.value) void follow(scope.value, ending.signal);
+    if (isPageActive.value && hasAccess.value) void follow(scope.value, ending.signal);
     return () => ending.abort();
   });
 }

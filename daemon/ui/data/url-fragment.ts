@@ -16,6 +16,8 @@ const displayQuestion =
 
 /** The error message if the login code was rejected, or null. */
 export const loginCodeError = signal<string | null>(null);
+/** The code from a new operator's invitation link. */
+export const enrollmentCode = signal<string | null>(null);
 /** True while a login code is being verified. */
 export const isRedeemingCode = signal(false);
 
@@ -35,6 +37,7 @@ function takeFragment(): void {
   const isLoggedIn = (session.peek()?.operator ?? '') !== '';
   if (isOnWall || (display !== null && (!isLoggedIn || confirm(displayQuestion))))
     beginDisplay(display);
+  enrollmentCode.value = given.get('enroll');
   const code = given.get('code');
   if (code !== null) void redeem(code);
 }

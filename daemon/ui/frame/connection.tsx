@@ -12,6 +12,7 @@ import { cluster } from '../data/store.ts';
 import { StatusIcon } from '../parts/status.tsx';
 import { peersInEnvironment } from './environments.ts';
 import { count } from '../../../crdt/listed.ts';
+import { identity, hasAccess } from '../data/permissions.ts';
 
 /** Data older than this is considered stale. The host sends a message every three seconds. */
 const freshMs = 6_000;
@@ -34,6 +35,7 @@ export function Connection({ isOnWall = false }: { readonly isOnWall?: boolean }
   const known = cluster();
   const ageMs = staleMs();
   const error = streamError.value;
+  if (identity.value !== null && !hasAccess.value) return null;
   if (known === undefined)
     return (
       <div class="connection" role="status">

@@ -2,6 +2,7 @@
 import type { LiveHost, LiveService } from '../../live/topics.ts';
 import type { Action } from '../actions/action.ts';
 import { drain, undrain } from '../actions/host-actions.ts';
+import type { Page } from '../plugin-page.ts';
 import { matches } from '../parts/matches.ts';
 import { statusLabel, isDrained } from '../parts/tone.ts';
 import { mayScale, projectName, projectOf } from '../services/list-order.ts';
@@ -24,28 +25,10 @@ export interface SearchResult {
   readonly not?: string | undefined;
 }
 
-const view = (word: string, ...path: readonly string[]): SearchResult => ({
-  word,
-  kind: 'Page',
-  opens: { path },
-});
-
 const places: readonly SearchResult[] = [
   offer('Add service', { path: ['services', 'new'] }),
   offer('Invite host', { path: ['hosts', 'invite'] }),
-  view('Overview'),
-  view('Services', 'services'),
-  view('Hosts', 'hosts'),
-  view('Sites', 'sites'),
-  view('Storage', 'storage'),
-  view('Files', 'files'),
-  view('Secrets', 'secrets'),
-  view('Firewall', 'firewall'),
-  view('Leases', 'leases'),
-  view('Changes', 'changes'),
-  view('Map', 'map'),
-  view('Activity', 'activity'),
-  view('Sessions', 'me'),
+  offer('New project', { path: ['services', 'new'], query: { by: 'file' } }),
   {
     word: 'Preferences',
     kind: 'Page',
@@ -66,6 +49,8 @@ type Service = Pick<
 >;
 
 export interface Known {
+  /** The pages that the operator may open. */
+  readonly pages: readonly Page[];
   readonly services: readonly Service[];
   readonly hosts: readonly Pick<LiveHost, 'name' | 'state' | 'roles'>[];
   /** The reason why the logged-in operator cannot run actions, or undefined if they can. */
@@ -77,7 +62,14 @@ export function find(text: string, known: Known): readonly SearchResult[] {
   const wanted = text.trim().toLowerCase();
   const begins = ({ word }: SearchResult): boolean => word.toLowerCase().startsWith(wanted);
   const things: readonly SearchResult[] = [
-    ...places,
+    ...places.filter(({ opens }) =>
+      known.pages.some(({ path }) => 'path' in opens && opens.path[0] === path),
+    ),
+    ...[...new Set(known.services.map(projectOf))].filter(Boolean).map((source) => ({
+      word: projectName(source),
+      kind: 'Project',
+      opens: { path: ['projects', source] },
+    })),
     ...known.services.map(({ name, condition, ports }) => ({
       word: name,
       kind: `Service, ${condition}`,
@@ -88,6 +80,12 @@ export function find(text: string, known: Known): readonly SearchResult[] {
       word: name,
       kind: `Host, ${statusLabel(state).toLowerCase()}`,
       opens: { path: ['hosts', name] },
+    })),
+    ...known.pages.map(({ path, title, about }) => ({
+      word: title,
+      kind: 'Page',
+      also: [about],
+      opens: { path: [path] },
     })),
     ...rolesIn(known),
   ];

@@ -8,8 +8,10 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { isRedeemingCode, loginCodeError } from '../data/url-fragment.ts';
 import { ApiError, call } from '../data/api.ts';
 import { begin, hasEnded, lastOperator } from '../data/session.ts';
+import { focus } from '../parts/view-focus.ts';
 import { Problem } from '../parts/status.tsx';
-import { bound, submitting } from '../parts/forms.tsx';
+import { bound, submitting, Field } from '../parts/forms.tsx';
+import { useRequest } from '../data/requests.ts';
 
 function useLogin() {
   const code = useSignal('');
@@ -90,8 +92,33 @@ export function Login() {
   );
 }
 
-function focus(input: HTMLElement | null): void {
-  input?.focus();
+/** The page behind an invitation link, on which a new operator chooses their passphrase. */
+export function Enrollment({ code }: { readonly code: string }) {
+  const [passphrase, repeated] = [useSignal(''), useSignal('')];
+  const { problem, isBusy, attempt } = useRequest();
+  const enroll = async (): Promise<void> => {
+    begin(await call('operator/enter', { code, passphrase: passphrase.value }));
+    location.reload();
+  };
+  const isSame = repeated.value === passphrase.value;
+  return (
+    <LoginPage>
+      <form class="card" onSubmit={submitting(() => attempt(enroll))}>
+        <h1>Choose your passphrase</h1>
+        <Problem text={problem.value} />
+        <Field label="Passphrase" text={passphrase} isPassword />
+        <Field
+          label="Repeat it"
+          text={repeated}
+          isPassword
+          hint={isSame ? '' : 'Both entries must match'}
+        />
+        <button type="submit" class="main" disabled={isBusy.value || !isSame}>
+          Create account
+        </button>
+      </form>
+    </LoginPage>
+  );
 }
 
 function LoginPage({ children }: { readonly children: ComponentChildren }) {

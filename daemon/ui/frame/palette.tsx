@@ -9,6 +9,7 @@ import { Dialog } from '../parts/dialog.tsx';
 import { focusHeading } from '../parts/view-focus.ts';
 import { at, go } from '../route.ts';
 import { find, type SearchResult } from './find.ts';
+import { allowedPages } from './pages.ts';
 
 export const isOpen = signal(false);
 
@@ -29,6 +30,7 @@ function Open() {
   const text = useSignal('');
   const chosen = useSignal(0);
   const found = find(text.value, {
+    pages: allowedPages(),
     services: store.services.all(),
     hosts: store.hosts.all(),
     not: missingPermission('operator'),

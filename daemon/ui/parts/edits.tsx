@@ -32,7 +32,7 @@ export function Edits({ object, max = editsShown }: EditsProps) {
   if (problem.value !== null) return <Problem text={problem.value} />;
   if (rows.value === null) return <p class="muted">Loading…</p>;
   return (
-    <Table label="Changes" class="edits" rows={rows.value} by="hash" empty="No changes yet.">
+    <Table label="Edits" class="edits" rows={rows.value} by="hash" empty="No edits yet.">
       {editCells}
     </Table>
   );

@@ -2,6 +2,7 @@
 import { untracked } from '@preact/signals';
 import { afterName } from '../../../crdt/reason.ts';
 import { store } from '../data/store.ts';
+import type { OperatorRow } from '../../operations/operators/operator-answers.ts';
 
 /** Formats a duration, such as '14 s', '2 min', '3 h' or '5 days'. */
 export function duration(ms: number): string {
@@ -76,4 +77,13 @@ export function formatValue(value: unknown, charsMax = Infinity): string {
 function stringify(value: unknown): string {
   if (value === null || value === undefined) return '(not set)';
   return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+export function formatRights(rights: OperatorRow['rights']): string {
+  return rights
+    .map(
+      ({ right, project, env }) =>
+        `${project === undefined ? right : `project ${project}`} in ${env ?? 'all environments'}`,
+    )
+    .join(', ');
 }

@@ -1,10 +1,19 @@
 /** Form controls, and dialogs that contain a form. */
 import type { Signal } from '@preact/signals';
-import { useId } from 'preact/hooks';
-import { confirmAction, type Action } from '../actions/action.ts';
+import { useId, useLayoutEffect } from 'preact/hooks';
+import {
+  confirmAction,
+  type Action,
+  current,
+  waitingForm,
+  notifyFailure,
+} from '../actions/action.ts';
 import { Dialog, type DialogProps } from './dialog.tsx';
 import type { ComponentChildren } from 'preact';
-import { closeDialog } from './open-dialog.ts';
+import { closeDialog, openDialog } from './open-dialog.ts';
+import { useRequest, useLifetime } from '../data/requests.ts';
+import { Problem } from './status.tsx';
+import { CopyButton } from './copy-button.tsx';
 
 /** Returns the attributes that keep a text field and a signal in sync. */
 export function bound(text: Signal<string>) {
@@ -144,6 +153,20 @@ export function Select<Value extends string>(props: SelectProps<Value>) {
   );
 }
 
+/** A labeled selection that keeps its value in a signal. */
+export function SelectField<Value extends string>({
+  label,
+  value,
+  choices,
+}: Pick<SelectProps<Value>, 'label' | 'choices'> & { readonly value: Signal<Value> }) {
+  return (
+    <label>
+      {label}
+      <Select value={value.value} choices={choices} onChange={(one) => (value.value = one)} />
+    </label>
+  );
+}
+
 interface FormDialogProps extends DialogProps {
   /** The label of the submit button. */
   readonly word?: string;
@@ -157,6 +180,17 @@ export function FormDialog(props: FormDialogProps) {
     event.preventDefault();
     void onSubmit(event);
   };
+  // The form waits while its plan is shown, so that the user can return to what they typed.
+  const isConfirming = current.value !== null;
+  useLayoutEffect(() => {
+    if (!isConfirming) return undefined;
+    waitingForm.value = true;
+    return () => {
+      if (waitingForm.peek()) (dialog.onClose ?? closeDialog)();
+      waitingForm.value = false;
+    };
+  }, [isConfirming]);
+  if (isConfirming) return null;
   return (
     <Dialog {...dialog}>
       <form onSubmit={submit}>
@@ -178,10 +212,43 @@ interface ActionFormProps extends Omit<FormDialogProps, 'title' | 'onSubmit'> {
 
 /** Collects the parameters of an action, and then shows its plan. By default, no parameter may be an empty text. */
 export function ActionForm({ action, ...form }: ActionFormProps) {
-  const submit = (): void => {
-    (form.onClose ?? closeDialog)();
-    confirmAction(action);
-  };
+  const submit = (): void => confirmAction(action);
   const disabled = Object.values(action.params).includes('');
   return <FormDialog title={action.title} disabled={disabled} onSubmit={submit} {...form} />;
+}
+
+/** A form whose `onSubmit` makes requests. If one fails, the form stays open and shows the reason. */
+export function RequestForm({ onSubmit, children, ...form }: FormDialogProps) {
+  const { problem, isBusy, attempt } = useRequest();
+  const lifetime = useLifetime();
+  const submit = async (event: Event): Promise<void> => {
+    const own = openDialog.peek();
+    await attempt(async () => await onSubmit(event));
+    if (lifetime.aborted && problem.value !== null) notifyFailure(form.title, problem.value);
+    else if (!lifetime.aborted && problem.value === null && openDialog.peek() === own)
+      closeDialog();
+  };
+  return (
+    <FormDialog
+      {...form}
+      {...(isBusy.value && { word: 'Working…', disabled: true })}
+      onSubmit={submit}
+    >
+      {children}
+      <Problem text={problem.value} />
+    </FormDialog>
+  );
+}
+
+/** Shows a token or a code that cannot be shown again. */
+export function showOnce(title: string, about: string, text: string): void {
+  openDialog.value = (
+    <Dialog title={title}>
+      <p>{about} It is shown only once.</p>
+      <pre class="line" tabIndex={0}>
+        {text}
+      </pre>
+      <CopyButton text={text} />
+    </Dialog>
+  );
 }

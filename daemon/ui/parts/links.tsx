@@ -38,3 +38,30 @@ export function ButtonLink(props: { readonly href: string; readonly children: Co
 export function NameLink(props: { readonly href: string; readonly children: string }) {
   return <a class="name" {...props} />;
 }
+
+export function ExternalLink({ href }: { readonly href: string }) {
+  return (
+    <a href={href} target="_blank" rel="noreferrer">
+      {href.replace(/\/$/, '')}
+    </a>
+  );
+}
+
+interface TabsProps {
+  readonly label: string;
+  /** Pairs of a URL and its label. */
+  readonly links: readonly (readonly [string, string])[];
+  readonly current: string;
+}
+
+export function Tabs({ label, links, current }: TabsProps) {
+  return (
+    <div class="tabs" role="navigation" aria-label={label}>
+      {links.map(([href, title]) => (
+        <a key={href} href={href} aria-current={href === current ? 'page' : undefined}>
+          {title}
+        </a>
+      ))}
+    </div>
+  );
+}

@@ -10,21 +10,24 @@ import { useLinkTarget } from './links.tsx';
 interface PageHeadProps {
   readonly title: string;
   /** The section that the page belongs to. The title links back to it. */
-  readonly under?: 'Hosts' | 'Services';
+  readonly under?: 'Hosts' | 'Services' | 'Projects';
   readonly of?: Loaded<unknown>;
+  /** Set if the page is shown as a section of a project's page. */
+  readonly isSection?: boolean;
   /** The filters and buttons next to the title. */
   readonly children?: ComponentChildren;
 }
 
 /** The title of a page, followed by the error or the loading message of its request. */
-export function PageHead({ title, under, of, children }: PageHeadProps) {
+export function PageHead({ title, under, of, isSection, children }: PageHeadProps) {
+  const Heading = isSection === true ? 'h2' : 'h1';
   return (
     <>
       <div class="over-list">
-        <h1>
+        <Heading>
           {under && <a href={at([under.toLowerCase()])}>{under}</a>}
           {under ? ` / ${title}` : title}
-        </h1>
+        </Heading>
         {children}
       </div>
       {of && <Problem text={of.problem} />}
@@ -60,6 +63,29 @@ export function Card({ title, id, class: kind, beside, children }: CardProps) {
       )}
       {children}
     </section>
+  );
+}
+
+/** A list that is a page of its own, or a card if it is limited to one project. */
+export function PageOrCard({
+  project,
+  buttons,
+  children,
+  ...head
+}: PageHeadProps & { readonly project: string | undefined; readonly buttons?: ComponentChildren }) {
+  const heading = (
+    <PageHead {...head} isSection={project !== undefined}>
+      {buttons}
+    </PageHead>
+  );
+  return (
+    <>
+      {project === undefined && heading}
+      <section class="card about" aria-label={head.title}>
+        {project !== undefined && heading}
+        {children}
+      </section>
+    </>
   );
 }
 

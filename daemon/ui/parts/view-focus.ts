@@ -53,3 +53,8 @@ function tryFocusHeading(main: HTMLElement): boolean {
   heading.focus({ preventScroll: true });
   return true;
 }
+
+/** As a `ref`, focuses an element when it appears. */
+export function focus(element: HTMLElement | null): void {
+  element?.focus();
+}

@@ -20,7 +20,7 @@ export function formatPort({ host, container, protocol }: Port): string {
  * The default ports of SQL Server, Oracle, MySQL, PostgreSQL, Redis, PgBouncer, Cassandra, Memcached and MongoDB. A
  * browser cannot use them, and they should not be public.
  */
-const databasePorts = new Set([1433, 1521, 3306, 5432, 6379, 6432, 9042, 11211, 27017]);
+export const databasePorts = new Set([1433, 1521, 3306, 5432, 6379, 6432, 9042, 11211, 27017]);
 
 /** Returns the TCP ports that could be published for browsers, or an empty list if the service has a published port. */
 export function unpublishedPorts(ports: readonly Port[]): readonly Port[] {

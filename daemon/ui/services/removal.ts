@@ -25,7 +25,7 @@ export async function askToRemove(details: Details): Promise<void> {
     confirmAction({
       title: `Remove ${name}`,
       call: 'desired/apply',
-      params: { text: emptyFile, was, fileName: name },
+      params: { text: emptyFile, was, fileName: name, source: details.source || undefined },
       about: describeServiceRemoval(details, storage, volumes),
       word: `Remove ${name}`,
       typed: name,

@@ -101,6 +101,21 @@ interface ProjectProps {
  */
 function Project({ source, children }: ProjectProps) {
   if (source === '') return <>{children}</>;
+  return (
+    <div class="project">
+      {children}
+      <ProjectMenu source={source} />
+    </div>
+  );
+}
+
+export function ProjectMenu({
+  source,
+  ...button
+}: {
+  readonly source: string;
+  readonly word?: string;
+}) {
   const name = projectName(source);
   const not = missingPermission('operator');
   const isCompose = store.services.all().some((service) => composeProjectOf(service) === source);
@@ -110,19 +125,19 @@ function Project({ source, children }: ProjectProps) {
     act: projectAction(command, { source, name }),
   });
   return (
-    <div class="project">
-      {children}
-      <Menu
-        label={`Actions for project ${name}`}
-        entries={[
-          ...(isCompose ? [{ word: 'Edit', act: () => go(at(['projects', source, 'edit'])) }] : []),
-          menuEntry('Restart all', 'restart'),
-          menuEntry('Stop all', 'stop'),
-          menuEntry('Start all', 'start'),
-          { word: 'Remove all…', not, act: () => void askToRemoveAll(source) },
-        ]}
-      />
-    </div>
+    <Menu
+      {...button}
+      label={`Actions for project ${name}`}
+      entries={[
+        ...(isCompose
+          ? [{ word: 'Edit', not, act: () => go(at(['projects', source, 'edit'])) }]
+          : []),
+        menuEntry('Restart all', 'restart'),
+        menuEntry('Stop all', 'stop'),
+        menuEntry('Start all', 'start'),
+        { word: 'Remove all…', not, act: () => void askToRemoveAll(source) },
+      ]}
+    />
   );
 }
 
@@ -150,7 +165,15 @@ function useGradual(count: number): number {
 /** The number of instance markers that fit in the column. */
 const marksMax = 10;
 
-const serviceColumns = ['Service', 'Status', 'Instances', 'Details', 'Image', 'Role', 'Actions'];
+export const serviceColumns = [
+  'Service',
+  'Status',
+  'Instances',
+  'Details',
+  'Image',
+  'Role',
+  'Actions',
+];
 
 interface ServiceRowProps {
   readonly name: string;
@@ -159,7 +182,7 @@ interface ServiceRowProps {
 }
 
 /** One row of the service list. It re-renders only when its own service changes. */
-function ServiceRow({ name, isApart }: ServiceRowProps) {
+export function ServiceRow({ name, isApart }: ServiceRowProps) {
   const service = store.services.row(name);
   if (service === undefined)
     return (

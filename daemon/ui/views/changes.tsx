@@ -1,5 +1,5 @@
 /**
- * The Changes view. It shows pending plan steps and conflicting values that need a decision, followed by recent changes
+ * The Plan page. It shows pending plan steps and conflicting values that need a decision, followed by recent edits
  * that can be undone.
  */
 import { useSignal } from '@preact/signals';
@@ -32,16 +32,14 @@ export default function Changes() {
   const conflicts = store.conflicts.all();
   return (
     <>
-      <h1>Changes</h1>
+      <h1>Plan</h1>
       {steps > 0 && <PendingPlan steps={steps} />}
       {conflicts.map((row) => (
         <Conflict key={row.id} row={row} />
       ))}
-      {steps === 0 && conflicts.length === 0 && (
-        <p class="muted">No pending changes or conflicts.</p>
-      )}
+      {steps === 0 && conflicts.length === 0 && <p class="muted">No pending steps or conflicts.</p>}
       <Recommendations />
-      <Card id="edits" title="Recent changes">
+      <Card id="edits" title="Recent edits">
         <Edits />
       </Card>
     </>
@@ -77,7 +75,7 @@ function PendingPlan({ steps }: { readonly steps: number }) {
   return (
     <Card
       id="waiting"
-      title={approval === undefined ? 'Pending changes' : 'Awaiting approval'}
+      title={approval === undefined ? 'Pending steps' : 'Awaiting approval'}
       class="form-wide"
     >
       {plan.value === null && problem.value === null && <p class="muted">Loading the plan…</p>}
@@ -209,17 +207,17 @@ function PendingApproval({ pending, isBusy, onApprove }: PendingApprovalProps) {
   const operator = session.value?.operator ?? '';
   const hasSigned = signedBy.includes(operator) && !approvers.includes(operator);
   const withdraw: Action = {
-    title: 'Withdraw all pending changes',
+    title: 'Withdraw all pending edits',
     call: 'plan/withdraw',
     params: { id },
     word: 'Withdraw',
-    done: 'Withdrew the pending changes',
+    done: 'Withdrew the pending edits',
   };
   return (
     <>
-      <Table label="Changes that await approval" rows={changes} total={changes.length + more}>
+      <Table label="Edits that await approval" rows={changes} total={changes.length + more}>
         {(change) => ({
-          Change: formatUndoChange(change),
+          Edit: formatUndoChange(change),
           Operator: change.operator,
           Time: <Clock of={change.at} />,
         })}

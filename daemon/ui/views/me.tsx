@@ -1,11 +1,9 @@
 /** The account page, with the sessions on all hosts, wall displays and browser preferences. */
 import { useSignal } from '@preact/signals';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
-import type { LoginRow } from '../../operations/operators/operator-answers.ts';
 import { ApiError, call } from '../data/api.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
-import { missingPermission } from '../data/permissions.ts';
 import { useEditableList } from '../data/requests.ts';
 import { forget, session } from '../data/session.ts';
 import { Clock } from '../parts/age.tsx';
@@ -17,6 +15,8 @@ import { Problem } from '../parts/status.tsx';
 import { theme } from '../theme.ts';
 import { SecondFactor } from './second-factor.tsx';
 import { areKeysOn } from '../keys.ts';
+import { hasPermission, hasAccess } from '../data/permissions.ts';
+import { Logins } from './logins.tsx';
 
 const themes = [
   ['system', 'System default'],
@@ -36,9 +36,9 @@ export default function Me() {
         </span>
         <Button onClick={() => void logOut()}>Log out</Button>
       </div>
-      <Logins />
-      <SecondFactor operator={own.operator} />
-      <Displays />
+      {hasPermission('viewer') && <Logins />}
+      {hasAccess.value && <SecondFactor operator={own.operator} />}
+      {hasPermission('viewer') && <Displays />}
       <Preferences />
     </>
   );
@@ -64,50 +64,6 @@ async function logOut(): Promise<void> {
     if (!(error instanceof ApiError)) throw error;
   }
   forget();
-}
-
-function Logins() {
-  const { list, problem, change } = useEditableList(() => call('operator/logins', {}));
-  const { logins = [], unheard = [] } = list ?? {};
-  const sorted = logins.toSorted((a, b) => Number(isThisPage(b)) - Number(isThisPage(a)));
-  return (
-    <Card id="logins" title="Active sessions">
-      <p class="muted">Revoking a session also closes its shells and log streams.</p>
-      <Problem text={problem} />
-      {list === null && problem === null && <p class="muted">Loading…</p>}
-      <Table label="Sessions" rows={sorted} by={['id', 'host']}>
-        {(login) => loginCells(login, (id) => change(() => call('operator/logout', { login: id })))}
-      </Table>
-      {unheard.map(({ host, reason }) => (
-        <p key={host} class="muted">
-          {host} {reason}, so its sessions may not be listed.
-        </p>
-      ))}
-    </Card>
-  );
-}
-
-function isThisPage({ id }: Pick<LoginRow, 'id'>): boolean {
-  return session.value?.session.startsWith(id) === true;
-}
-
-function loginCells({ id, operator, host, until, isHeard }: LoginRow, onEnd: (id: string) => void) {
-  const isThis = isThisPage({ id });
-  const isOwn = operator === session.value?.operator;
-  const notAllowed = isOwn ? undefined : missingPermission('admin');
-  const not = isThis ? 'Use Log out to end this session' : notAllowed;
-  const left = duration(Date.parse(until) - nowMs.value);
-  return {
-    Operator: <b>{operator}</b>,
-    Host: host,
-    'Expires in': left,
-    Details: isThis ? 'This session' : !isHeard && 'Last known state; the host is unreachable',
-    Actions: (
-      <Button not={not} onClick={() => onEnd(id)}>
-        Revoke
-      </Button>
-    ),
-  };
 }
 
 /**

@@ -9,18 +9,33 @@ import { composeProjectOf, projectOf } from '../services/list-order.ts';
 export default function ServiceEdit() {
   const name = route.value.path[1] ?? '';
   return (
-    <DesiredStateEditor
-      name={name}
-      label={`Desired state of ${name}`}
-      fileName={name}
-      load={(signal) => exportService(name, signal)}
-      missing={`Service not found: ${name}`}
-      bring={(text, was) => Promise.resolve({ params: { text, was, fileName: name }, notes: [] })}
-      next={at(['services', name])}
-      onPasted={pastedIntoFile}
-    >
-      <Origin name={name} />
-    </DesiredStateEditor>
+    <>
+      <h1>
+        <a href={at(['services'])}>Services</a> / <a href={at(['services', name])}>{name}</a> / Edit
+      </h1>
+      <DesiredStateEditor
+        name={name}
+        label={`Desired state of ${name}`}
+        fileName={name}
+        load={(signal) => exportService(name, signal)}
+        missing={`Service not found: ${name}`}
+        bring={(text, was) =>
+          Promise.resolve({
+            params: {
+              text,
+              was,
+              fileName: name,
+              source: store.services.row(name)?.source || undefined,
+            },
+            notes: [],
+          })
+        }
+        next={at(['services', name])}
+        onPasted={pastedIntoFile}
+      >
+        <Origin name={name} />
+      </DesiredStateEditor>
+    </>
   );
 }
 

@@ -13,7 +13,10 @@ export default function ServiceNew() {
   const by = route.value.query.get('by') === 'file' ? 'file' : 'image';
   return (
     <>
-      <PageHead under="Services" title="Add service">
+      <PageHead
+        under={by === 'file' ? 'Projects' : 'Services'}
+        title={by === 'file' ? 'New project' : 'Add service'}
+      >
         <div class="ways" role="group" aria-label="How to add the service">
           {ways.map((way) => (
             <a

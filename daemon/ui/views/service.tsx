@@ -5,10 +5,10 @@ import type { InstanceRow } from '../../operations/services/service-answers.ts';
 import { useInstancesOf } from '../data/live.ts';
 import { store } from '../data/store.ts';
 import { Age, ago } from '../parts/age.tsx';
-import { WorkBadge, MessageText, Reason } from '../parts/status.tsx';
+import { WorkBadge, MessageText, Reason, Problem } from '../parts/status.tsx';
 import { Edits } from '../parts/edits.tsx';
 import { useLinkTarget } from '../parts/links.tsx';
-import { Load, UsageGraphs } from '../parts/load.tsx';
+import { UsageGraphs } from '../parts/load.tsx';
 import { sentence, shortenCause } from '../parts/format.ts';
 import { at } from '../route.ts';
 import { useDetails, type Details } from '../services/details.ts';
@@ -18,8 +18,10 @@ import { Runs } from '../services/runs.tsx';
 import { ServiceButtons } from '../services/service-buttons.tsx';
 import { countsOf } from '../services/status-format.ts';
 import { ServiceLog } from './service-log.tsx';
-import { shownCondition } from '../parts/tone.ts';
+import { shownCondition, statusLabel } from '../parts/tone.ts';
 import { PageHead, Table, withNote } from '../parts/page.tsx';
+import { projectOf, projectName } from '../services/list-order.ts';
+import { useSites } from '../projects/summary.tsx';
 
 export function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
@@ -51,6 +53,11 @@ export function Service({ name }: { readonly name: string }) {
           <span>
             Image: <code>{image}</code>
           </span>
+          {projectOf(row) !== '' && (
+            <span>
+              Project: <a href={at(['projects', row.source])}>{projectName(row.source)}</a>
+            </span>
+          )}
           <span>Role: {role}</span>
           {details !== null && (
             <span>
@@ -70,11 +77,10 @@ export function Service({ name }: { readonly name: string }) {
             </span>
           )}
         </p>
-        {details !== null && <UnpublishedPorts details={details} />}
+        {details !== null && <Access details={details} />}
         <Instances service={name} />
-        <Load service={name} />
         <div>
-          <h2>Last change</h2>
+          <h2>Last edit</h2>
           <Edits object={`service ${name}`} max={1} />
           {last?.state === 'done' && (
             <CompletedRollout change={last} image={image} isUp={row.state === 'up'} />
@@ -87,9 +93,19 @@ export function Service({ name }: { readonly name: string }) {
   );
 }
 
-/** Explains why a service with only unpublished ports has no Open button. */
-function UnpublishedPorts({ details }: { readonly details: Details }) {
+/** Shows the sites of a service, or explains why browsers cannot reach it. */
+function Access({ details }: { readonly details: Details }) {
   const { name } = details;
+  const { data, problem } = useSites();
+  const sites = data?.filter(({ service }) => service === name);
+  if (sites === undefined) return <Problem text={problem} />;
+  if (sites.length > 0)
+    return sites.map((site) => (
+      <p key={site.name}>
+        Site: <a href={at(['sites'], { site: site.name })}>{site.name}</a> (
+        {statusLabel(site.state)})
+      </p>
+    ));
   const ports = unpublishedPorts(details.ports);
   if (ports.length === 0) return null;
   const numbers = ports.map(({ container }) => container).join(', ');
@@ -97,7 +113,8 @@ function UnpublishedPorts({ details }: { readonly details: Details }) {
     <p class="muted">
       {ports.length === 1 ? `Port ${numbers} is` : `Ports ${numbers} are`} not published, so only
       services in the cluster can reach {ports.length === 1 ? 'it' : 'them'}. To allow browser
-      access, <a href={at(['services', name, 'edit'])}>edit {name}</a> and add these port settings:{' '}
+      access, <a href={at(['sites', 'new'], { service: name })}>give {name} a domain</a>, or{' '}
+      <a href={at(['services', name, 'edit'])}>edit {name}</a> and add these port settings:{' '}
       <code>host: 8080, expose: public, reach: cluster</code>.
     </p>
   );

@@ -1,59 +1,39 @@
 /** The view of the Docker Compose projects on the host that serves the page. */
 import { useSignal } from '@preact/signals';
-import type { Candidate } from '../answers.ts';
 import {
   ActionForm,
   AdminButton,
   Field,
-  notice,
   Switch,
   type Action,
-  type Closable,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { DataTable, Empty, PageHead, Row } from '../../../daemon/sdk/ui-parts.ts';
+import { usePolled, at } from '../../../daemon/sdk/ui-data.ts';
+import { PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
 
 export default function Adopt() {
-  const all = usePolled('project/adoptable', {}, 10_000, notice.value?.text ?? '');
-  const chosen = useSignal<string | null>(null);
+  const all = usePolled('project/adoptable', {}, 10_000);
+  const empty =
+    'No Docker Compose projects on this host. Open this page on the host that runs the project.';
   return (
     <>
       <PageHead title="Move in" of={all} />
-      {all.data?.length === 0 && (
-        <Empty title="No Docker Compose projects on this host">
-          Open this page on the host that runs the project.
-        </Empty>
-      )}
-      {Boolean(all.data?.length) && (
-        <DataTable
-          label="Docker Compose projects"
-          columns={['Project', 'Directory', 'Running', 'Actions']}
-        >
-          {all.data?.map(({ name, directory, running, containers, isAdopted }: Candidate) => (
-            <Row
-              key={name}
-              cells={[
-                name,
-                directory,
-                `${running} of ${containers}`,
-                isAdopted ? (
-                  'Replaced by Trellis'
-                ) : (
-                  <AdminButton onClick={() => (chosen.value = name)} label="Adopt…" />
-                ),
-              ]}
-            />
-          ))}
-        </DataTable>
-      )}
-      {chosen.value !== null && (
-        <AdoptDialog name={chosen.value} onClose={() => (chosen.value = null)} />
-      )}
+      <Table label="Docker Compose projects" isCard rows={all.data} by="name" empty={empty}>
+        {({ name, directory, running, containers, isAdopted }) => ({
+          Project: isAdopted ? <a href={at(['projects', name])}>{name}</a> : name,
+          Directory: directory,
+          Running: `${running} of ${containers}`,
+          Actions: isAdopted ? (
+            'Replaced by Trellis'
+          ) : (
+            <AdminButton opens={<AdoptDialog name={name} />} label="Adopt…" />
+          ),
+        })}
+      </Table>
     </>
   );
 }
 
-function AdoptDialog({ name, onClose }: Closable & { readonly name: string }) {
+function AdoptDialog({ name }: { readonly name: string }) {
   const [sites, force, role] = [useSignal(true), useSignal(false), useSignal('')];
   const action: Action = {
     title: `Adopt ${name}`,
@@ -68,7 +48,7 @@ function AdoptDialog({ name, onClose }: Closable & { readonly name: string }) {
     done: `${name} now runs under Trellis`,
   };
   return (
-    <ActionForm action={action} onClose={onClose}>
+    <ActionForm action={action}>
       <p>Keep this page open until the project has moved.</p>
       <Switch word="Replace its reverse proxy with sites" isOn={sites} />
       <Switch word="Accept the losses that the plan lists" isOn={force} />

@@ -1,6 +1,6 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton, Button, type Action } from '../../../daemon/sdk/ui-actions.ts';
+import { ActionButton, Button, type Action, AdminButton } from '../../../daemon/sdk/ui-actions.ts';
 import { useAnswer, usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
@@ -15,6 +15,7 @@ import {
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { BackupRow, RepositoryRow, TaskStatus } from '../answers.ts';
 import { versionText } from '../data-version.ts';
+import { RepositoryForm } from './forms.tsx';
 
 const pollIntervalMs = 5_000;
 const shownMax = 200;
@@ -37,10 +38,12 @@ export default function Backups() {
   const backUp = run('Back up the cluster', 'backup/cluster', {}, 'Finished the cluster backup');
   return (
     <>
-      <PageHead title="Backups" of={all} />
+      <PageHead title="Backups" of={all}>
+        <AdminButton label="Add repository…" opens={<RepositoryForm />} />
+      </PageHead>
       {all.data?.length === 0 && (
         <Empty title="No repositories yet">
-          To back up storage, add a repository with <code>trellis repository add</code>.
+          Add a repository, and then schedule backups on the page of each project.
         </Empty>
       )}
       {all.data?.map((row) => (
@@ -96,24 +99,28 @@ function statusCells(
   };
 }
 
+export function scheduleCells(one: RepositoryRow['storage'][number]) {
+  const { name, isPaused, schedule, isLive } = one;
+  const backUp = run(`Back up ${name}`, 'backup/run', { storage: name }, `Backed up ${name}`);
+  return {
+    Name: name,
+    ...statusCells(
+      isPaused ? { ...one, state: 'paused' } : one,
+      `Schedule: ${schedule}${isLive ? liveNote : ''}`,
+    ),
+    Actions: (
+      <ActionButton of={isPaused ? resume(name) : backUp}>
+        {isPaused ? 'Resume…' : 'Back up now…'}
+      </ActionButton>
+    ),
+  };
+}
+
 function Repository({ row: { name, url, check, storage } }: { readonly row: RepositoryRow }) {
   // Reading a repository takes seconds and may cost money, so it happens only on request.
   const isListed = useSignal(false);
   const checkNow = run(`Check ${name}`, 'backup/check', { name }, `${name} has no errors`);
-  const backUp = (one: string) =>
-    run(`Back up ${one}`, 'backup/run', { storage: one }, `Backed up ${one}`);
-  const rows = storage.map((one) => ({
-    Name: one.name,
-    ...statusCells(
-      one.isPaused ? { ...one, state: 'paused' } : one,
-      `Schedule: ${one.schedule}${one.isLive ? liveNote : ''}`,
-    ),
-    Actions: one.isPaused ? (
-      <ActionButton of={resume(one.name)}>Resume…</ActionButton>
-    ) : (
-      <ActionButton of={backUp(one.name)}>Back up now…</ActionButton>
-    ),
-  }));
+  const rows = storage.map(scheduleCells);
   rows.push({
     Name: 'Repository check',
     ...statusCells(check, 'Weekly'),
@@ -153,14 +160,14 @@ function List({ name, refresh }: { readonly name: string; readonly refresh: stri
   );
 }
 
-function backupCells(backup: BackupRow) {
+export function backupCells(backup: BackupRow) {
   const { id, storage, at, repository, isOwn, cluster, data } = backup;
   const restore = (name: string): Action => ({
     title: `Restore ${storage} from backup ${id}`,
     call: 'backup/restore',
     params: { name, from: id, repository },
     word: 'Restore',
-    done: `Restored ${storage}. Its previous data is on the Storage page`,
+    done: `Restored ${storage}. Its previous data is kept`,
   });
   return {
     Storage: storage ?? 'Configuration and secrets',

@@ -3,28 +3,23 @@ import { useSignal } from '@preact/signals';
 import {
   AdminButton,
   confirmAction,
-  Dialog,
   Field,
-  FormDialog,
   Menu,
   notice,
   type Action,
-  type Closable,
+  showOnce,
+  RequestForm,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { call, missingPermission, usePolled, useRequest } from '../../../daemon/sdk/ui-data.ts';
 import {
-  Age,
-  Badge,
-  DataTable,
-  Empty,
-  PageHead,
-  Problem,
-  Reason,
-  Row,
-} from '../../../daemon/sdk/ui-parts.ts';
+  call,
+  missingPermission,
+  usePolled,
+  type ProjectProps,
+  at,
+} from '../../../daemon/sdk/ui-data.ts';
+import { Age, Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { shortCommit, type GitRow, type Webhook } from '../answers.ts';
 
-const columns = ['Project', 'Status', 'Commit', 'Repository', 'Last attempt', 'Actions'];
 const badges = {
   waiting: { tone: 'idle', label: 'Waiting' },
   deploying: { tone: 'idle', label: 'Deploying' },
@@ -35,47 +30,35 @@ const badges = {
   paused: { tone: 'warn', label: 'Paused' },
 } as const;
 
-export default function Git() {
-  const isAdding = useSignal(false);
-  const webhook = useSignal<Webhook | null>(null);
-  const all = usePolled('git/ls', {}, 2_000, notice.value?.text ?? '');
+export default function Git({ project }: Partial<ProjectProps>) {
+  const all = usePolled('git/ls', {}, 2_000);
+  const rows = all.data?.filter((row) => row.project === (project ?? row.project));
+  const add = !(project && rows?.length) && (
+    <AdminButton opens={<AddDialog name={project ?? ''} />} label="Add repository…" />
+  );
   return (
-    <>
-      <PageHead title="Git" of={all}>
-        <AdminButton onClick={() => (isAdding.value = true)} label="Add repository…" />
-      </PageHead>
-      {all.data?.length === 0 && (
-        <Empty title="No repositories yet">
-          Add a repository with a Compose file, and every push deploys it.
-        </Empty>
-      )}
-      {Boolean(all.data?.length) && (
-        <DataTable label="Repositories" columns={columns}>
-          {all.data?.map((row) => (
-            <Repository key={row.project} row={row} onWebhook={(one) => (webhook.value = one)} />
-          ))}
-        </DataTable>
-      )}
-      {isAdding.value && <AddDialog onClose={() => (isAdding.value = false)} />}
-      {webhook.value && (
-        <Dialog title="Webhook" onClose={() => (webhook.value = null)}>
-          <p>Add a webhook for push events to the repository. The secret is shown only once.</p>
-          <pre
-            class="line"
-            tabIndex={0}
-          >{`URL:    ${webhook.value.url}\nSecret: ${webhook.value.secret}`}</pre>
-        </Dialog>
-      )}
-    </>
+    <PageOrCard title="Git" project={project} of={all} buttons={add}>
+      <Table
+        label="Repositories"
+        rows={rows}
+        by="project"
+        empty="Add a repository with a Compose file, and every push deploys it."
+      >
+        {repositoryCells}
+      </Table>
+    </PageOrCard>
   );
 }
 
-interface RepositoryProps {
-  readonly row: GitRow;
-  readonly onWebhook: (webhook: Webhook) => void;
+function showWebhook({ url, secret }: Webhook): void {
+  showOnce(
+    'Webhook',
+    'Add a webhook for push events with this secret.',
+    `URL:    ${url}\nSecret: ${secret}`,
+  );
 }
 
-function actionsOf({ row: { project, state, branch }, onWebhook }: RepositoryProps): Action[] {
+function actionsOf({ project, state, branch }: GitRow): Action[] {
   const common = { params: { project }, hasNoPlan: true } as const;
   const texts = (word: string, done: string, about: string) => ({
     ...common,
@@ -92,7 +75,7 @@ function actionsOf({ row: { project, state, branch }, onWebhook }: RepositoryPro
   const webhook = texts('Create webhook', 'Created a webhook for', 'Any previous secret ends.');
   const remove = texts('Remove', 'Removed the repository of', 'Services and data stay.');
   const setup: Action[] = [
-    { ...webhook, call: 'git/webhook', onDone: onWebhook },
+    { ...webhook, call: 'git/webhook', onDone: showWebhook },
     { ...remove, call: 'git/rm' },
   ];
   if (state === 'paused')
@@ -104,42 +87,39 @@ function actionsOf({ row: { project, state, branch }, onWebhook }: RepositoryPro
   ];
 }
 
-function Repository({ row, onWebhook }: RepositoryProps) {
+export function repositoryCells(row: GitRow) {
   const { project, state, problem, deployKey } = row;
-  const entries = actionsOf({ row, onWebhook }).map((one) => ({
+  const entries = actionsOf(row).map((one) => ({
     word: `${one.word}…`,
     not: missingPermission(['git/rm', 'git/webhook'].includes(one.call) ? 'admin' : 'operator'),
     act: () => confirmAction(one),
   }));
-  return (
-    <Row
-      cells={[
-        project,
-        <Badge {...badges[state]} />,
-        <code>{shortCommit(row.commit ?? '')}</code>,
-        <>
-          {row.url} ({row.branch}){problem && <Reason {...problem} />}
-          {row.warnings.map((text) => (
-            <Reason key={text} text={text} />
-          ))}
-          {state === 'stalled' && deployKey && <Reason text={`Deploy key: \`${deployKey}\``} />}
-        </>,
-        row.attemptedAt && <Age of={row.attemptedAt} />,
-        <Menu label={`Actions for ${project}`} entries={entries} />,
-      ]}
-    />
-  );
+  return {
+    Project: <a href={at(['projects', project])}>{project}</a>,
+    Status: <Badge {...badges[state]} />,
+    Commit: <code>{shortCommit(row.commit ?? '')}</code>,
+    Repository: (
+      <>
+        {row.url} ({row.branch}){problem && <Reason {...problem} />}
+        {row.warnings.map((text) => (
+          <Reason key={text} text={text} />
+        ))}
+        {state === 'stalled' && deployKey && <Reason text={`Deploy key: \`${deployKey}\``} />}
+      </>
+    ),
+    'Last attempt': row.attemptedAt && <Age of={row.attemptedAt} />,
+    Actions: <Menu label={`Actions for ${project}`} entries={entries} />,
+  };
 }
 
-function AddDialog({ onClose }: Closable) {
+function AddDialog({ name }: { readonly name: string }) {
   const [project, url, credentials, role] = [
-    useSignal(''),
+    useSignal(name),
     useSignal(''),
     useSignal(''),
     useSignal(''),
   ];
   const [branch, path] = [useSignal('main'), useSignal('.')];
-  const { problem, isBusy, attempt } = useRequest();
   const add = async (): Promise<void> => {
     const { needsKey } = await call('git/add', {
       project: project.value.trim(),
@@ -156,16 +136,9 @@ function AddDialog({ onClose }: Closable) {
         : `Requested a deployment of ${project.value}`,
       hash: null,
     };
-    onClose();
   };
   return (
-    <FormDialog
-      title="Add repository"
-      onClose={onClose}
-      word={isBusy.value ? 'Connecting…' : 'Add and deploy'}
-      disabled={isBusy.value}
-      onSubmit={() => attempt(add)}
-    >
+    <RequestForm title="Add repository" word="Add and deploy" onSubmit={add}>
       <Field label="Project" text={project} placeholder="shop" />
       <Field label="Clone URL" text={url} hint="For an SSH URL, Trellis generates a deploy key" />
       <Field label="Branch" text={branch} />
@@ -177,7 +150,6 @@ function AddDialog({ onClose }: Closable) {
         hint="USER:TOKEN, for a private HTTPS URL"
       />
       <Field label="Role" text={role} hint="Only needed if there are several" />
-      <Problem text={problem.value} />
-    </FormDialog>
+    </RequestForm>
   );
 }

@@ -63,7 +63,7 @@ export default function Secrets() {
   );
 }
 
-function secretCells(row: SecretRow) {
+export function secretCells(row: SecretRow) {
   const { name, description, version, setBy, usedBy } = row;
   // Users other than services start with their kind, as in 'file NAME'.
   const others = usedBy.filter((user) => user.includes(' '));
@@ -87,7 +87,7 @@ function secretCells(row: SecretRow) {
   };
 }
 
-function Actions({ row }: { readonly row: SecretRow }) {
+export function Actions({ row }: { readonly row: SecretRow }) {
   const { name, usedBy } = row;
   const isOfRepository = usedBy.some((user) => user.startsWith('repository '));
   const dialog = <PutDialog secret={name} isOfRepository={isOfRepository} />;

@@ -1,13 +1,7 @@
 /** The dialog that sets a secret's value. It uses no drafts, so the value is forgotten when the dialog closes. */
 import { useSignal } from '@preact/signals';
 import { secretBytesMax, secretNameError } from '../../../crdt/files/secrets.ts';
-import {
-  closeDialog,
-  confirmAction,
-  Field,
-  FormDialog,
-  Switch,
-} from '../../../daemon/sdk/ui-actions.ts';
+import { confirmAction, Field, FormDialog, Switch } from '../../../daemon/sdk/ui-actions.ts';
 import { base64 } from '../../../daemon/sdk/ui-data.ts';
 import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { cleanValue } from '../clean-value.ts';
@@ -36,7 +30,6 @@ export function PutDialog({ secret, isOfRepository = false }: PutProps) {
       addsKey: addsKey.value,
     };
     problem.value = await confirmPut(entry, file.value ?? new Blob([text.value]));
-    if (problem.value === null) closeDialog();
   };
   return (
     <FormDialog title={title} onSubmit={preview}>
@@ -47,6 +40,7 @@ export function PutDialog({ secret, isOfRepository = false }: PutProps) {
         {/* A password field would silently drop the line breaks of a pasted key. */}
         <textarea
           rows={3}
+          value={text}
           style={{ '-webkit-text-security': 'disc' }}
           spellcheck={false}
           autocapitalize="none"

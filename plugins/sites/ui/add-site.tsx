@@ -4,8 +4,18 @@
  */
 import { useSignal } from '@preact/signals';
 import { Check, confirmAction, Field, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
-import { at, call, discard, draft, go, store, type Params } from '../../../daemon/sdk/ui-data.ts';
+import {
+  at,
+  call,
+  discard,
+  draft,
+  go,
+  store,
+  type Params,
+  route,
+} from '../../../daemon/sdk/ui-data.ts';
 import { Problem } from '../../../daemon/sdk/ui-parts.ts';
+import { useEffect } from 'preact/hooks';
 
 /** The text fields that are sent as parameters of `site/add`, with their hints. */
 const hints = {
@@ -59,6 +69,10 @@ async function showPlan(password: string): Promise<void> {
 }
 
 export function AddSite() {
+  useEffect(() => {
+    for (const [name, text] of route.peek().query)
+      if (['service', 'domain'].includes(name) && text !== '') draft(`site.${name}`).value = text;
+  }, []);
   const password = useSignal('');
   const problem = useSignal<string | null>(null);
   const stripPrefix = draft('site.stripPrefix');

@@ -1,8 +1,7 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
 import { formatCertificateStatus } from '../operations/format-certificate.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
-import { at, nowMs, route, usePolled } from '../../../daemon/sdk/ui-data.ts';
-import { notice } from '../../../daemon/sdk/ui-actions.ts';
+import { at, nowMs, route, useSites } from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
   ListTable,
@@ -15,10 +14,10 @@ import {
   statusLabel,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { AddSite } from './add-site.tsx';
-import { SitePage, pollIntervalMs, toneOf } from './site-page.tsx';
+import { SitePage, toneOf } from './site-page.tsx';
 
 const shownMax = 200;
-const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
+export const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
 
 export default function Sites() {
   const { path, query } = route.value;
@@ -28,7 +27,7 @@ export default function Sites() {
 }
 
 function List() {
-  const sites = usePolled('site/ls', {}, pollIntervalMs, notice.value?.text);
+  const sites = useSites();
   const rows = sites.data;
   const found = filtered(rows, (row) => [row.name, row.service, ...row.balancers]);
   return (
@@ -62,7 +61,7 @@ function List() {
   );
 }
 
-function siteCells(row: SiteRow, isKnown: boolean) {
+export function siteCells(row: SiteRow, isKnown: boolean) {
   const { name, service, state, reason, todo, balancers, certificate } = row;
   const badge = (of: string) => (
     <Badge tone={isKnown ? toneOf(of) : 'unknown'} label={statusLabel(of)} />

@@ -19,7 +19,7 @@ import {
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 /** The polling interval. The live stream does not include sites. */
-export const pollIntervalMs = 3_000;
+const pollIntervalMs = 3_000;
 
 const tones: Readonly<Record<string, Tone>> = {
   serving: 'ok',

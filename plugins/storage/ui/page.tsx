@@ -72,7 +72,14 @@ function None() {
   );
 }
 
-function StorageCard({ row, refresh }: { readonly row: StorageRow; readonly refresh: string }) {
+/** Without `refresh`, the card has only the replicas, because a project's page lists snapshots with its backups. */
+export function StorageCard({
+  row,
+  refresh,
+}: {
+  readonly row: StorageRow;
+  readonly refresh?: string;
+}) {
   const { name, id, path, role, services, hosts, method, dataDisk, lostWrites } = row;
   const [verified, setVerified] = useState<readonly string[]>([]);
   const isWanted = id !== '';
@@ -80,7 +87,7 @@ function StorageCard({ row, refresh }: { readonly row: StorageRow; readonly refr
   return (
     <section class="card storage" aria-labelledby={heading}>
       <div class="over-list">
-        <h2 id={heading}>{name}</h2>
+        <h2 id={heading}>{refresh ? name : `Replicas of ${name}`}</h2>
         <span class="muted">
           {isWanted ? (
             <>
@@ -92,7 +99,7 @@ function StorageCard({ row, refresh }: { readonly row: StorageRow; readonly refr
             'No longer in the configuration'
           )}
         </span>
-        {isWanted && <StorageActions row={row} onVerified={setVerified} />}
+        {isWanted && refresh && <StorageActions row={row} onVerified={setVerified} />}
       </div>
       {isWanted && services.length === 0 && <p class="muted">Not used by any service.</p>}
       {isWanted && services.length > 0 && (
@@ -115,7 +122,7 @@ function StorageCard({ row, refresh }: { readonly row: StorageRow; readonly refr
           <HostRows key={copy.host} row={row} copy={copy} />
         ))}
       </DataTable>
-      {method === 'snapshots' && <Snapshots name={name} refresh={refresh} />}
+      {method === 'snapshots' && refresh && <Snapshots name={name} refresh={refresh} />}
     </section>
   );
 }

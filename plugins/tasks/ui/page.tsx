@@ -2,7 +2,6 @@
 import { useSignal, type Signal } from '@preact/signals';
 import {
   Button,
-  closeDialog,
   confirmAction,
   current,
   ExpandButton,
@@ -50,7 +49,6 @@ function TaskTable() {
   /** Hosts that did not start the last task have no record of it. */
   const skipped = useSignal<readonly HostTask[]>([]);
   const run = (params: Params<'task/run'>): void => {
-    closeDialog();
     confirmAction({
       title: 'Run task',
       call: 'task/run',

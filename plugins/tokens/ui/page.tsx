@@ -4,75 +4,82 @@ import {
   ActionForm,
   AdminButton,
   confirmAction,
-  Dialog,
   Field,
-  FormDialog,
-  notice,
-  Select,
   type Action,
-  type Closable,
+  wordsOf,
+  showOnce,
+  RequestForm,
+  SelectField,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { call, useAnswer, usePolled, useRequest } from '../../../daemon/sdk/ui-data.ts';
 import {
-  Age,
-  Badge,
-  Card,
-  DataTable,
-  Empty,
-  PageHead,
-  Problem,
-  Row,
-} from '../../../daemon/sdk/ui-parts.ts';
-import type { NewToken, TokenRow } from '../commands.ts';
+  call,
+  useAnswer,
+  usePolled,
+  type ProjectProps,
+  hasPermission,
+} from '../../../daemon/sdk/ui-data.ts';
+import { Age, Badge, Card, Problem, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
+import type { TokenRow } from '../commands.ts';
+import { formatRights } from '../../../daemon/ui/parts/format.ts';
 
-export default function Tokens() {
-  const open = useSignal<'token' | 'grant' | null>(null);
-  const all = usePolled('token/ls', {}, 5_000, `${notice.value?.text} ${open.value}`);
-  const grants = useAnswer('project/grants', {}, all.refresh).answer.value ?? [];
-  const close = (): void => void (open.value = null);
+export default function Tokens({ project }: Partial<ProjectProps>) {
+  const grants = usePolled('project/grants', {}, 5_000);
+  const tokens = useAnswer('token/ls', hasPermission('viewer') ? {} : null, grants.refresh);
+  const isMeant = (one: Partial<ProjectProps>): boolean =>
+    project === undefined || one.project === project;
+  const create = (
+    <AdminButton opens={<TokenDialog project={project ?? ''} />} label="Create token…" />
+  );
+  const grant = (
+    <AdminButton opens={<GrantDialog project={project ?? ''} />} label="Grant to a project…" />
+  );
+  const rows = tokens.answer.value?.filter(({ rights }) => rights.some(isMeant));
   return (
     <>
-      <PageHead title="Tokens" of={all}>
-        <AdminButton onClick={() => (open.value = 'token')} label="Create token…" />
-        <AdminButton onClick={() => (open.value = 'grant')} label="Grant to a project…" />
-      </PageHead>
-      {all.data?.length === 0 && (
-        <Empty title="No tokens yet">
-          With a token, a CI job deploys a project without a login.
-        </Empty>
-      )}
-      {Boolean(all.data?.length) && (
-        <DataTable
-          label="Tokens"
-          columns={['Name', 'Permissions', 'Expires', 'Last use', 'Actions']}
+      {hasPermission('viewer') && (
+        <PageOrCard
+          title="Tokens"
+          project={project}
+          of={{ data: tokens.answer.value, problem: tokens.problem.value }}
+          buttons={create}
         >
-          {all.data?.map((row) => (
-            <Token key={row.name} {...row} />
-          ))}
-        </DataTable>
+          <Table
+            label="Tokens"
+            rows={rows}
+            by="name"
+            empty="With a token, a CI job deploys a project without a login."
+          >
+            {tokenCells}
+          </Table>
+        </PageOrCard>
       )}
-      {grants.length > 0 && (
-        <Card id="grants" title="Grants of projects">
-          <DataTable label="Grants" columns={['Project', 'Kind', 'Name', 'Actions']}>
-            {grants.map(({ project, kind, name }) => {
-              const revoke = () => confirmAction(grantAction('Revoke', project, kind, name));
-              return (
-                <Row
-                  key={[project, kind, name].join()}
-                  cells={[project, kind, name, <AdminButton onClick={revoke} label="Revoke…" />]}
-                />
-              );
-            })}
-          </DataTable>
-        </Card>
-      )}
-      {open.value === 'token' && <TokenDialog onClose={close} />}
-      {open.value === 'grant' && <GrantDialog onClose={close} />}
+      <Card id="grants" title="Grants" class="about" beside={grant}>
+        <Problem text={grants.problem} />
+        <Table
+          label="Grants"
+          rows={grants.data?.filter(isMeant)}
+          empty="Tokens, Git and limited operators need a grant to use a new domain or port."
+        >
+          {(one) => ({
+            Project: one.project,
+            Kind: one.kind,
+            Name: one.name,
+            Actions: (
+              <AdminButton
+                onClick={() =>
+                  confirmAction(grantAction('Revoke', one.project, one.kind, one.name))
+                }
+                label="Revoke…"
+              />
+            ),
+          })}
+        </Table>
+      </Card>
     </>
   );
 }
 
-function Token({ name, rights, expiresAt, isExpired, lastUsedAt }: TokenRow) {
+function tokenCells({ name, rights, expiresAt, isExpired, lastUsedAt }: TokenRow) {
   const removal: Action = {
     title: `Revoke ${name}`,
     call: 'token/rm',
@@ -82,53 +89,36 @@ function Token({ name, rights, expiresAt, isExpired, lastUsedAt }: TokenRow) {
     word: 'Revoke',
     done: `Revoked ${name}`,
   };
-  return (
-    <Row
-      cells={[
-        name,
-        rights
-          .map(
-            ({ right, project = '', env }) => `${right} ${project} in ${env ?? 'all environments'}`,
-          )
-          .join(', '),
-        isExpired ? <Badge tone="warn" label="Expired" /> : (expiresAt?.slice(0, 10) ?? 'Never'),
-        lastUsedAt === null ? 'Never' : <Age of={lastUsedAt} />,
-        <AdminButton onClick={() => confirmAction(removal)} label="Revoke…" />,
-      ]}
-    />
-  );
+  return {
+    Name: name,
+    Permissions: formatRights(rights),
+    Expires: isExpired ? (
+      <Badge tone="warn" label="Expired" />
+    ) : (
+      (expiresAt?.slice(0, 10) ?? 'Never')
+    ),
+    'Last use': lastUsedAt === null ? 'Never' : <Age of={lastUsedAt} />,
+    Actions: <AdminButton onClick={() => confirmAction(removal)} label="Revoke…" />,
+  };
 }
 
-function TokenDialog({ onClose }: Closable) {
-  const [name, projects, days] = [useSignal(''), useSignal(''), useSignal('90')];
-  const made = useSignal<NewToken | null>(null);
-  const { problem, isBusy, attempt } = useRequest();
+function TokenDialog({ project }: ProjectProps) {
+  const [name, projects, days] = [useSignal(''), useSignal(project), useSignal('90')];
   const create = async (): Promise<void> => {
     const expiry = days.value.trim() !== '' && { expiresMs: Number(days.value) * 86_400_000 };
-    made.value = await call('token/create', {
+    const made = await call('token/create', {
       name: name.value.trim(),
-      projects: projects.value.split(/[\s,]+/).filter(Boolean),
+      projects: wordsOf(projects),
       ...expiry,
     });
-  };
-  if (made.value !== null)
-    return (
-      <Dialog title={`Token ${made.value.name}`} onClose={onClose}>
-        <p>Set these variables in your CI job. The token is shown only once.</p>
-        <pre
-          class="line"
-          tabIndex={0}
-        >{`TRELLIS_HOST=${made.value.host}\nTRELLIS_TOKEN=${made.value.token}`}</pre>
-      </Dialog>
+    showOnce(
+      `Token ${made.name}`,
+      'Give this token to your CI job.',
+      `TRELLIS_HOST=${made.host}\nTRELLIS_TOKEN=${made.token}`,
     );
+  };
   return (
-    <FormDialog
-      title="Create token"
-      onClose={onClose}
-      word="Create"
-      disabled={isBusy.value}
-      onSubmit={() => attempt(create)}
-    >
+    <RequestForm title="Create token" word="Create" onSubmit={create}>
       <Field label="Name" text={name} placeholder="ci" />
       <Field
         label="Projects"
@@ -136,8 +126,7 @@ function TokenDialog({ onClose }: Closable) {
         hint="Without a project, the token can do all that an operator can"
       />
       <Field label="Expires after days" text={days} hint="Leave it empty for no expiry" />
-      <Problem text={problem.value} />
-    </FormDialog>
+    </RequestForm>
   );
 }
 
@@ -157,23 +146,19 @@ function grantAction(
   };
 }
 
-function GrantDialog({ onClose }: Closable) {
-  const [project, kind, name] = [useSignal(''), useSignal('domain'), useSignal('')];
+function GrantDialog(props: ProjectProps) {
+  const [project, kind, name] = [useSignal(props.project), useSignal('domain'), useSignal('')];
   return (
     <ActionForm
       title="Grant to a project"
       action={grantAction('Grant', project.value.trim(), kind.value, name.value)}
-      onClose={onClose}
     >
       <Field label="Project" text={project} placeholder="shop" />
-      <label>
-        Kind
-        <Select
-          value={kind.value}
-          choices={['domain', 'port', 'network', 'image', 'secret']}
-          onChange={(one) => (kind.value = one)}
-        />
-      </label>
+      <SelectField
+        label="Kind"
+        value={kind}
+        choices={['domain', 'port', 'network', 'image', 'secret']}
+      />
       <Field label="Name or number" text={name} />
     </ActionForm>
   );

@@ -4,46 +4,32 @@ import {
   ActionButton,
   AdminButton,
   Field,
-  FormDialog,
   notice,
   Switch,
   type Action,
-  type Closable,
+  RequestForm,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { call, usePolled, useRequest } from '../../../daemon/sdk/ui-data.ts';
-import {
-  Badge,
-  DataTable,
-  Empty,
-  PageHead,
-  Problem,
-  Reason,
-  Row,
-} from '../../../daemon/sdk/ui-parts.ts';
+import { call, usePolled, type ProjectProps } from '../../../daemon/sdk/ui-data.ts';
+import { Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { describeNews, describeSchedule, describeUpdate, type OutdatedRow } from '../answers.ts';
 
-export default function Updates() {
-  const edited = useSignal<OutdatedRow | null>(null);
-  const all = usePolled('image/outdated', {}, 86_400_000, notice.value?.text ?? '');
+export default function Updates({ project }: Partial<ProjectProps>) {
+  const all = usePolled('image/outdated', { project }, 86_400_000);
   return (
-    <>
-      <PageHead title="Image updates" of={all} />
-      {all.data?.length === 0 && (
-        <Empty title="No images to check">No service runs an image from a registry.</Empty>
-      )}
-      {Boolean(all.data?.length) && (
-        <DataTable label="Images" columns={['Project', 'Image', 'Status', 'Automatic', 'Actions']}>
-          {all.data?.map((row) => (
-            <Image key={row.project + row.image} row={row} onEdit={() => (edited.value = row)} />
-          ))}
-        </DataTable>
-      )}
-      {edited.value && <AutoDialog row={edited.value} onClose={() => (edited.value = null)} />}
-    </>
+    <PageOrCard title="Image updates" project={project} of={all}>
+      <Table
+        label="Images"
+        rows={all.data}
+        by={['project', 'image']}
+        empty="No service runs an image from a registry."
+      >
+        {imageCells}
+      </Table>
+    </PageOrCard>
   );
 }
 
-function Image({ row, onEdit }: { readonly row: OutdatedRow; readonly onEdit: () => void }) {
+function imageCells(row: OutdatedRow) {
   const { project, image, movedTo, error, window } = row;
   const update: Action = {
     title: `Update the images of ${project}`,
@@ -57,35 +43,31 @@ function Image({ row, onEdit }: { readonly row: OutdatedRow; readonly onEdit: ()
     done: `Checked the images of ${project}`,
     onDone: (answer) => (notice.value = { text: describeUpdate(project, answer), hash: null }),
   };
-  return (
-    <Row
-      cells={[
-        project,
-        <code>{image}</code>,
-        <>
-          {describeNews(row) || (error === null && <Badge tone="ok" label="Up to date" />)}
-          {error !== null && <Reason text={error} />}
-        </>,
-        window === '' ? 'Any time' : (window ?? 'Off'),
-        <>
-          {movedTo !== null && <ActionButton of={update} />}{' '}
-          <AdminButton onClick={onEdit} label="Automatic…" />
-        </>,
-      ]}
-    />
-  );
+  return {
+    Project: project,
+    Image: <code>{image}</code>,
+    Status: (
+      <>
+        {describeNews(row) || (error === null && <Badge tone="ok" label="Up to date" />)}
+        {error !== null && <Reason text={error} />}
+      </>
+    ),
+    Automatic: window === '' ? 'Any time' : (window ?? 'Off'),
+    Actions: (
+      <>
+        {movedTo !== null && <ActionButton of={update} />}{' '}
+        <AdminButton opens={<AutoDialog {...row} />} label="Automatic…" />
+      </>
+    ),
+  };
 }
 
-function AutoDialog({
-  row: { project, window: now },
-  onClose,
-}: Closable & { readonly row: OutdatedRow }) {
+function AutoDialog({ project, window: now }: OutdatedRow) {
   const [isOn, takesSnapshot, window] = [
     useSignal(true),
     useSignal(true),
     useSignal(now ?? '02:00-04:00'),
   ];
-  const { problem, isBusy, attempt } = useRequest();
   const save = async (): Promise<void> => {
     const params = {
       project,
@@ -94,16 +76,9 @@ function AutoDialog({
       window: window.value.trim() || 'off',
     };
     notice.value = { text: describeSchedule(await call('image/auto-update', params)), hash: null };
-    onClose();
   };
   return (
-    <FormDialog
-      title={`Automatic updates of ${project}`}
-      onClose={onClose}
-      word="Save"
-      disabled={isBusy.value}
-      onSubmit={() => attempt(save)}
-    >
+    <RequestForm title={`Automatic updates of ${project}`} word="Save" onSubmit={save}>
       <Switch word="Update automatically" isOn={isOn} />
       <Switch word="Take a snapshot first" isOn={takesSnapshot} />
       <Field
@@ -111,7 +86,6 @@ function AutoDialog({
         text={window}
         hint="Such as Sun 02:00-04:00 Europe/Berlin, or empty for any time"
       />
-      <Problem text={problem.value} />
-    </FormDialog>
+    </RequestForm>
   );
 }

@@ -180,3 +180,55 @@ describe('a project that is promoted from one host to three', () => {
     expect(chain.view().storage.get('shop')?.placement).toMatchObject({ hosts: ['h2'] });
   });
 });
+
+describe('the form for variables', () => {
+  const set = (chain: Chained, ...variables: object[]) =>
+    chain.call('project/set-variables', {
+      env: 'staging',
+      source: 'shop',
+      variables: variables.map((one) => ({ service: 'shop-web', ...one })),
+    });
+  const list = (chain: Chained) =>
+    chain.call('project/variables', { env: 'staging', source: 'shop' });
+
+  test('keeps the origin of each value, so that only those of the file are promoted', async () => {
+    const chain = await promoted();
+    await set(
+      chain,
+      { name: 'FEATURE', value: 'on' },
+      { name: 'MODE', value: 'slow' },
+      { name: 'URL', value: 'staging.test', origin: 'local' },
+    );
+    expect(await list(chain)).toMatchObject([
+      { name: 'FEATURE', value: 'on', origin: 'local' },
+      { name: 'MODE', value: 'slow', origin: 'file' },
+      { name: 'URL', origin: 'local' },
+    ]);
+    await chain.promote({ set: { URL: 'prod.test' } });
+    expect(envOf(chain)).toEqual({ FEATURE: 'off', MODE: 'slow', URL: 'prod.test' });
+  });
+
+  test('stores any text as it was typed, and removes a variable', async () => {
+    const chain = await promoted();
+    const value = ' {{host.name}} {{ x }} ${HOME} "a" #b\n\\ ';
+    await set(chain, { name: 'MODE', value }, { name: 'FEATURE', value: null });
+    expect(await list(chain)).toMatchObject([{ name: 'MODE', value }]);
+    expect(chain.view('staging').services.get('shop-web')?.env['MODE']).not.toContain('{{host');
+  });
+
+  test('refuses a service of another project', async () => {
+    const chain = await promoted();
+    await succeeds(apply(chain, 'staging', { name: 'blog', services: { web } }));
+    await expect(set(chain, { service: 'blog-web', name: 'MODE', value: 'x' })).rejects.toThrow(
+      'shop has no service named blog-web',
+    );
+  });
+});
+
+test('a service that is added in the editor belongs to the project', async () => {
+  const chain = await promoted();
+  const was = 'apiVersion: trellis/v1\n';
+  const text = `${was}services: { shop-cache: { role: web, image: 'demo/cache:1' } }`;
+  await chain.call('desired/apply', { env: 'staging', source: 'shop', was, text, noPush: true });
+  expect(chain.view('staging').services.get('shop-cache')?.source).toBe('shop');
+});

@@ -10,6 +10,11 @@ const service = {
   ports: [],
 } as const;
 const known = {
+  pages: [
+    { path: 'services', title: 'Services', group: 'Projects', about: '' },
+    { path: 'hosts', title: 'Hosts', group: 'Hosts', about: '' },
+    { path: 'me', title: 'Your account', group: 'Access', about: 'Second factor' },
+  ] as const,
   services: [
     {
       ...service,
@@ -42,6 +47,8 @@ test.each([
   ['scale db', []],
   ['host h1', ['h1']],
   ['log site', ['Logs of site']],
+  ['shop', ['shop.yaml']],
+  ['factor', ['Your account']],
   ['8088', ['site']],
   ['display', ['Wall displays']],
   ['dark', ['Preferences']],
@@ -60,4 +67,8 @@ test('includes the reason when the operator may not run an action', () => {
   const not = 'Requires the operator permission';
   expect(find('restart site', { ...known, not })).toMatchObject([{ not }]);
   expect(find('log site', { ...known, not })[0]).not.toHaveProperty('not');
+});
+
+test('leaves out the pages that the operator may not open', () => {
+  expect(find('invite', { ...known, pages: [] })).toEqual([]);
 });

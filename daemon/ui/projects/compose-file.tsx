@@ -5,10 +5,10 @@
 import { projectText } from '../../compose/compose-export.ts';
 import { prepareEditedFile, composeCall } from '../add/prepare-file.ts';
 import { DesiredStateEditor } from '../add/desired-state-editor.tsx';
-import { at, route } from '../route.ts';
+import { at } from '../route.ts';
+import type { ProjectProps } from '../plugin-page.ts';
 
-export default function ProjectEdit() {
-  const name = route.value.path[1] ?? '';
+export default function ComposeFile({ project: name }: ProjectProps) {
   return (
     <DesiredStateEditor
       key={name}
@@ -18,7 +18,7 @@ export default function ProjectEdit() {
       load={() => projectText({ call: composeCall }, name)}
       missing={`${name} is not a Compose project; edit its services individually`}
       bring={(text, was) => prepareEditedFile(name, was, text)}
-      next={at(['services'])}
+      next={at(['projects', name])}
     >
       <p class="muted">
         This is the current configuration of {name} with its variables substituted. The original

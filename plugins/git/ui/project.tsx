@@ -1,0 +1,17 @@
+/** Shows the deployed commit in the summary of a project that comes from Git. */
+import { repositoryCells } from './page.tsx';
+import { type ProjectProps, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import { Problem, Card, Table } from '../../../daemon/sdk/ui-parts.ts';
+
+export default function Commit({ project }: ProjectProps) {
+  const { data, problem } = usePolled('git/ls', {}, 5_000);
+  const rows = data?.filter((row) => row.project === project);
+  if (problem !== null || !rows?.length) return <Problem text={problem} />;
+  return (
+    <Card title="Git">
+      <Table label="Repositories" rows={rows}>
+        {repositoryCells}
+      </Table>
+    </Card>
+  );
+}

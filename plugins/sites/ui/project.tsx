@@ -1,0 +1,84 @@
+/** The domains of a project, on its page. */
+import { siteCells, columns } from './page.tsx';
+import {
+  type ProjectProps,
+  useSites,
+  servicesIn,
+  databasePorts,
+  at,
+} from '../../../daemon/sdk/ui-data.ts';
+import {
+  OperatorButton,
+  type Action,
+  optional,
+  ActionForm,
+  Field,
+  SelectField,
+} from '../../../daemon/sdk/ui-actions.ts';
+import { PageOrCard, ListTable } from '../../../daemon/sdk/ui-parts.ts';
+import { useSignal } from '@preact/signals';
+
+export default function Domains({ project }: ProjectProps) {
+  const { data, problem } = useSites();
+  const names = servicesIn(project).map(({ name }) => name);
+  const rows = data?.filter(({ service }) => names.includes(service));
+  const add = <OperatorButton opens={<DomainForm project={project} />}>Add domain…</OperatorButton>;
+  return (
+    <PageOrCard title="Domains" project={project} of={{ data, problem }} buttons={add}>
+      {rows?.length === 0 && <p class="muted">No domain leads to this project yet.</p>}
+      {Boolean(rows?.length) && (
+        <ListTable label="Sites" columns={columns} rows={rows} by="name">
+          {(row) => siteCells(row, problem === null)}
+        </ListTable>
+      )}
+    </PageOrCard>
+  );
+}
+
+function DomainForm({ project }: ProjectProps) {
+  const services = servicesIn(project);
+  const likely = services.find(({ ports }) =>
+    ports.some(({ container }) => !databasePorts.has(container)),
+  );
+  const [domain, port, tls] = [useSignal(''), useSignal(''), useSignal('acme')];
+  const service = useSignal(likely?.name ?? '');
+  const name = domain.value.trim();
+  const action: Action = {
+    title: `Add domain ${name}`,
+    call: 'site/add',
+    params: {
+      domain: name,
+      service: service.value,
+      port: optional(port),
+      tls: tls.value,
+      noWait: true,
+    },
+    isToldInLines: true,
+    word: 'Add domain',
+    done: `Added ${name}`,
+  };
+  return (
+    <ActionForm title="Add domain" action={action}>
+      <Field label="Domain" text={domain} placeholder="shop.example.com" />
+      <SelectField
+        label="Service"
+        value={service}
+        choices={[['', 'Choose…'], ...services.map((one) => one.name)]}
+      />
+      <Field
+        label="Port"
+        text={port}
+        hint="The container port, unless the service declares exactly one"
+      />
+      <SelectField
+        label="Certificate"
+        value={tls}
+        choices={[
+          ['acme', 'Automatic (HTTPS)'],
+          ['off', 'None (plain HTTP)'],
+        ]}
+      />
+      <a href={at(['sites', 'new'], { service: service.value, domain: name })}>More options</a>
+    </ActionForm>
+  );
+}
