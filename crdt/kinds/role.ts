@@ -197,7 +197,7 @@ export const roleKind: Kind<Omit<Role, keyof RoleFields>, RoleSpec, 'roles'> = {
       hasOwnEffect: true,
       promotion: 'stays',
       about:
-        "Rents additional hosts while the role's instances do not fit, or while it has fewer than `minHosts`.",
+        "Rents additional hosts (experimental) while the role's instances do not fit, or while it has fewer than `minHosts`.",
       example: '{ name: dev, size: local, max: 4 }',
       form: providerForm,
       level: 7,

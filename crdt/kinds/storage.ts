@@ -127,7 +127,7 @@ export const storageKind: Kind<Omit<Storage, keyof StorageFields>, StorageSpec, 
       title: 'driver',
       promotion: 'travels',
       about:
-        "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`. `iscsi`: every write goes to the pools of two hosts, so a failover loses none; requires `exclusive: true` and `size`.",
+        "Whether the files are replicated. `local`: the files stay on one host, and so do the services that follow the storage. `sync`: the role's other hosts keep replicas, and the most recent one takes over on failure; requires `exclusive: true`. `iscsi` (experimental): every write goes to the pools of two hosts, so a failover loses none; requires `exclusive: true` and `size`.",
       example: 'sync',
       form: driver,
       default: 'local',

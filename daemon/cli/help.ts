@@ -19,6 +19,7 @@ const sectionTitles: Readonly<Record<Section, string>> = {
   leases: 'Storage, leases and environments',
   looking: 'Monitoring',
   tools: 'Tools',
+  experimental: 'Experimental (tested only in emulation or against mock servers)',
 };
 
 const heading = [
@@ -90,13 +91,19 @@ export function groupHelp(
   if (words.length === 0 || findCommand(table, words) !== null) return null;
   if (subcommands(table, words).length === 0) return null;
   const members = table.filter((command) => words.every((word, i) => command.words[i] === word));
-  const rows = members.map((command) => [usage(command), command.summary] as const);
+  const rows = members.map(groupRow);
   return `${style.bold(`trellis ${words.join(' ')}`)}\n\n${columns(rows).join('\n')}\n`;
+}
+
+function groupRow(command: Command): readonly [string, string] {
+  const label = command.section === 'experimental' ? ' (experimental)' : '';
+  return [usage(command), `${command.summary}${label}`];
 }
 
 /** Formats the help for one command, as printed by `trellis help COMMAND`. */
 export function commandHelp(table: readonly Command[], command: Command, style: Style): string {
   const lines = [`trellis ${command.words.join(' ')}: ${command.summary}`, ''];
+  if (command.section === 'experimental') lines.push(style.bold(sectionTitles.experimental), '');
   lines.push(
     `Usage: trellis ${usage(command)}${(command.flags?.length ?? 0) > 0 ? ' [FLAGS]' : ''}`,
   );

@@ -191,6 +191,7 @@ export const sections = [
   'leases',
   'looking',
   'tools',
+  'experimental',
 ] as const;
 export type Section = (typeof sections)[number];
 

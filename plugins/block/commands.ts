@@ -64,7 +64,7 @@ function poolsView({ pools, volumes }: PoolList, { style }: ViewContext): string
     .join('\n\n');
 }
 
-export default section('leases', {
+export default section('experimental', {
   'pool ls': command({
     summary: 'List pools, and the iSCSI volumes in them with the state of each copy',
     ...reads,

@@ -50,7 +50,7 @@ export default section('services', {
     view: edited,
   }),
   'capacity show': command({
-    summary: 'Show autoscaled services and rented machines',
+    summary: 'Show autoscaled services, and rented machines (experimental)',
     ...reads,
     examples: ['trellis capacity show'],
     answer: typed<CapacityAnswer>(),
@@ -79,7 +79,7 @@ export default section('services', {
       'Nothing scales automatically. See `trellis help file services.scale` and `trellis help file roles.provider`.',
   }),
   'capacity authorize': command({
-    summary: 'Allow the vault hosts to add rented machines to the cluster',
+    summary: 'Allow the vault hosts to add rented machines to the cluster (experimental)',
     about:
       '`trellis apply` does this too. Repeat it after replacing those hosts, or after removing the admin who did it.',
     ...mutation('admin'),

@@ -84,7 +84,7 @@ const newHostFlags = [
   ),
 ] as const;
 
-export default section('hosts', {
+export default section('experimental', {
   'hw open': command({
     summary: 'Let unknown machines boot from the network for a while',
     about:

@@ -103,7 +103,8 @@ const netboot: Kind<
   'netboot'
 > = {
   section: 'netboot',
-  about: 'Network segments on which hosts answer network boots after `trellis hw open`.',
+  about:
+    'Network segments on which hosts answer network boots after `trellis hw open` (experimental).',
   countMax: 32,
   level: 7,
   fields: {
@@ -160,7 +161,7 @@ const netboot: Kind<
 const system: Kind<SystemDefinition, SpecFor<SystemDefinition>, 'systems'> = {
   section: 'systems',
   about:
-    'Debian images for bare-metal hosts. A change takes effect with `trellis system build` and `trellis system update`.',
+    'Debian images for bare-metal hosts (experimental). A change takes effect with `trellis system build` and `trellis system update`.',
   countMax: 32,
   level: 7,
   fields: {

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
+import { everyField, fileReference } from '../../../crdt/kinds/reference.ts';
 import { completionAtCursor } from '../../../daemon/cli/complete.ts';
-import { allCommands, commandHelp, overview, usage } from '../../../daemon/cli/help.ts';
+import { allCommands, commandHelp, groupHelp, overview, usage } from '../../../daemon/cli/help.ts';
 import { parseArgs } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { isColored, makeStyle } from '../../../daemon/cli/terminal.ts';
@@ -38,6 +39,34 @@ test('every command has help, a summary and examples that parse', () => {
       expect(parseArgs(commands, line.split(' ')).command.words, example).toEqual(command.words);
     }
   }
+});
+
+test('only the commands for bare metal, iSCSI volumes and providers are labeled experimental', () => {
+  const experimental = /^(hw|system|mirror|pool|capacity) |^storage (grow|repair)$/;
+  const label = /experimental/i;
+  const sections = allCommands(commands, plain).split('\n\n');
+  for (const command of commands) {
+    const name = command.words.join(' ');
+    const section = sections.find((text) => text.includes(`  ${command.summary}`))!;
+    const listed = `${section.split('\n')[0]} ${command.summary}`;
+    expect(label.test(listed), name).toBe(experimental.test(name));
+    expect(label.test(commandHelp(commands, command, plain)), name).toBe(experimental.test(name));
+  }
+});
+
+test('the overview and the help for a group label experimental commands', () => {
+  expect(overview(commands, plain)).toMatch(/^Experimental .*\n {2}pool, hw, system, mirror$/m);
+  const storage = groupHelp(commands, ['storage'], plain);
+  expect(storage).toMatch(/storage grow .*\(experimental\)/);
+  expect(storage).not.toMatch(/storage ls .*\(experimental\)/);
+});
+
+test('the help for the file labels the fields that turn on experimental features', () => {
+  const isLabeled = ({ about }: { about: string }) => about.includes('(experimental)');
+  const kinds = fileReference().filter(isLabeled);
+  const fields = everyField().filter(isLabeled);
+  expect(kinds.map(({ name }) => name)).toEqual(['netboot', 'systems']);
+  expect(fields.map(({ path }) => path)).toEqual(['roles.provider', 'storage.driver']);
 });
 
 test('command and flag names are unique, and every command has a view or a handler', () => {
