@@ -9,7 +9,7 @@ export const fileDocsFile = new URL('../daemon/docs/reference/file-format.md', i
 const head = `# The desired-state file
 
 This page lists every field of Trellis's own file format for roles, storage and services. Apply a file, in YAML or JSON, with \`trellis apply -f FILE\`.
-A [Compose file](compose.md) is enough for one project on one host. This format can also spread services across many hosts.
+A [Compose file](compose.md) is enough for most projects.
 
 \`\`\`yaml
 apiVersion: trellis/v1
