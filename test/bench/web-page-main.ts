@@ -139,7 +139,7 @@ async function longestTask({ browser, world, base }: Opened): Promise<number> {
   `);
   await go('services');
   await page.getByLabel('Filter services').pressSequentially('service-01', { delay: 30 });
-  for (const view of ['Hosts', 'Overview', 'Map', 'Services']) {
+  for (const view of ['Hosts', 'Map', 'Overview', 'Projects', 'Services']) {
     await page.getByRole('navigation').getByRole('link', { name: view }).first().click();
     await page.getByRole('heading', { name: view, level: 1 }).waitFor({ state: 'attached' });
   }

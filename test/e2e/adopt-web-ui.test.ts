@@ -23,6 +23,7 @@ test('the web UI shows what an adoption loses, and then moves the project with i
   const { page, errors } = await openPage(browser);
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click();
   await page.goto((await cluster.json<{ url: string }>(0, ['ui'])).url);
+  await page.getByRole('link', { name: 'Projects' }).click();
   await page.getByRole('link', { name: 'Move in' }).click();
   await press('Adopt…');
   await page.getByLabel('Accept the losses').check();
