@@ -2,10 +2,10 @@
  * Converts a Trellis export of a project or other services to a Compose file. It is used by the daemon and by the web
  * UI's editor.
  */
-import { objectsIn, type FileObjects } from '../../crdt/compose/export/objects.ts';
+import { objectsIn } from '../../crdt/compose/export/objects.ts';
 import { composeText, type Exported } from '../../crdt/compose/export/project.ts';
 import { plainName, projectsDir } from '../../crdt/compose/project-name.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import type { Desired } from './file-input.ts';
 import type { ComposeClient } from './read-project.ts';
@@ -39,16 +39,20 @@ export async function projectText(
  * choose from.
  */
 async function exportedOf(cluster: Cluster, source?: string): Promise<Exported> {
-  const whole = await cluster.desired();
-  // A site can only be validated in the cluster, and not at all if its `include` is redacted.
-  const all = objectsIn(JSON.stringify({ ...whole, sites: undefined }));
-  const projects = projectsIn(all);
-  const name = source ?? onlyOf(projects);
-  const own = name === null ? whole : await cluster.desired(name);
-  const names = Object.keys(own.services ?? {});
-  const services = all.services.filter((service) => names.includes(service.name));
+  const name = source ?? onlyOf(projectsIn(await cluster.desired()));
+  const own = await cluster.desired(name ?? undefined);
+  const isNamed = name !== null && hasServicesOf(own, name);
+  // Storage that a command created is not in its project's export. Only then is the whole environment needed.
+  const home = isNamed && own.storage?.[name] === undefined ? await cluster.desired() : own;
+  const stored = isNamed && projectsIn(home).includes(name) ? { [name]: home.storage?.[name] } : {};
+  const {
+    services,
+    storage: [storage],
+    errors,
+  } = objectsIn(JSON.stringify({ services: own.services, storage: stored }));
+  if (errors.length > 0)
+    throw invalid(`cannot export ${name ?? 'the services'}: ${errors.join('; ')}`);
   if (services.length === 0) throw notFound('project or file', name ?? 'any', 'trellis project ls');
-  const storage = all.storage.find((one) => projects.includes(one.name) && one.name === name);
   const project = storage?.name ?? projectOf(name);
   if (storage === undefined) return { project, services, storage };
   const { resources = [] } = await cluster.resources(project);
@@ -58,11 +62,14 @@ async function exportedOf(cluster: Cluster, source?: string): Promise<Exported> 
 }
 
 /** Lists the Compose projects, identified by the storage that they created. */
-function projectsIn({ services, storage }: FileObjects): readonly string[] {
-  return storage
-    .filter(({ name, path }) => path === `${projectsDir}/${name}`)
-    .map(({ name }) => name)
-    .filter((name) => services.some((service) => service.name.startsWith(`${name}-`)));
+function projectsIn(desired: Desired): readonly string[] {
+  return Object.entries(desired.storage ?? {})
+    .filter(([name, { path }]) => path === `${projectsDir}/${name}` && hasServicesOf(desired, name))
+    .map(([name]) => name);
+}
+
+function hasServicesOf({ services = {} }: Desired, project: string): boolean {
+  return Object.keys(services).some((name) => name.startsWith(`${project}-`));
 }
 
 /**
