@@ -4,6 +4,7 @@ import { ClusterError } from '../errors.ts';
 import { plainText } from './plain-text.ts';
 import type { Run, ToConfirm } from './spec.ts';
 import { makeStyle } from './terminal.ts';
+import { rollbackPreview } from './views/versions.ts';
 import { undoLines } from './views/history.ts';
 import type { Params } from './client.ts';
 import { callOperation } from './show.ts';
@@ -96,6 +97,11 @@ export async function previewUndo(run: Run): Promise<ToConfirm> {
   const answer = await callOperation<'history/undo'>(run, { ...run.params, dryRun: true }, {});
   if (answer.changes.length === 0) return { lines: [] };
   return { lines: undoLines(answer, makeStyle(false)), plan: answer.planned?.id };
+}
+
+export async function previewRollback(run: Run): Promise<ToConfirm> {
+  const answer = await callOperation<'project/rollback'>(run, { ...run.params, dryRun: true }, {});
+  return { lines: rollbackPreview(answer, makeStyle(false)), plan: answer.planned?.id };
 }
 
 /** Builds the confirmation from a dry run, for operations that accept `dryRun` and return `{plan: string[]}`. */

@@ -1,4 +1,5 @@
 /** Table layout and value formatting for terminal output. Widths are measured in code points and exclude color codes. */
+import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import { stripVTControlCharacters } from 'node:util';
 import type { PlanRows } from '../operations/wire.ts';
 import type { Style } from './terminal.ts';
@@ -211,4 +212,13 @@ export function value(leaf: unknown): string {
 export function planTable(plan: PlanRows, style: Style): readonly string[] {
   const rows = plan.map(({ name, what, how }) => [name, what, style.dim(how)]);
   return rows.length === 0 ? [] : table(['', '', ''], rows, style).trimEnd().split('\n');
+}
+
+export function diffLines(diff: readonly ObjectDiff[], style: Style): readonly string[] {
+  const paint = (line: string): string =>
+    line.startsWith('+') ? style.good(line) : line.startsWith('-') ? style.bad(line) : line;
+  return diff.flatMap(({ object, action, lines }) => [
+    style.bold(`${object} (${action})`),
+    ...lines.map((line) => `  ${paint(line)}`),
+  ]);
 }

@@ -15,6 +15,7 @@ import { eventsOperations } from './overview/events.ts';
 import { fileOperations } from './desired/file.ts';
 import { removeOperations } from './desired/remove-objects.ts';
 import { historyOperations } from './history/history.ts';
+import { versionOperations } from './history/versions.ts';
 import { hostPartOperations } from './hosts/host-parts.ts';
 import { hostOperations } from './hosts/host.ts';
 import { imageOperations } from './images/image.ts';
@@ -81,6 +82,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...doctorOperations(deps.tools),
     ...conflictsOperations,
     ...historyOperations,
+    ...versionOperations,
     ...eventsOperations,
     ...momentOperations,
     ...auditOperations(deps.tools, () => all),

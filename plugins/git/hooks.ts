@@ -21,7 +21,13 @@ import {
 } from './status.ts';
 import { isAutomation } from '../tokens/service.ts';
 
-const rollbacks = new Set(['service/rollback', 'history/undo', 'operator/revert', 'change/revert']);
+const rollbacks = new Set([
+  'service/rollback',
+  'project/rollback',
+  'history/undo',
+  'operator/revert',
+  'change/revert',
+]);
 
 function beforeEdit(context: OperationContext, edit: Edit): Edit {
   const commit = context.editing?.commit;

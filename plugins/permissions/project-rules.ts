@@ -147,6 +147,8 @@ const ofServices: typeof ofDeployment = {
   'project/start': rollout,
   'project/stop': rollout,
   'project/restart': rollout,
+  'project/versions': selection,
+  'project/rollback': rollout,
   'service/ls': rows('service', 'name'),
   'service/ps': {
     ...rows('service', 'service'),

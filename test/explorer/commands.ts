@@ -78,6 +78,10 @@ export const otherCommands: Group = {
   'plan spread': { weight: 1, args: () => '' },
   'project start': { weight: 1, args: ofProject },
   'project restart': { weight: 1, args: ofProject },
+  'project rollback': {
+    weight: 2,
+    args: ({ project, pick }) => `${project} --to ${pick('FIRST', 'PREVIOUS')}`,
+  },
   'service start': { weight: 1, args: ofDatabase },
   'service restart': { weight: 1, args: ofDatabase },
   'service update': {

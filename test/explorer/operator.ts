@@ -119,6 +119,10 @@ export class Operator {
     if (line.startsWith('volume rm NOTES'))
       args[2] =
         /trellis-[\w.-]+/.exec((await this.#run(host, 'volume ls')).stdout)?.[0] ?? 'unknown';
+    if (line.startsWith('project rollback')) {
+      const all = await this.query<{ version: string }[]>(host, `project versions ${args[2]}`);
+      args[4] = all?.at(args[4] === 'FIRST' ? -1 : 1)?.version ?? '0000';
+    }
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);

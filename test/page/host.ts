@@ -54,6 +54,7 @@ import {
 } from './facts.ts';
 import type { PageGuards } from './guards.ts';
 import { simulatedLoad, simulatedHistory } from './load.ts';
+import { projectsOfSession } from '../../daemon/replication/access/permissions.ts';
 import { pageRuntime } from './runtime.ts';
 import type { PageStreams } from './streams.ts';
 import type { PageVault } from './vault.ts';
@@ -305,13 +306,17 @@ class Daemon {
       host: {
         node: () => node,
         leases: () => host.leaseApi,
-        runtime: () => pageRuntime(engine, wallMs),
+        runtime: () => ({
+          ...pageRuntime(engine, wallMs),
+          ...(shared.services.get('runtime') as object),
+        }),
         blobs: () => (shared.services.get('blobs') as Blobs | undefined) ?? noBlobs(),
         remote: (): RemoteCaller => remote,
         askFact: async (other, topic) =>
           isOnline(other) ? publishedFact(node, other.node, topic) : null,
       },
       mayAct: (session, right, env) => mayAct(node, session, right, env),
+      projectsOf: ({ id }, env) => projectsOfSession(node.replica.roster, id, `env/${env}`),
       watch: (session) => this.ends.watch(session),
       audit: (entry) => void host.audited.push(entry),
       clock,

@@ -24,7 +24,8 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     host/load host/ls host/show host/sole-copies host/wait hw/ls hw/show image/ls instance/ends instance/logs
     invite/ls invite/watch job/history job/ls job/wait lb/look lb/show lease/ls lease/show link/ls log/read
     log/search names/show network/routes network/show operator/logins operator/ls operator/passwd
-    plan/advise project/show project/variables plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
+    project/show project/variables project/versions
+    plan/advise plan/show pool/ls project/ground project/ls repository/ls role/ls role/show
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
@@ -39,7 +40,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     instance/exec invite/create invite/revoke job/run lb/adopt lb/config lb/try lease/freeze lease/park
     lease/release lease/switch lease/unfreeze lease/unpark lease/yield mirror/check operator/revert package/import
     plan/apply plan/approve plan/make-room plan/spread plan/withdraw pool/accept pool/accept-copy pool/delete-copy
-    pool/discard pool/reserve project/restart project/start project/stop repository/test-password role/add
+    pool/discard pool/reserve project/restart project/rollback project/start project/stop repository/test-password role/add
     role/create role/delete role/rm role/start role/stop secret/compare secret/import secret/put secret/renew
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
@@ -77,7 +78,7 @@ export const limitedCommands = `
   file/salt git/finish git/ls git/pause git/resume git/sync history/ls history/undo image/find image/ls image/outdated
   image/push image/store image/update instance/exec instance/logs job/history job/ls job/run job/wait log/search
   cluster/live project/show project/variables project/set-variables repository/ls site/show totp/status volume/ls
-  operator/passwd plan/show project/grants project/ground project/ls project/restart
+  project/rollback project/versions operator/passwd plan/show project/grants project/ground project/ls project/restart
   project/start project/stop secret/import secret/ls secret/put secret/renew secret/rm secret/rollback service/exec
   service/logs service/ls service/progress service/ps service/restart service/rm service/rollback service/scale
   service/show service/start service/stop service/update site/add site/hash-password site/ls site/rm storage/discard

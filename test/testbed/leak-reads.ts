@@ -22,6 +22,9 @@ export async function readParams(
   const { runs } = await cluster.ask<{ runs: { number: number }[] }>(0, 'job/history', {
     job: 'nightly',
   });
+  const versions = await cluster.ask<{ version: string }[]>(0, 'project/versions', {
+    project: 'shop',
+  });
   return {
     'account/target': [{ host: 'h1' }],
     'audit/ls': [{ max: 1_000 }, { strangers: true }],
@@ -54,6 +57,7 @@ export async function readParams(
     'log/search': [{ tail: 10_000 }],
     'plan/show': [{}, file, { ...file, overwrite: true }],
     'project/ground': [{ project: 'shop' }],
+    'project/versions': versions.map(({ version }) => ({ project: 'shop', version })),
     'role/show': [{ role: 'web' }],
     'service/load': services,
     'service/logs': services.map((one) => ({ ...one, text: true })),

@@ -24,6 +24,7 @@ import {
   historyFlag,
   hostFlag,
   labelFlags,
+  maxFlag,
   nowFlag,
   reads,
   serviceTimeoutFlag,
@@ -45,6 +46,8 @@ import {
   projectShow,
 } from '../views/services.ts';
 import { applyReport } from '../views/desired.ts';
+import { rollbackDryRun, versionList } from '../views/versions.ts';
+import type { ProjectRollback, ProjectVersion } from '../../operations/history/history-answers.ts';
 import { serviceLoad } from '../views/load.ts';
 
 export const anyServiceArg = {
@@ -79,6 +82,7 @@ const noPlanFlag = booleanFlag('no-plan', 'Save the change without deploying it'
 const savedChangeFlags = [noPlanFlag, dryRunFlag, ...waitForServicesFlags] as const;
 const changeFlags = [{ ...noPlanFlag, only: 'api' }, dryRunFlag, ...waitForServicesFlags] as const;
 
+const versionId = { min: 4, max: 64, pattern: [/^[0-9a-f]+$/] } as const;
 const imageList = { kind: 'strings', max: 512, countMax: 1_000 } as const;
 
 export const serviceCommands = section('services', {
@@ -306,6 +310,41 @@ export const serviceCommands = section('services', {
     examples: ['trellis project restart shop --wait'],
     answer: typed<EditAnswer>(),
     view: serviceChanged,
+  }),
+  'project versions': command({
+    summary: 'List the versions of a project, or show what one of them changed',
+    ...reads,
+    positionals: [
+      projectArg,
+      { name: 'VERSION', param: 'version', isOptional: true, ...versionId },
+    ],
+    flags: [maxFlag],
+    examples: ['trellis project versions shop', 'trellis project versions shop 3f2a91b0c4d2'],
+    answer: typed<readonly ProjectVersion[]>(),
+    view: versionList,
+  }),
+  'project rollback': command({
+    summary: 'Return a project to an earlier version',
+    about:
+      'Restores the services of that version with their images, files and secrets, and removes services that were added later. Data, storage settings, backup schedules and domains are kept.',
+    ...changes,
+    positionals: [projectArg],
+    flags: [
+      stringFlag('to', 'VERSION', 'Version from `trellis project versions`', {
+        isRequired: true,
+        ...versionId,
+      }),
+      booleanFlag('keep-secrets', 'Keep the current values of secrets'),
+      noPlanFlag,
+      { ...dryRunFlag, view: rollbackDryRun },
+      ...waitForServicesFlags,
+      nowFlag,
+    ],
+    examples: ['trellis project rollback shop --to 3f2a91b0c4d2 --wait'],
+    audited: ['to'],
+    answer: typed<ProjectRollback>(),
+    view: serviceChanged,
+    confirm: async (run) => (await import('../confirm.ts')).previewRollback(run),
   }),
   'project ground': command({
     summary: 'Show the roles, hosts and existing data that are available to a project',

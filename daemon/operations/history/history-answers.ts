@@ -2,6 +2,7 @@
  * Response types for the edit history and for conflicts between edits, shared with the CLI's views. These are a stable
  * API: add fields, but never change or remove one.
  */
+import type { ObjectDiff } from '../../../crdt/compose/export/definition.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 
@@ -111,4 +112,19 @@ export interface KeptField {
   readonly reason: string;
   /** The later edit that set the field's current value, if that is why it is not reverted. */
   readonly by: { readonly hash: string; readonly operator: string; readonly at: string } | null;
+}
+
+export interface ProjectVersion extends Pick<HistoryRow, 'at' | 'operator' | 'message'> {
+  /** The first 12 digits of the hash of the edit that made the version. */
+  readonly version: string;
+  /** The Git commit that the edit deployed. */
+  readonly commit: string | null;
+  /** Whether the project's configuration is now the same as in this version. */
+  readonly isCurrent: boolean;
+  /** If a single version was requested, its difference from the one before. */
+  readonly diff?: readonly ObjectDiff[];
+}
+
+export interface ProjectRollback extends EditAnswer {
+  readonly diff: readonly ObjectDiff[];
 }

@@ -30,6 +30,7 @@ const exemptCalls = new Set([
   'cluster/promote',
   'change/revert',
   'service/rollback',
+  'project/rollback',
   'plan/withdraw',
   'conflicts/pick',
   'operator/revert',

@@ -56,6 +56,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^logs site --attempt/, 1],
   // Simulated hosts run no commands.
   [/^(task run --role|check run)/, 1],
+  [/^project (versions|rollback) .*3f2a/, 'NOT_FOUND'],
   [/^task (log|stop)/, 'NOT_FOUND'],
   // Simulated engines have no registry.
   [/^image (outdated|update)/, 1],

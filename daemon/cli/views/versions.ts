@@ -1,0 +1,32 @@
+/** Formats a project's versions and rollbacks. */
+import type { ProjectRollback, ProjectVersion } from '../../operations/history/history-answers.ts';
+import { diffLines, listView, when } from '../layout.ts';
+import type { ViewContext } from '../view.ts';
+import { planLines, summaryLines } from './parts.ts';
+import type { Style } from '../terminal.ts';
+
+const versionTable = listView<ProjectVersion>('no versions', (row) => ({
+  VERSION: row.isCurrent ? `${row.version} (current)` : row.version,
+  TIME: when(row.at),
+  OPERATOR: row.operator,
+  COMMIT: row.commit?.slice(0, 8) ?? '-',
+  DESCRIPTION: row.message,
+}));
+
+export function versionList(rows: readonly ProjectVersion[], context: ViewContext): string {
+  return versionTable(rows, context) + diffLines(rows[0]?.diff ?? [], context.style).join('\n');
+}
+
+export function rollbackPreview(
+  { diff, planned, warnings = [] }: ProjectRollback,
+  style: Style,
+): readonly string[] {
+  const rest = planned
+    ? [...planLines(planned, style), ...summaryLines(planned, style)]
+    : warnings.map((text) => `warning: ${text}`);
+  return [...diffLines(diff, style), ...rest, 'the data in volumes is not rolled back'];
+}
+
+export function rollbackDryRun(answer: ProjectRollback, { style }: ViewContext): string {
+  return [...rollbackPreview(answer, style), 'dry run: nothing was changed'].join('\n');
+}

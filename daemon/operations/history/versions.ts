@@ -1,0 +1,163 @@
+/** `trellis project versions` and `trellis project rollback`. A rollback is applied like an edited export. */
+import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
+import { namesIn } from '../../../crdt/file/project-origin.ts';
+import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
+import { isFileLeaf, isProblem, objectInFile } from '../../../crdt/kinds/object.ts';
+import { serviceCommands } from '../../cli/commands/services.ts';
+import { refuse } from '../../errors.ts';
+import type { NodeApi } from '../../node-api.ts';
+import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
+import { applyParsed } from '../desired/run-apply.ts';
+import { handle, type ParamsOf } from '../handle.ts';
+import { envDoc, nodeOf } from '../member-access.ts';
+import type { Operation, OperationContext } from '../operation.ts';
+import { viewAfter } from '../planning/plan-after.ts';
+import { warningMark } from '../wire.ts';
+import { compareDefinitions } from './compare-definitions.ts';
+import type { ProjectRollback, ProjectVersion } from './history-answers.ts';
+import { rowOf } from './past-edits.ts';
+import {
+  contentOf,
+  differingObjects,
+  ProjectHistory,
+  type ProjectState,
+  type Version,
+} from './project-history.ts';
+import {
+  extraPutsOf,
+  fetchContents,
+  refuseOrphans,
+  restoredKinds,
+  restoredState,
+} from './restore-version.ts';
+
+export const versionOperations: readonly Operation[] = [
+  handle(serviceCommands['project versions'], async (context, given) => {
+    const history = new ProjectHistory(nodeOf(context, given), given.project);
+    if (given.version !== undefined) {
+      const version = await history.find(given.version);
+      const diff = await compareDefinitions(version.before, version.after, context.isViewer);
+      return [{ ...versionRow(context, history, version), diff }];
+    }
+    const rows: ProjectVersion[] = [];
+    for await (const version of history.versions()) {
+      rows.push(versionRow(context, history, version));
+      if (rows.length === given.max) break;
+    }
+    return rows;
+  }),
+  handle(serviceCommands['project rollback'], rollBack),
+];
+
+function versionRow(
+  context: OperationContext,
+  { project, current }: ProjectHistory,
+  { edit, writes, after }: Version,
+): ProjectVersion {
+  const { hash, operator, at, message } = rowOf(nodeOf(context), edit);
+  const commit = writes.find(
+    ({ pointer }) => pointer === pointerOf('deployments', project, 'commit'),
+  )?.value;
+  return {
+    version: hash.slice(0, 12),
+    at,
+    operator,
+    message: context.scope?.covers(writes) === false ? 'an edit of several projects' : message,
+    commit: typeof commit === 'string' ? commit : null,
+    isCurrent: differingObjects(current, after).length === 0,
+  };
+}
+
+const applyOptions = { prune: false, overwrite: false, noPush: true, pull: false };
+
+async function rollBack(
+  context: OperationContext,
+  given: ParamsOf<(typeof serviceCommands)['project rollback']>,
+): Promise<ProjectRollback> {
+  const node = nodeOf(context, given);
+  const [view, history] = [node.envView(), new ProjectHistory(node, given.project)];
+  const { project, current } = history;
+  const version = await history.find(given.to);
+  const fileName = `version ${version.edit.hash.slice(0, 12)}`;
+  const state = restoredState(view, current, version.after, given.keepSecrets);
+  const extraPuts = await extraPutsOf(context, project, state);
+  const params = {
+    ...given,
+    ...applyOptions,
+    fileName,
+    extraPuts,
+    text: fileText(state),
+    was: fileText(current),
+  };
+  const [file, was] = [
+    await parse(context, node, params),
+    await parseOriginalText(context, node, params),
+  ];
+  const after = viewAfter(node, compare(context, params, file, was).result.edit.puts);
+  refuseOrphans(view, after);
+  await fetchContents(context, view, after);
+  const diff = await compareDefinitions(current, state, context.isViewer);
+  const kept = keptWarnings(state, version.after);
+  const { hash, changed, plan, seenBy } = await applyParsed(context, params, {
+    file,
+    was,
+    hasImages: true,
+    beforeWrite: async ({ puts }) => {
+      for (const text of kept) context.progress(`${warningMark}${text}`);
+      const message = `roll back project ${project} to ${fileName}`;
+      return { message, isAtomic: true, puts: [...puts, ...rolledBackPuts(node, puts)] };
+    },
+  });
+  const warnings = [...kept, ...(plan?.warnings ?? [])];
+  const planned = plan && { ...plan, warnings };
+  return {
+    hash,
+    changed,
+    planned,
+    warnings,
+    diff,
+    ...(seenBy && { seenBy }),
+    ...(given.dryRun && { dryRun: true }),
+  };
+}
+
+function fileText(state: ProjectState): string {
+  const sections: Record<string, Record<string, object>> = {};
+  for (const one of state.values()) {
+    const { kind, name } = one;
+    if (!restoredKinds.includes(kind)) continue;
+    const object = contentOf(one);
+    if (isProblem(object))
+      refuse(`that version is invalid: ${object.detail}`, 'choose another version');
+    (sections[sectionInFile(kind)] ??= {})[name] = objectInFile(kind, object);
+  }
+  return JSON.stringify({ apiVersion: 'trellis/v1', ...sections });
+}
+
+/** Names everything in which the result differs from the version. */
+function keptWarnings(state: ProjectState, version: ProjectState): readonly string[] {
+  return differingObjects(state, version).map((title) => {
+    if (!version.has(title)) return `${title} was added after that version, and is kept`;
+    if (!state.has(title)) return `${title} has been removed, and is not restored`;
+    const what = state.get(title)?.kind === 'secret' ? 'value' : 'settings';
+    return `${title} is not rolled back, and keeps its current ${what}`;
+  });
+}
+
+/** Marks the fields as `service rollback` does, so that a corrected file can be applied without `--overwrite`. */
+function rolledBackPuts(node: NodeApi, puts: readonly LeafPut[]): readonly LeafPut[] {
+  if (node.committedPlan()?.inputs.changes === undefined) return [];
+  const written = Map.groupBy(
+    puts.filter(({ pointer }) => isFileLeaf('service', pointer)),
+    ({ object }) => object,
+  );
+  return [...viewAfter(node, puts).services.values()]
+    .filter(({ id }) => written.has(id))
+    .map(({ id }) => {
+      const earlier = namesIn(node.reader(envDoc(node)).leaf(id, rolledBackPointer));
+      const pointers = new Set([...earlier, ...written.get(id)!.map(({ pointer }) => pointer)]);
+      return { object: id, pointer: rolledBackPointer, value: [...pointers] };
+    });
+}
