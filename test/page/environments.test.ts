@@ -67,3 +67,13 @@ test('an operator without permission in staging is told so, and can switch back'
   await switchTo(page, "This host's environment");
   await page.getByRole('link', { name: 'shop / prod' }).waitFor();
 });
+
+test('after switching, the host accepts the stream of a log', async () => {
+  const { page, go } = await pageOf(browser, { world, base });
+  await go('');
+  await switchTo(page, 'staging');
+  await page.getByRole('link', { name: 'shop / staging' }).waitFor();
+  const stream = page.waitForResponse('**/api/v1/calls');
+  await go('services/site');
+  expect((await stream).status()).toBe(200);
+});

@@ -180,6 +180,13 @@ export class LogFeed {
     this.#resume();
   }
 
+  /** Tries again to read logs that were idle or unavailable, because the service's instances have changed. */
+  async retry(): Promise<void> {
+    const isIncomplete = this.missing.peek().length > 0 && this.isFollowing.peek();
+    if (isIncomplete) this.#leaveEnd();
+    if (isIncomplete || this.state.peek() === 'quiet') await this.start();
+  }
+
   /** Loads the page before the oldest loaded row. */
   async older(): Promise<void> {
     const { first } = this.#window;
@@ -379,6 +386,8 @@ export class LogFeed {
   #take(row: LogRow): void {
     this.#know(sourceKey(row), row.at);
     this.#buffered.push(row);
+    const missing = this.missing.peek().filter(({ instance }) => instance !== row.instance);
+    if (missing.length < this.missing.peek().length) this.missing.value = missing;
     // Browsers run no animation frames in a hidden tab, so also flush the buffer here to keep it from growing without
     // limit.
     if (this.#buffered.length >= rowsMax) this.#absorb();

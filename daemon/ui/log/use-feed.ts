@@ -40,10 +40,7 @@ export function useFeed(choice: LogChoice, instances: number, at: string | null)
     if (isActive) void feed.start();
     return () => feed.stop();
   }, [feed, isActive, isConnected.value]);
-  const condition = store.services.row(service)?.condition;
-  useEffect(() => {
-    // Resume the stream when the service's status changes, because a restarted service produces new output.
-    if (feed.state.peek() === 'quiet') void feed.start();
-  }, [feed, condition]);
+  const { condition, marks } = store.services.row(service) ?? {};
+  useEffect(() => void feed.retry(), [feed, condition, JSON.stringify(marks)]);
   return feed;
 }

@@ -1,7 +1,7 @@
 /** Tests the log feed with streaming output, dropped connections and paging through older lines. */
 import { expect, test } from 'vitest';
 import { LogFeed } from '../../../daemon/ui/log/feed.ts';
-import type { LogSource } from '../../../daemon/ui/log/feed.ts';
+import type { LogSource, MissingOutput } from '../../../daemon/ui/log/feed.ts';
 import { pageOf, sourceKey } from '../../../daemon/ui/log/rows.ts';
 import type { LogRow } from '../../../daemon/ui/log/rows.ts';
 import { rowsMax } from '../../../daemon/ui/log/window.ts';
@@ -22,6 +22,7 @@ class FakeLogs implements LogSource {
   /** If set, page requests wait for this promise. */
   delay: Promise<void> | null = null;
   pages = 0;
+  missing: readonly MissingOutput[] = [];
   #readers = new Set<{ push: (row: LogRow) => void; fail: (error: Error) => void }>();
 
   say(count: number, { instance = 'mail-0', everyMs = 1 } = {}): void {
@@ -48,7 +49,7 @@ class FakeLogs implements LogSource {
     const asked = this.rows.filter(({ at }) => at > after && at < until);
     const places = Map.groupBy(asked, sourceKey);
     const rows = [...places.values()].flatMap((ofPlace) => ofPlace.slice(-this.tail));
-    return { ...pageOf(rows, this.tail), missing: [] };
+    return { ...pageOf(rows, this.tail), missing: this.missing };
   };
 
   readonly follow: NonNullable<LogSource['follow']> = async (
@@ -374,5 +375,19 @@ test('resumes an interrupted jump to the newest lines, and reports a failure', a
   logs.isBroken = false;
   await feed.toEnd();
   expect([feed.state.peek(), shown(feed).at(-1)]).toEqual(['live', 399]);
+  feed.stop();
+});
+
+test('stops reporting a log as unavailable when its lines arrive, or when a retry succeeds', async () => {
+  const logs = new FakeLogs();
+  logs.missing = ['mail-0', 'mail-1'].map((instance) => ({ instance, host: 'h1', reason: 'gone' }));
+  const { feed } = feedOf(logs);
+  await feed.start();
+  expect(feed.missing.peek()).toHaveLength(2);
+  logs.say(1);
+  expect(feed.missing.peek()).toMatchObject([{ instance: 'mail-1' }]);
+  logs.missing = [];
+  await feed.retry();
+  expect([feed.missing.peek(), feed.state.peek(), shown(feed)]).toEqual([[], 'live', [0]]);
   feed.stop();
 });
