@@ -167,6 +167,7 @@ test('has a finding for every difference in `status`, with a stable ID and text 
           findings.flatMap(({ objects }) => objects.map(({ kind, name }) => `${kind} ${name}`)),
         );
         const about = differencesIn(seen).flatMap((one) => one.objects);
+        expect(snapshotOf(world.node, seen).cluster.get('cluster')?.ok).toBe(about.length === 0);
         for (const { kind } of about) met.add(kind);
         expect(
           about.map(({ kind, name }) => `${kind} ${name}`).filter((key) => !announced.has(key)),

@@ -113,7 +113,8 @@ function objectsInSubject({ kind, subject }: Alert): readonly ObjectRef[] {
   if (kind === 'no-copy') return objectRefs('storage', [subject]);
   const [, what = subject, host] = /^(.*) on (\S+)$/.exec(subject) ?? [];
   const places = objectRefs('host', host === undefined ? [] : [host]);
-  if (kind === 'host-fault') return places;
-  const [, object = 'service', name = what] = /^(service|storage) (.+)$/.exec(what) ?? [];
+  const [, object = 'service', name = what] = /^(service|storage|site) (.+)$/.exec(what) ?? [];
+  // The host in a site's alert only reports it.
+  if (kind === 'host-fault') return object === 'site' ? objectRefs(object, [name]) : places;
   return ofWorkloads.test(kind) ? [{ kind: object, name }, ...places] : [];
 }

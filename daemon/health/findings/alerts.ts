@@ -31,12 +31,13 @@ export function alertFindings(seen: Situation, reported: ReadonlySet<string>): D
       const objects = seen.alertObjects.get(id) ?? [];
       const subject = objects[0]?.name ?? alert.subject;
       const isGraded = pluginChecks().some((check) => check.code === kind && check.gradesFinding);
+      const isSiteDown = kind === 'host-fault' && objects[0]?.kind === 'site';
       return {
         id,
         kind: 'alert',
         ...(isGraded && alert.severity === 'alarm'
           ? { rank: ranks.hosts, severity: alert.severity }
-          : urgencies[kind]),
+          : urgencies[isSiteDown ? 'service-down' : kind]),
         subject,
         objects: [...objects, ...instancesOf(seen, objects), ...alertRefs([alert])],
         // The web UI shows the subject before the text, so remove it from the text.

@@ -22,6 +22,7 @@ const namesMax = 240;
 export function Kiosk() {
   const known = cluster();
   const findings = openFindings().toSorted((a, b) => a.rank - b.rank);
+  const tone = known?.ok === false ? 'busy' : 'ok';
   return (
     <div class="kiosk" role="main">
       <h1>
@@ -31,8 +32,8 @@ export function Kiosk() {
       <Connection isOnWall />
       <ul class="urgent">
         {findings.length === 0 && known !== undefined && (
-          <li class="tone-ok">
-            <StatusIcon tone="ok" /> <b>No problems</b>
+          <li class={`tone-${tone}`}>
+            <StatusIcon tone={tone} /> <b>{tone === 'ok' ? 'No problems' : 'No new problems'}</b>
           </li>
         )}
         {findings.slice(0, findingsShown).map(({ id, severity, subject, text, since }) => (

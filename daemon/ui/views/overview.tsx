@@ -19,7 +19,7 @@ import { at } from '../route.ts';
 import { counts } from '../services/status-format.ts';
 import { findingColumns, FindingRow } from './finding-row.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
-import { serviceTotals } from '../../health/services/health-classes.ts';
+import { isServiceHealthy, serviceTotals } from '../../health/services/health-classes.ts';
 import { count } from '../../../crdt/listed.ts';
 import { ExpandButton } from '../parts/buttons.tsx';
 
@@ -44,11 +44,6 @@ function NeedsAttention() {
   const all = store.findings.all().toSorted(byUrgency);
   const open = all.filter(({ acknowledged }) => acknowledged === null);
   const seen = all.filter(({ acknowledged }) => acknowledged !== null);
-  const down = store.services.all().filter(({ state }) => state === 'down').length;
-  const calm =
-    down === 0
-      ? 'Nothing needs attention'
-      : `${count(down, 'service is', 'services are')} not ready`;
   const shown = [
     ...(isAll.value ? open : open.slice(0, findingsShown)),
     ...seen.slice(0, findingsShown),
@@ -56,7 +51,7 @@ function NeedsAttention() {
   return (
     <Card
       id="needs-attention"
-      title={open.length === 0 ? calm : `Needs attention (${open.length})`}
+      title={open.length === 0 ? calmTitle(seen.length) : `Needs attention (${open.length})`}
     >
       {all.length > 0 && (
         <DataTable label="Findings" columns={findingColumns} class="findings">
@@ -72,6 +67,14 @@ function NeedsAttention() {
       )}
     </Card>
   );
+}
+
+/** Without an open finding, `trellis status` still fails for acknowledged problems and for work in progress. */
+function calmTitle(acknowledged: number): string {
+  const unready = store.services.all().filter((row) => !isServiceHealthy(row)).length;
+  if (unready > 0) return `${count(unready, 'service is', 'services are')} not ready`;
+  if (acknowledged > 0) return count(acknowledged, 'acknowledged problem');
+  return cluster()?.ok === false ? 'Work is in progress' : 'Nothing needs attention';
 }
 
 function byUrgency(a: Finding, b: Finding): number {

@@ -90,3 +90,23 @@ test('a notice is a finding, but raises no alert and leaves the status ok', asyn
   expect(statusOf(node, 0, leases).ok).toBe(true);
   expect(findingsOf(node, 0, leases)).toMatchObject([{ id: 'reboot-due:h2', severity: 'warn' }]);
 });
+
+test.each([
+  ['this release', [{ kind: 'site', name: 'a.test' }]],
+  ['an older release, which publishes no objects', []],
+])(
+  'a site that is down is a critical finding about the site, if reported by %s',
+  async (_, own) => {
+    const find = () => [{ subject: 'site a.test', objects: own, text, todo, holdMs: 0 }];
+    const { node, leases, alertsAt } = watched({
+      code: 'host-fault',
+      severity: 'alarm',
+      isLocal: true,
+      find,
+    });
+    await alertsAt(0);
+    expect(findingsOf(node, 0, leases)).toMatchObject([
+      { subject: 'a.test', severity: 'bad', objects: [{ kind: 'site' }, { kind: 'alert' }] },
+    ]);
+  },
+);
