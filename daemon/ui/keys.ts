@@ -53,7 +53,7 @@ export function followKeys(): void {
   document.addEventListener('keydown', (event) => {
     const isTyping =
       event.target instanceof Element &&
-      event.target.closest('input, textarea, select, .terminal') !== null;
+      event.target.closest('input, textarea, select, .terminal, .cm-editor') !== null;
     // Check for an open dialog rather than the focused element, because clicking in a dialog can leave nothing focused.
     const isElsewhere = isTyping || document.querySelector('dialog[open]') !== null;
     if (!areKeysOn.peek() || isElsewhere || event.ctrlKey || event.metaKey || event.altKey) return;

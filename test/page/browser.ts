@@ -56,3 +56,9 @@ export async function settled({ page }: Pick<WatchedPage, 'page'>): Promise<void
   const body = page.locator('body', { has: page.locator('main, .kiosk, .login') });
   await body.filter({ hasNotText: waiting }).waitFor();
 }
+
+/** Reads a short file from the editor, which renders only the lines near the visible ones. */
+export async function editorText(editor: Locator): Promise<string> {
+  await editor.waitFor();
+  return (await editor.locator('.cm-line:not(:has(.cm-placeholder))').allTextContents()).join('\n');
+}

@@ -1,7 +1,7 @@
 /** Tests that the passwords of a Compose project leave the browser only as secrets. */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { launch, pageOf } from './browser.ts';
+import { editorText, launch, pageOf } from './browser.ts';
 import { emptyWorld } from './empty.ts';
 import type { PageWorld } from './world.ts';
 
@@ -68,7 +68,7 @@ test('stores a password that is added in the editor as a secret, and remembers w
   await page.getByText('blog-db').first().waitFor();
   await go('projects/blog/edit');
   const editor = page.getByLabel('Compose file of blog');
-  const before = await editor.inputValue();
+  const before = await editorText(editor);
   await editor.fill(
     before.replace('PASSWORD: zq-one', 'PASSWORD: zq-one\n      API_TOKEN: zq-two'),
   );

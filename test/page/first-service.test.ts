@@ -2,7 +2,7 @@
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
-import { launch, pageOf } from './browser.ts';
+import { editorText, launch, pageOf } from './browser.ts';
 import { emptyWorld } from './empty.ts';
 import type { PageWorld } from './world.ts';
 
@@ -87,7 +87,7 @@ test('edits a project as a Compose file and changes only the edited field', asyn
   await go('services/notes-db');
   await page.getByRole('link', { name: 'Edit', exact: true }).click();
   const text = page.getByLabel('Compose file of notes');
-  const before = await text.inputValue();
+  const before = await editorText(text);
   expect(before).toContain('A: $$x');
   await text.fill(before.replace('demo/db:1', 'demo/db:2'));
   await page.getByRole('button', { name: 'Show plan' }).click();
@@ -95,7 +95,7 @@ test('edits a project as a Compose file and changes only the edited field', asyn
   await page.getByRole('button', { name: /^Apply/ }).click();
   await page.getByText('Updated notes').waitFor();
   await go('projects/notes/edit');
-  await eventually(async () => (await text.inputValue()).includes('demo/db:2'), {
+  await eventually(async () => (await editorText(text)).includes('demo/db:2'), {
     withinMs: 5_000,
   });
 });

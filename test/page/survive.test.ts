@@ -2,7 +2,7 @@
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { DisplayAnswer } from '../../daemon/operations/cluster/cluster-answers.ts';
-import { launch, pageOf } from './browser.ts';
+import { editorText, launch, pageOf } from './browser.ts';
 import { passphrase } from './create-cluster.ts';
 import { smallWorld } from './small.ts';
 import type { PageWorld } from './world.ts';
@@ -68,7 +68,7 @@ test('preserves form input across an expired session and a reload', async () => 
   await go('services/new?by=file');
   const text = 'services:\n  shelf:\n    image: demo/shelf:1\n';
   const isTyped = async (): Promise<unknown> => [
-    await page.getByLabel('File', { exact: true }).inputValue(),
+    await editorText(page.getByLabel('File', { exact: true })),
     await page.getByRole('textbox', { name: 'Project' }).inputValue(),
     await page.getByLabel(/^Start empty/).isChecked(),
   ];
@@ -103,7 +103,7 @@ test('clears all form input on logout, including the copy in memory', async () =
   await page.getByRole('button', { name: 'Log in' }).click();
   await page.getByRole('link', { name: 'Add service' }).first().click();
   await page.getByRole('link', { name: 'From a file' }).click();
-  expect(await file.inputValue()).toBe('');
+  expect(await editorText(file)).toBe('');
 });
 
 test('accepts a one-time login link in a tab that is already open', async () => {

@@ -75,7 +75,7 @@ describe.each<Scene>([
     expect(await overhang(page), 'pixels too wide').toBe(0);
     expect(await squeezed(page), 'squeezed text').toEqual([]);
     expect(
-      await page.locator('img, main script, [onerror]').count(),
+      await page.locator('img:not(.cm-widgetBuffer), main script, [onerror]').count(),
       'elements created from user input',
     ).toBe(0);
     expect(dialogs).toEqual([]);
