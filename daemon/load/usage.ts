@@ -14,14 +14,21 @@ const usageLabels: Readonly<Record<UsageName, string>> = {
 
 export type Usage = { [Name in UsageName]?: number };
 
+export type UsageSeries = Pick<UsageHistory, 'start' | 'stepMs' | 'usage'>;
+
 export const usageNames = Object.keys(usageLabels) as readonly UsageName[];
 
 export function sum(values: LoadSeries): number {
   return values.reduce<number>((total, value) => total + (value ?? 0), 0);
 }
 
+/** Returns the most recent sample of a series, or null if it has none. */
+export function lastOf(values: LoadSeries): number | null {
+  return values.findLast((value) => value !== null) ?? null;
+}
+
 /** Returns one row for each resource that has samples. `size` formats a number of bytes. */
-export function usageRows({ usage }: UsageHistory, size: (bytes: number) => string) {
+export function usageRows({ start, stepMs, usage }: UsageSeries, size: (bytes: number) => string) {
   return usage.map(({ name, mean, peak }) => {
     const format = (value: number): string =>
       name === 'cores'
@@ -29,7 +36,8 @@ export function usageRows({ usage }: UsageHistory, size: (bytes: number) => stri
         : size(Math.round(value)) + (name.endsWith('Bytes') ? '' : '/s');
     const highest = Math.max(...peak.map((one) => one ?? 0));
     const average = sum(mean) / mean.filter((one) => one !== null).length;
-    return { label: usageLabels[name], mean, peak, highest, average, format };
+    const times = mean.map((_, index) => Date.parse(start) + index * stepMs);
+    return { name, label: usageLabels[name], times, mean, peak, highest, average, format };
   });
 }
 

@@ -1,6 +1,6 @@
 /** Samples usage and availability on this host, and answers queries for the history and the metrics. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { Metric, MetricsService } from '../../daemon/sdk/usage.ts';
+import { failedOver, type Metric, type MetricsService } from '../../daemon/sdk/usage.ts';
 import { reasonOf } from '../../daemon/errors.ts';
 import { situationOf } from '../../daemon/sdk/findings.ts';
 import { findHost } from '../../daemon/sdk/operations.ts';
@@ -13,7 +13,7 @@ import { vaultHosts } from '../secrets/service.ts';
 import { hostAvailability, serviceAvailability } from './availability.ts';
 import { environmentMetrics, publishEveryMs, usageFacts, usageTopic } from './exporter.ts';
 import { readHistory } from './history.ts';
-import { Recorder, type Availability } from './records.ts';
+import { Recorder, sourceOf, type Availability } from './records.ts';
 
 const tickMs = 5_000;
 /** After a longer pause of the daemon, the time in between is unknown. */
@@ -30,9 +30,12 @@ export class MetricsAgent implements MetricsService {
   #serviceStates: readonly (readonly [string, Availability])[] | null = null;
   #scrapedMs = -Infinity;
   #publishedMs = -Infinity;
+  /** The failovers before this time have been recorded. */
+  #recordedMs: number;
 
   constructor(context: HostContext) {
     this.#context = context;
+    this.#recordedMs = context.clock.wallMs();
     const write = (source: string, record: object): void =>
       context.find(logsKey)?.append('records', { source, text: JSON.stringify(record) });
     this.#recorders = [new Recorder('5m', write), new Recorder('1h', write)];
@@ -89,6 +92,7 @@ export class MetricsAgent implements MetricsService {
       this.#schedule();
       try {
         if (ms <= pauseMsMax) this.#sample(ms);
+        this.#recordFailovers();
         this.#publish();
       } catch (error) {
         log.error('metrics.not-recorded', { reason: reasonOf(error) });
@@ -106,6 +110,20 @@ export class MetricsAgent implements MetricsService {
     const states = isObserver ? this.#observe() : null;
     for (const one of this.#recorders)
       one.add({ wallMs: Math.round(clock.wallMs()), ms, usage, states });
+  }
+
+  #recordFailovers(): void {
+    const { member, clock, leases } = this.#context;
+    const [fromMs, untilMs] = [this.#recordedMs, Math.floor(clock.wallMs())];
+    this.#recordedMs = untilMs;
+    const logs = this.#context.find(logsKey);
+    for (const event of member.node.events()) {
+      const { host, atWallMs: atMs } = event;
+      if (host !== member.node.self.host || atMs < fromMs || atMs >= untilMs) continue;
+      for (const service of failedOver(event, worldOf(member.node, leases.link)))
+        for (const object of [`service/${service}`, `host/${host}`])
+          logs?.append('records', { source: sourceOf('failover', object), text: service, atMs });
+    }
   }
 
   #observe(): ReadonlyMap<string, Availability> {

@@ -34,15 +34,17 @@ export async function readHistory(
   const fineFromMs = periodMs > fineMsMax ? endMs - 2 * stepMs : startMs;
   const steps = Array.from({ length }, () => ({ records: [] as Found[], upMs: 0, downMs: 0 }));
   const unread = new Set<string>();
-  const read = async (resolution: Resolution, sinceMs: number, untilMs: number): Promise<void> => {
-    const sources = [object, observer].map((one) => sourceOf(resolution, one));
-    const found = await logs.search({
+  const search = (sources: readonly string[], sinceMs: number) =>
+    logs.search({
       series: 'records',
       sources,
       sinceMs,
       limit: recordsMax,
       ...(hosts && { hosts }),
     });
+  const read = async (resolution: Resolution, sinceMs: number, untilMs: number): Promise<void> => {
+    const sources = [object, observer].map((one) => sourceOf(resolution, one));
+    const found = await search(sources, sinceMs);
     if (found.isTruncated)
       refuse(`that period has more than ${recordsMax} records`, 'choose a shorter one');
     for (const name of found.unread) unread.add(name);
@@ -61,7 +63,10 @@ export async function readHistory(
     }
   };
   if (fineFromMs > startMs) await read('1h', startMs, fineFromMs);
-  await read('5m', fineFromMs, endMs);
+  const [{ lines }] = await Promise.all([
+    search([sourceOf('failover', object)], nowMs - periodMs),
+    read('5m', fineFromMs, endMs),
+  ]);
   const usage = usageNames.flatMap((name) => {
     const values = steps.map(({ records }) => usageOf(records, name));
     if (values.every((one) => one === null)) return [];
@@ -77,6 +82,10 @@ export async function readHistory(
     usage,
     upMs: steps.map(({ upMs }) => upMs),
     downMs: steps.map(({ downMs }) => downMs),
+    // A warning is a gap in the log.
+    failovers: lines
+      .filter(({ level }) => level !== 'warn')
+      .map(({ atMs, text, host }) => ({ at: isoOf(atMs), service: text, host })),
     unread: [...unread],
   };
 }

@@ -11,8 +11,9 @@ export type Resolution = keyof typeof resolutions;
 /** The object of the records that say how long a host has observed the others. */
 export const observer = 'observer';
 
-export function sourceOf(resolution: Resolution, object: string): string {
-  return `metrics/${resolution}/${object}`;
+/** The host that takes over a service writes its name to the 'failover' sources of both. */
+export function sourceOf(kind: Resolution | 'failover', object: string): string {
+  return `metrics/${kind}/${object}`;
 }
 
 /** A record covers `ms` milliseconds of one step, starting at `from`. A daemon that restarts writes two for a step. */

@@ -164,6 +164,7 @@ const ofServices: typeof ofDeployment = {
   'service/update': rollout,
   'service/rm': rollout,
   'service/rollback': { plans: true },
+  'service/load': selection,
   'service/logs': selection,
   'service/exec': selection,
   'instance/logs': selection,

@@ -80,6 +80,17 @@ volumes: { data: }`,
     expect(JSON.stringify(await cluster.ask(1, 'events/ls'))).not.toContain('forbidden');
   });
 
+  test('reads the data for the usage charts of its own services', async () => {
+    const service = 'shop-app';
+    expect((await call('service/load', { service })).body).toContain('"unheard":[]');
+    expect((await call('service/load', { service, sinceMs: 900_000 })).body).toContain(
+      '"unread":[]',
+    );
+    expect((await call('history/ls', { object: `service ${service}` })).body).toContain(
+      'apply shop',
+    );
+  });
+
   test('gets nothing about another project from any command that it may call', async () => {
     const before = await cluster.ask<{ hash: string; message: string }[]>(0, 'history/ls');
     const { hash } = before.find(({ message }) => message.startsWith('apply blog'))!;

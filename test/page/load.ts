@@ -7,6 +7,8 @@ import { silentLog } from '../../daemon/logger.ts';
 import type { Clock } from '../../daemon/ports.ts';
 import { RecordLog } from '../unit/metrics/record-log.ts';
 import { readHistory } from '../../plugins/metrics/history.ts';
+import { sourceOf } from '../../plugins/metrics/records.ts';
+import type { FoundLine } from '../../plugins/logs/service.ts';
 
 const slowMs = 700_000;
 const quickMs = 90_000;
@@ -62,7 +64,7 @@ export function simulatedHistory(_kind: string, name: string, periodMs: number) 
   const log = new RecordLog();
   const recorder = log.recorder('h1');
   const ms = periodMs > 2 * 86_400_000 ? 3_600_000 : 300_000;
-  const nowMs = Date.now() - (Date.now() % 3_600_000);
+  const nowMs = Date.now() - (Date.now() % ms);
   for (let wallMs = nowMs - periodMs; wallMs <= nowMs; wallMs += ms) {
     const isDown = Math.floor((nowMs - wallMs) / 3_600_000) === 10;
     const share = shareOf(name, wallMs / 40);
@@ -73,6 +75,8 @@ export function simulatedHistory(_kind: string, name: string, periodMs: number) 
     );
     recorder.add({ wallMs, ms, usage, states: new Map([[name, isDown ? 'down' : 'up']]) });
   }
+  const failover = { source: sourceOf('failover', name), text: 'site', host: 'h2' };
+  log.lines.push({ ...failover, atMs: nowMs - 1_800_000 } as FoundLine);
   return readHistory(log, { object: name, periodMs, nowMs });
 }
 

@@ -38,6 +38,8 @@ export interface UsageHistory {
   /** How long the host or service was up or down. The rest of a step is unknown. */
   readonly upMs: readonly number[];
   readonly downMs: readonly number[];
+  /** The failovers of the service, or to the host, oldest first. `host` took over. Older releases omit this field. */
+  readonly failovers?: readonly { at: string; service: string; host: string }[];
   /** The hosts whose records could not be read. */
   readonly unread: readonly string[];
 }

@@ -45,6 +45,7 @@ export interface FailoverEvent {
     | 'failover.isolated';
   readonly severity: 'info' | 'warn' | 'alarm';
   readonly text: string;
+  readonly details?: { readonly service: string };
 }
 
 export interface FailoverOutcome {
@@ -245,7 +246,8 @@ export class Failover {
     memory.lastSeenOn = input.self;
     memory.isVacated = false;
     const text = `took over ${instanceOf(placement)} from ${owner.name} (host state: ${owner.liveness})`;
-    events.push({ kind: 'failover.started', severity: 'warn', text });
+    const details = { service: placement.serviceName };
+    events.push({ kind: 'failover.started', severity: 'warn', text, details });
     return true;
   }
 

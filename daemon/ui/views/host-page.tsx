@@ -25,7 +25,7 @@ import { Card, PageHead, Table } from '../parts/page.tsx';
 import { Dialog } from '../parts/dialog.tsx';
 import { ActionForm, bound, Field, submitting } from '../parts/forms.tsx';
 import { HostBadge } from '../parts/host-state.tsx';
-import { Load, UsageGraphs } from '../parts/load.tsx';
+import { UsageGraphs } from '../parts/load.tsx';
 import { Menu, type MenuEntry } from '../parts/menu.tsx';
 import { isDrained, statusLabel } from '../parts/tone.ts';
 import { at, go, route, setQuery } from '../route.ts';
@@ -73,7 +73,6 @@ function HostDetails({ host }: { readonly host: LiveHost }) {
       </PageHead>
       <section class="card about">
         <p>{about.join(' · ')}</p>
-        {silentSince === null && <Load host={name} />}
         <p>
           {roles.length === 0
             ? 'This host has no roles, so it runs no services.'

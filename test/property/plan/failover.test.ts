@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { failedOver } from '../../../daemon/load/failovers.ts';
 import type { Placement } from '../../../crdt/plan.ts';
 import { createWorld } from './failover-world.ts';
 import type { World } from './failover-world.ts';
@@ -15,6 +16,7 @@ describe('failover of non-exclusive services', () => {
     world.run(9_000);
     expect(world.holders(placement(world))).toHaveLength(1);
     expect(kinds(world)).toEqual(['failover.started']);
+    expect(failedOver(world.events[0]!, { subjects: [] })).toEqual([placement(world).serviceName]);
     world.run(60_000);
     expect(world.holders(placement(world))).toHaveLength(1);
     world.recover(0);

@@ -21,7 +21,14 @@ test('bundles the web UI with the licenses of all its dependencies', async () =>
   const names = readdirSync(dir).map((name) => name.replace(/-[A-Z0-9]{8}\./, '.'));
   expect(names).toEqual(expect.arrayContaining(['index.html', 'main.js', 'main.css', 'xterm.css']));
   const text = await licenses(places);
-  for (const name of ['preact', '@xterm/xterm', 'lucide-static'])
+  for (const name of [
+    'preact',
+    '@xterm/xterm',
+    'lucide-static',
+    '@codemirror/view',
+    '@lezer/yaml',
+    'uplot',
+  ])
     expect(text).toContain(`\n== ${name} `);
 });
 
