@@ -13,7 +13,7 @@ const removeHint =
   '`trellis down` to remove a project, or delete the service from its file and run `trellis apply --prune`';
 
 const equivalents: Readonly<Record<string, string>> = {
-  undo: '`trellis history`, and then `trellis history undo CHANGE`',
+  undo: '`trellis history`, and then `trellis history undo EDIT`',
   attach: `\`trellis logs --follow ${service}`,
   bash: '`trellis exec SERVICE -- sh`',
   build: '`docker build -t IMAGE .`, and then `trellis apply`',

@@ -39,3 +39,4 @@ export {
   refuseUnseen,
   type EditOptions,
 } from '../operations/planning/planning.ts';
+export { compareDefinitions } from '../operations/history/compare-definitions.ts';

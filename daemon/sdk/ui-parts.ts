@@ -1,6 +1,7 @@
 /** The web UI's components that display data. */
 export { Age, ago, Clock } from '../ui/parts/age.tsx';
 export { Connections } from '../ui/parts/connections.tsx';
+export { Diff } from '../ui/parts/diff.tsx';
 export { Choice, choicesOf, Filter, filtered, NameChoice } from '../ui/parts/filters.tsx';
 export { ButtonLink, NameLink, ServiceLinks } from '../ui/parts/links.tsx';
 export {

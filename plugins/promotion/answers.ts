@@ -1,4 +1,5 @@
 /** Response types of `promote`, `change …` and `env diff`. */
+import type { ObjectDiff } from '../../crdt/compose/export/definition.ts';
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { PlanAnswer } from '../../daemon/sdk/answers.ts';
 
@@ -34,6 +35,8 @@ export interface PromoteAnswer {
   /** The fields that are written in the target, with their values there. At most 1,000 are listed. */
   readonly fields: readonly FieldRow[];
   readonly fieldCount: number;
+  /** All fields as the difference between two files. Omitted by older releases. */
+  readonly diff?: readonly ObjectDiff[];
   /** The fields of the promoted objects in which the target keeps its own value. */
   readonly stays: readonly string[];
   /** The values and secrets that the promoted objects declare or use. */
@@ -89,6 +92,8 @@ export interface ChangeDetails {
   readonly id: string | null;
   readonly fields: readonly FieldRow[];
   readonly fieldCount: number;
+  /** All fields as the difference between two files. Omitted by older releases. */
+  readonly diff?: readonly ObjectDiff[];
   /** With `format`, the change as a file. */
   readonly text?: string;
 }

@@ -81,9 +81,9 @@ const mergeFlags = [
 
 export default section('desired state', {
   promote: command({
-    summary: 'Deploy changes from the previous environment',
+    summary: 'Deploy change sets from the previous environment',
     about:
-      'Publishes what has changed in the previous environment, merges it into this one field by field, and deploys it. Hosts, instance counts, values, secrets and data stay as they are. WHAT names changes, labels, projects, services or fields, and defaults to everything that this environment lacks. Nothing is written until every question is answered; --yes refuses open questions.',
+      'Publishes what has changed in the previous environment, merges it into this one field by field, and deploys it. Hosts, instance counts, values, secrets and data stay as they are. WHAT names change sets, labels, projects, services or fields, and defaults to everything that this environment lacks. Nothing is written until every question is answered; --yes refuses open questions.',
     ...changes,
     // An operator who may change only the source can still publish.
     access: 'viewer',
@@ -94,13 +94,17 @@ export default section('desired state', {
         isName: true,
       }),
       {
-        ...localFileFlag('file', 'FILE', 'Promote a change from a file, or - for standard input'),
+        ...localFileFlag(
+          'file',
+          'FILE',
+          'Promote a change set from a file, or - for standard input',
+        ),
         short: 'f',
       },
       {
         name: 'text',
         kind: 'string',
-        summary: 'The text of a change file',
+        summary: 'The text of a change set file',
         only: 'api',
         max: 2 << 20,
       },
@@ -125,7 +129,7 @@ export default section('desired state', {
     handler: () => import('./cli/promote.ts'),
   }),
   'change ls': command({
-    summary: 'List changes and their status in each environment',
+    summary: 'List change sets and their status in each environment',
     ...reads,
     flags: [maxFlag],
     examples: ['trellis change ls'],
@@ -133,7 +137,7 @@ export default section('desired state', {
     view: changeList,
   }),
   'change show': command({
-    summary: 'Show the fields of a change, or write it as a file',
+    summary: 'Show the difference that a change set makes, or write it as a file',
     about: 'Without NAME, shows the fields that have not been published yet.',
     ...reads,
     positionals: [{ ...nameArg, isOptional: true }],
@@ -147,9 +151,9 @@ export default section('desired state', {
     view: changeDetails,
   }),
   'change publish': command({
-    summary: 'Publish a change for later environments',
+    summary: 'Publish a change set for later environments',
     about:
-      'WHAT names labels, published changes, projects, services, fields or edits from `trellis history`. It defaults to the label NAME if there is one, and otherwise to everything that has not been published. A published change cannot be modified, and is promoted as a whole.',
+      'WHAT names labels, published change sets, projects, services, fields or edits from `trellis history`. It defaults to the label NAME if there is one, and otherwise to everything that has not been published. A published change set cannot be modified, and is promoted as a whole.',
     ...mutation('operator'),
     positionals: [nameArg, whatArg],
     flags: [
@@ -162,7 +166,7 @@ export default section('desired state', {
     view: publishReport,
   }),
   'change revert': command({
-    summary: 'Undo changes in one environment',
+    summary: 'Undo change sets in one environment',
     ...changes,
     positionals: [{ ...nameArg, param: 'names', isMany: true, countMin: 1, countMax: 200 }],
     flags: mergeFlags,

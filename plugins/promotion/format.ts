@@ -9,7 +9,7 @@ export function formatValue(value: FieldRow['to']): string {
 }
 
 /** Whether a row stands for the creation or removal of an object. */
-export function isObjectRow({ path, from, to }: FieldRow): boolean {
+function isObjectRow({ path, from, to }: FieldRow): boolean {
   return path.split('/').length === 2 && (from === true || to === true);
 }
 

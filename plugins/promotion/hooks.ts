@@ -124,7 +124,7 @@ export default defineHooks({
         const previous = ledgerOf(node.envView()).active.length === 0 ? null : previousOf(node);
         const paths = previous === null ? [] : hotfixesOf(node.envView())(previous.envView());
         if (previous === null || paths.length === 0) return [];
-        const text = `${previous.env} lacks changes that were made in ${node.env}: ${firstOf(paths)}`;
+        const text = `${previous.env} lacks edits that were made in ${node.env}: ${firstOf(paths)}`;
         return [
           {
             subject: previous.env,

@@ -23,7 +23,7 @@ export default defineSchema({
     privileges: {
       '/changes': 'none',
       [directPointer]: 'sets who may edit the environment directly',
-      [approvesChangesPointer]: 'sets whether changes need a second operator',
+      [approvesChangesPointer]: 'sets whether change sets need a second operator',
     },
     read: (leaves) => {
       const promotion = new Map([...leaves].filter(([at]) => at.startsWith('/changes/')));

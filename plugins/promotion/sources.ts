@@ -33,7 +33,7 @@ export async function openSource(
   if (name === null || name === node.env)
     throw new ClusterError('CONFLICT', {
       reason: `there is no earlier environment from which to promote to ${node.env}`,
-      todo: 'run `trellis promote` on a host of the environment that should receive the changes; `trellis env ls` shows the order',
+      todo: 'run `trellis promote` on a host of the environment that should receive the change sets; `trellis env ls` shows the order',
     });
   if (isLink(node, name)) return await linkSource(context, tools, name);
   assertCanActIn(node, name);
@@ -41,7 +41,7 @@ export async function openSource(
   // An operator can read whatever they deploy. Only the previous environment offers its changes to this one.
   const isReadable = context.isViewer === true ? mayView(context, name) : source.isViewer !== true;
   if (!isReadable && name !== previousName(node))
-    throw forbidden(context, `read the changes of environment ${name}`);
+    throw forbidden(context, `read the change sets of environment ${name}`);
   return {
     ...localSource(context, name, ledgerOf(nodeOf(source).envView()).active),
     context: source,
@@ -56,7 +56,7 @@ async function linkSource(
   const { data } = offerSchema.array().safeParse(await pullFeed(context, tools, name));
   if (data === undefined)
     throw new ClusterError('CONFLICT', {
-      reason: `the published changes of ${name} are in a format that this release cannot read`,
+      reason: `the published change sets of ${name} are in a format that this release cannot read`,
       todo: 'upgrade both clusters to the same release',
     });
   return {

@@ -25,12 +25,17 @@ test('shows the waiting fields as text, asks the questions, promotes and reverts
   const dialog = page.getByRole('dialog');
   await page.setViewportSize({ width: 360, height: 800 });
   await go('promotion');
-  await page
-    .getByRole('row', { name: /env\/GREETING/ })
-    .getByText(hostile)
-    .waitFor();
+  const block = page.getByRole('figure', { name: 'service shop (changed)' });
+  await block.getByText(hostile).waitFor();
   const overhang = 'document.documentElement.scrollWidth - document.documentElement.clientWidth';
   expect(await page.evaluate(overhang)).toBe(0);
+  // The lines are below their heading, and not in a second column as the fields of a form are.
+  await page.setViewportSize({ width: 1280, height: 800 });
+  const heading = (await block.locator('figcaption').boundingBox())!;
+  const lines = (await block.locator('pre').boundingBox())!;
+  expect(lines.x).toBe(heading.x);
+  expect(lines.y).toBeGreaterThan(heading.y);
+  await page.setViewportSize({ width: 360, height: 800 });
   await page.getByRole('button', { name: 'Promote from staging' }).click();
   await dialog.getByLabel(/demo\/shop:fix in prod/).selectOption('take');
   await dialog.getByLabel('prod has no value for sender').fill('orders');

@@ -360,9 +360,9 @@ export const desiredCommands = section('desired state', {
     view: edited,
   }),
   history: command({
-    summary: 'Show who changed the configuration, newest change first',
+    summary: 'Show who changed the configuration, newest edit first',
     about:
-      'Shows changes to all objects, to one object (`trellis history service mail`), or to everything under a path. Deleted objects can still be found ' +
+      'Shows the edits of all objects, of one object (`trellis history service mail`), or of everything under a path. Deleted objects can still be found ' +
       'by name. Environment variables, labels, commands and similar fields are listed without their values.',
     ...reads,
     positionals: [
@@ -379,8 +379,8 @@ export const desiredCommands = section('desired state', {
       booleanFlag('values', 'Also show each changed field with its old and new value'),
       stringFlag(
         'before',
-        'CHANGE|TIME',
-        'Show only changes before this change ID or time (such as 2026-12-20T14:00Z)',
+        'EDIT|TIME',
+        'Show only edits before this edit ID or time (such as 2026-12-20T14:00Z)',
         { complete: 'edit', min: 4, max: 64 },
       ),
       maxFlag,
@@ -396,14 +396,14 @@ export const desiredCommands = section('desired state', {
     handler: () => import('../handlers/history.ts'),
   }),
   'history undo': command({
-    summary: 'Undo a configuration change, keeping any later changes',
+    summary: 'Undo an edit, keeping any later edits',
     about:
-      'Each field that still has the value set by that change is restored to its previous value. Objects that the change created are removed, unless they are in use ' +
-      'or have been modified since. An undo is itself a change and can be undone.',
+      'Each field that still has the value set by that edit is restored to its previous value. Objects that the edit created are removed, unless they are in use ' +
+      'or have been modified since. An undo is itself an edit and can be undone.',
     ...changes,
     positionals: [
       {
-        name: 'CHANGE',
+        name: 'EDIT',
         param: 'hash',
         complete: 'edit',
         min: 4,

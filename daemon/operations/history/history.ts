@@ -153,7 +153,7 @@ async function undo(
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
   refuseClusterEdit(node, edit);
-  if (!isInScope(context, edit)) throw forbidden(context, 'undo changes of other projects');
+  if (!isInScope(context, edit)) throw forbidden(context, 'undo edits of other projects');
   const subjects = await subjectsOf(node);
   const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));
   const answer = {

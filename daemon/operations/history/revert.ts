@@ -62,7 +62,7 @@ function sessionsOf(
   const asking = caller.session === null ? null : roster.session(caller.session.id);
   if (!dryRun && asking !== null && isMeant(asking))
     refuse(
-      'this would also revert the changes made by your current login',
+      'this would also revert the edits made by your current login',
       `select another host with --host or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
     );
   const logins = new Set(

@@ -62,7 +62,7 @@ async function ask({ terminal }: Run, question: Question): Promise<string> {
   if (question.kind === 'secret') return await terminal.askSecret(`${text}: `);
   if (choices.length === 0) return (await terminal.ask(`${text}: `)).trim();
   terminal.note(text);
-  const take = choices.includes('take') ? '[t]ake the change, ' : '';
+  const take = choices.includes('take') ? '[t]ake the change set, ' : '';
   const typed = await terminal.ask(
     `${take}[k]eep it as it is this time, or let it [s]tay permanently? `,
   );

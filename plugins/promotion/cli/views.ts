@@ -1,6 +1,6 @@
 /** Formats promotions, changes and differences as text. */
 import { count, firstOf, listed } from '../../../crdt/listed.ts';
-import { planTable, table, when } from '../../../daemon/cli/layout.ts';
+import { diffLines, planTable, table, when } from '../../../daemon/cli/layout.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import type {
   ChangeDetails,
@@ -11,10 +11,11 @@ import type {
 } from '../answers.ts';
 import { formatField, formatValue, formatValueState } from '../format.ts';
 
-function fieldLines({
-  fields,
-  fieldCount,
-}: Pick<ChangeDetails, 'fields' | 'fieldCount'>): string[] {
+function fieldLines(
+  { fields, fieldCount, diff }: Omit<ChangeDetails, 'name' | 'id'>,
+  style: ViewContext['style'],
+): readonly string[] {
+  if (diff !== undefined) return diffLines(diff, style);
   const more = fieldCount - fields.length;
   return [...fields.map(formatField), ...(more > 0 ? [`and ${more} more`] : [])].map(
     (line) => `  ${line}`,
@@ -34,7 +35,7 @@ export function previewLines(answer: PromoteAnswer, { style }: ViewContext): rea
       : [
           `${from === to ? to : `${from} -> ${to}`}: ${listed(changes)} (${count(answer.fieldCount, 'field')}${by})`,
         ]),
-    ...fieldLines(answer),
+    ...fieldLines(answer, style),
     ...(stays.length === 0 ? [] : [`not promoted: ${firstOf(stays, 10)}`]),
     ...values.map((one) => `value ${formatValueState(one)}`),
     ...planTable(plan?.services ?? [], style),
@@ -86,22 +87,22 @@ export function changeList({ environments, changes }: ChangeList, { style }: Vie
       ),
   );
   const titles = [...head, ...environments.map((env) => env.toUpperCase())];
-  return table(titles, rows, style) + advice.join('\n') || 'no changes';
+  return table(titles, rows, style) + advice.join('\n') || 'no change sets';
 }
 
-export function changeDetails(change: ChangeDetails): string {
+export function changeDetails(change: ChangeDetails, { style }: ViewContext): string {
   const title = `${change.name}${change.id === null ? '' : ` (${change.id})`}: ${count(change.fieldCount, 'field')}`;
-  return change.text ?? [title, ...fieldLines(change)].join('\n');
+  return change.text ?? [title, ...fieldLines(change, style)].join('\n');
 }
 
-export function publishReport(answer: PublishAnswer): string {
+export function publishReport(answer: PublishAnswer, context: ViewContext): string {
   const { name, id, next, dryRun } = answer;
   if (id === null) return 'nothing to publish';
   const who =
     next === null
       ? ''
       : `; it is pending in ${next.env}, where ${firstOf(next.operators) || 'an operator'} can run \`trellis promote ${name}\``;
-  return `${changeDetails(answer)}\n${dryRun ? 'dry run: nothing was changed' : `published ${name}${who}`}`;
+  return `${changeDetails(answer, context)}\n${dryRun ? 'dry run: nothing was changed' : `published ${name}${who}`}`;
 }
 
 export function differenceList(

@@ -6,6 +6,7 @@ import { isLocal, type Fields } from './fields.ts';
 import { imagePrefix, ownerOf } from './paths.ts';
 
 export const rowsMax = 1_000;
+export const localText = '(set in each environment)';
 const valueCharsMax = 200;
 
 /** Returns both values of a field for display. `isViewer` hides text that may contain passwords. */
@@ -17,7 +18,7 @@ export function fieldRow(path: string, values: readonly LeafValue[], isViewer = 
   while (common < first.length && first[common] === second[common]) common++;
   const start = Math.max(0, common - valueCharsMax / 4);
   const [from = null, to = null] = values.map((value, i) => {
-    if (isLocal(value)) return '(set in each environment)';
+    if (isLocal(value)) return localText;
     if (path.startsWith(imagePrefix) && Array.isArray(value))
       return String(value[1]).replace('sha256:', '').slice(0, 12);
     const shown = isViewer ? hideInLeaf(path.slice(ownerOf(path).length), value) : value;

@@ -73,7 +73,7 @@ function recordPut(group: string, record: object): LeafPut {
   const json = Buffer.from(JSON.stringify(record));
   if (json.length > recordBytesMax)
     throw new ClusterError('CONFLICT', {
-      reason: `the change has ${json.length} bytes, and the limit is ${recordBytesMax}`,
+      reason: `the change set has ${json.length} bytes, and the limit is ${recordBytesMax}`,
       todo: 'publish and promote it one project or service at a time',
     });
   const text = deflateRawSync(json).toString('base64');

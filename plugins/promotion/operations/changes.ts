@@ -10,9 +10,10 @@ import { laterOf, previousName, previousOf } from '../chain.ts';
 import commands from '../commands.ts';
 import { formatChangeFile } from '../model/change-file.ts';
 import { fieldRows } from '../model/display.ts';
-import { compose, type Fields } from '../model/fields.ts';
-import { ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
+import { compose, snapshotOf, type Fields } from '../model/fields.ts';
+import { baselineOf, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import { settingPut, type Entry } from '../model/records.ts';
+import { describeFields } from './diff.ts';
 import { newOffer, promotersOf, publish, refuseTakenName } from './publish.ts';
 import { findOffer, select, waitingIn } from './select.ts';
 import { stateFinder, statesIn } from './states.ts';
@@ -35,7 +36,7 @@ export const changeOperations: readonly Operation[] = [
       });
     }
     const puts = edits.map(({ key }) => settingPut(null, 'edits', key));
-    return editDocument(context, { message: `remove change ${name}`, puts });
+    return editDocument(context, { message: `remove change set ${name}`, puts });
   }),
 ];
 
@@ -116,7 +117,7 @@ function list(context: OperationContext, max: number): ChangeList {
 /** What the previous environment has published is offered to this one, so it needs no permission there. */
 function readableEntries(
   context: OperationContext,
-): readonly (Entry & { readonly isHidden: boolean })[] {
+): readonly (Entry & { readonly isHidden: boolean; readonly node: NodeApi })[] {
   const previous = previousOf(nodeOf(context));
   return [...new Set([...visible(context), ...(previous === null ? [] : [previous])])].flatMap(
     (node) => {
@@ -125,15 +126,16 @@ function readableEntries(
       return [...ledgerOf(node.envView()).entries.values()].map((entry) => ({
         ...entry,
         isHidden,
+        node,
       }));
     },
   );
 }
 
-function show(
+async function show(
   context: OperationContext,
   { name, format }: ParamsOf<(typeof commands)['change show']>,
-): ChangeDetails {
+): Promise<ChangeDetails> {
   const node = nodeOf(context);
   const entries = readableEntries(context).toSorted(
     (a, b) => Number(a.isHidden) - Number(b.isHidden),
@@ -144,10 +146,10 @@ function show(
       (one) => name === undefined || openEditsOf(one.envView()).has(name),
     );
     if (home === undefined)
-      throw new ClusterError('NOT_FOUND', { kind: 'change', name, list: 'trellis change ls' });
+      throw new ClusterError('NOT_FOUND', { kind: 'change set', name, list: 'trellis change ls' });
     if (format !== undefined)
       throw new ClusterError('CONFLICT', {
-        reason: 'only a published change can be written as a file',
+        reason: 'only a published change set can be written as a file',
         todo: `run \`trellis change publish ${name ?? 'NAME'}\` first`,
       });
     const edits = openEditsOf(home.envView()).get(name ?? '');
@@ -156,18 +158,24 @@ function show(
     return {
       name: name ?? unpublished,
       id: null,
-      ...fieldRows(fields, context.at(home.env).isViewer),
+      ...(await describeFields(snapshotOf(home.envView()), fields, context.at(home.env).isViewer)),
     };
   }
   const { change, isHidden } = entry;
   const included = change.includes.flatMap((id) => findOffer(entries, id)?.change ?? []);
+  // The caller may have no access to that environment's unpublished fields.
+  const base = baselineOf(entry.node.envView());
   const details = {
     name: change.name,
     id: change.id,
-    ...fieldRows(compose([...included, change].map(({ fields }) => fields)), isHidden),
+    ...(await describeFields(
+      base,
+      compose([...included, change].map(({ fields }) => fields)),
+      isHidden,
+    )),
   };
   if (format === undefined) return details;
-  if (isHidden) throw forbidden(context, 'export a change, which may contain passwords');
+  if (isHidden) throw forbidden(context, 'export a change set, which may contain passwords');
   return { ...details, text: formatChangeFile(change, included, format) };
 }
 
@@ -210,7 +218,7 @@ async function publishNamed(
   return {
     name,
     id: offer.change.id,
-    ...fieldRows(compose(all.map(({ change }) => change.fields))),
+    ...(await describeFields(snapshotOf(view), compose(all.map(({ change }) => change.fields)))),
     next,
     dryRun,
   };

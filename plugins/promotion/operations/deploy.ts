@@ -13,7 +13,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import { digestOf } from '../model/change.ts';
-import { fieldRows, rowsMax } from '../model/display.ts';
+import { rowsMax } from '../model/display.ts';
 import { compose, ownValues, renamedPath, snapshotOf, type Fields } from '../model/fields.ts';
 import { ledgerOf, siteNames } from '../model/ledger.ts';
 import { merge, type Merged } from '../model/merge.ts';
@@ -22,6 +22,7 @@ import { settingPut, type Offer } from '../model/records.ts';
 import { apiSitesIn } from '../model/sites.ts';
 import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
+import { describeFields } from './diff.ts';
 import { MergedFile } from './merged-file.ts';
 import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
@@ -93,7 +94,7 @@ export async function deploy(
     to: node.env,
     changes,
     authors: [...new Set(offers.flatMap(({ authors }) => authors))].toSorted(),
-    ...fieldRows(merged.writes, isViewer),
+    ...(await describeFields(target, merged.writes, isViewer)),
     stays: stays.slice(0, rowsMax),
     values: isViewer ? rows.map(({ name, state }) => ({ name, state })) : rows,
     questions,

@@ -50,7 +50,7 @@ export function differences(
         causes[0].get(path) ?? [],
         causes[1].get(renamedPath(path, back)) ?? [],
       ].flat();
-      let cause = found.join('; ') || 'changes were promoted in a different order';
+      let cause = found.join('; ') || 'change sets were promoted in a different order';
       if (isCovered(path, stays)) cause = 'kept with --stay';
       const isApiSite = [a, b].some((one) => one.get(`${owner}/service`) === apiService);
       if (!travels(path) || own.every((one) => one.has(path)) || (isApiSite && found.length === 0))

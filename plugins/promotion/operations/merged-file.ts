@@ -151,7 +151,7 @@ export class MergedFile {
     const id = current?.id ?? newId(kind, name);
     const object = objectFromLeaves(kind, id, leaves);
     if (isProblem(object)) {
-      const todo = 'correct the change, or check the fields given with --keep and --stay';
+      const todo = 'correct the change set, or check the fields given with --keep and --stay';
       this.questions.push({
         kind: 'blocker',
         subject: owner,

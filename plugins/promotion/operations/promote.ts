@@ -166,7 +166,7 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
     all.entries().some(([path, step]) => !mayPublish || !isSameValue(waiting.get(path), step));
   if (isPartial && published.length + fresh.length > 0)
     warnings.push(
-      `${source.name} has other changes too, so this combination may not have run anywhere`,
+      `${source.name} has other edits too, so this combination may not have run anywhere`,
     );
   const [offer] = fresh;
   return {
@@ -292,7 +292,7 @@ function entryPuts(
 }
 
 const ignoredSet =
-  '--set has no effect without a change; use `trellis config set`, `trellis secret put` or `trellis service update`';
+  '--set has no effect without a change set; use `trellis config set`, `trellis secret put` or `trellis service update`';
 
 /** Handles a `promote` that has no fields left to write, and finishes an earlier one that was interrupted. */
 async function resume(

@@ -13,7 +13,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 
 export function refuseTakenName(node: NodeApi, name: string, todo = 'choose a new name'): void {
   if (namesIn(node).has(name))
-    refuse(`${name} is already published, and a published change cannot be modified`, todo);
+    refuse(`${name} is already published, and a published change set cannot be modified`, todo);
 }
 
 function namesIn(node: NodeApi): ReadonlySet<string> {
@@ -50,7 +50,7 @@ export function newOffer(
   const { name = nameFor(node, fields), includes = [] } = options;
   refuseTakenName(node, name);
   if (includes.length > includesMax)
-    throw invalid(`a release can include at most ${includesMax} changes`);
+    throw invalid(`a release can include at most ${includesMax} change sets`);
   const labeled = [...openEditsOf(node.envView()).values()]
     .flat()
     .filter(

@@ -63,14 +63,14 @@ function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Q
       return {
         kind: 'absent',
         subject,
-        text: `the change edits ${subject}, which ${env} does not have`,
+        text: `the change set edits ${subject}, which ${env} does not have`,
         todo: `create it there, or add --keep or --stay ${subject}`,
       };
     case 'changed-before-removal':
       return {
         kind: 'conflict',
         subject,
-        text: `the change removes ${subject}, which was also edited in ${env}`,
+        text: `the change set removes ${subject}, which was also edited in ${env}`,
         todo,
       };
     case 'conflict': {
@@ -79,8 +79,8 @@ function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Q
       // Values that are hidden or shortened can look the same.
       const text =
         current === wanted
-          ? `${subject} has a different value in ${env}, which the change would overwrite`
-          : `${subject} is ${current} in ${env}, and the change would overwrite it with ${wanted}`;
+          ? `${subject} has a different value in ${env}, which the change set would overwrite`
+          : `${subject} is ${current} in ${env}, and the change set would overwrite it with ${wanted}`;
       return { kind: 'conflict', subject, text, todo };
     }
   }
@@ -102,7 +102,7 @@ export function supportQuestions(
         blocker(
           path,
           `${change.name} has ${path}, which this release cannot promote`,
-          'correct the change, or upgrade this cluster',
+          'correct the change set, or upgrade this cluster',
         ),
       ),
   );

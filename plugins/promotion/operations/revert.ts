@@ -25,7 +25,7 @@ export async function revert(
     const { change } = findOffer(active, name) ?? {};
     if (change !== undefined) return [change.id, ...change.includes];
     throw new ClusterError('NOT_FOUND', {
-      kind: 'deployed change',
+      kind: 'deployed change set',
       name,
       list: 'trellis change ls',
     });

@@ -36,7 +36,7 @@ export function findOffer<One extends Offer>(
   );
   const choices = [...new Set(found.map(({ change }) => change.id))];
   if (choices.length > 1)
-    throw new ClusterError('AMBIGUOUS', { name: word, kind: 'change', choices });
+    throw new ClusterError('AMBIGUOUS', { name: word, kind: 'change set', choices });
   return found[0];
 }
 
@@ -81,7 +81,7 @@ function pathsOf(node: NodeApi, offers: readonly Offer[], word: string): readonl
   );
   if (edit === undefined)
     throw new ClusterError('NOT_FOUND', {
-      kind: 'change, project, service or field',
+      kind: 'change set, project, service or field',
       name: word,
       list: 'trellis change ls',
     });

@@ -6,6 +6,7 @@ import {
   Card,
   Clock,
   DataTable,
+  Diff,
   PageHead,
   Problem,
   Row,
@@ -13,7 +14,6 @@ import {
   withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { ChangeList, ListedChange } from '../answers.ts';
-import { FieldTable } from './fields.tsx';
 import { PromoteDialog, type Request } from './promote-dialog.tsx';
 import { count } from '../../../crdt/listed.ts';
 
@@ -64,7 +64,7 @@ function Waiting({ list }: { readonly list: ChangeList }) {
     <Card title={`Waiting in ${previous}`}>
       <Problem text={problem.value} />
       {answer.value?.changes.length === 0 && <p class="muted">Nothing to promote</p>}
-      {answer.value !== null && <FieldTable {...answer.value} />}
+      <Diff of={answer.value?.diff} />
       <Warnings texts={answer.value?.questions.map(({ text }) => text)} />
     </Card>
   );
@@ -85,7 +85,7 @@ function requestFor(
 }
 
 function Changes({ list }: { readonly list: ChangeList }) {
-  const columns = ['Change', 'Authors', 'Published', ...list.environments, 'Actions'];
+  const columns = ['Change set', 'Authors', 'Published', ...list.environments, 'Actions'];
   const cellsOf = (change: ListedChange) => {
     const { name, type, origin, authors, at, fieldCount, includes, states } = change;
     const request = requestFor(list, change);
@@ -99,7 +99,7 @@ function Changes({ list }: { readonly list: ChangeList }) {
       ),
       <>
         {(type !== 'waiting' || origin === list.env) && (
-          <Button opens={<Details change={change} />}>Fields</Button>
+          <Button opens={<Details change={change} />}>Difference</Button>
         )}{' '}
         {request !== null && (
           <OperatorButton opens={<PromoteDialog env={list.env} {...request} />}>
@@ -110,8 +110,8 @@ function Changes({ list }: { readonly list: ChangeList }) {
     ];
   };
   return (
-    <Card title="Changes">
-      <DataTable label="Changes" columns={columns}>
+    <Card title="Change sets">
+      <DataTable label="Change sets" columns={columns}>
         {list.changes.map((change) => (
           <Row key={change.id ?? `${change.origin} ${change.name}`} cells={cellsOf(change)} />
         ))}
@@ -128,7 +128,7 @@ function Details({ change: { id, name, type } }: { readonly change: ListedChange
   return (
     <Dialog title={name} isWide>
       <Problem text={problem.value} />
-      {answer.value !== null && <FieldTable {...answer.value} />}
+      <Diff of={answer.value?.diff} />
     </Dialog>
   );
 }

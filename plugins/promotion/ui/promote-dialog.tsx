@@ -2,7 +2,7 @@
 import { useSignal } from '@preact/signals';
 import { listed } from '../../../crdt/listed.ts';
 import { closeDialog, FormDialog, isStale, notice } from '../../../daemon/sdk/ui-actions.ts';
-import { Problem, Warnings } from '../../../daemon/sdk/ui-parts.ts';
+import { Diff, Problem, Warnings } from '../../../daemon/sdk/ui-parts.ts';
 import {
   call,
   useAbortable,
@@ -13,7 +13,6 @@ import {
 import { Plan } from '../../../daemon/sdk/ui-apply.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import { choicesFor, formatValueState, withAnswer } from '../format.ts';
-import { FieldTable } from './fields.tsx';
 
 export type Request =
   | { readonly verb: 'Promote'; readonly params: Params<'cluster/promote'> }
@@ -24,7 +23,7 @@ const verbs = {
   Revert: { operation: 'change/revert', done: 'Reverted', where: 'in' },
 } as const;
 const choiceLabels = {
-  take: 'Take the change',
+  take: 'Take the change set',
   keep: 'Keep it this time',
   stay: 'Keep it permanently',
 };
@@ -83,7 +82,7 @@ function Preview({ answer }: { readonly answer: PromoteAnswer }) {
       <p>
         {changes.length === 0 ? 'Nothing to promote' : `${listed(changes)}, by ${listed(authors)}`}
       </p>
-      <FieldTable {...answer} />
+      <Diff of={answer.diff} />
       {stays.length > 0 && <p class="muted">Not promoted: {listed(stays)}</p>}
       {values.length > 0 && <p class="muted">Values: {values.map(formatValueState).join('; ')}</p>}
       <Warnings texts={warnings} />

@@ -154,7 +154,7 @@ test('a parameter error names the flag or argument that the user typed', async (
   const odd = await cli(['history', 'undo', 'x', '--yes'], {
     'history/undo': refused('hash cannot be "x"', 'hash'),
   });
-  expect(odd.stderr).toContain('INVALID: CHANGE cannot be "x"');
+  expect(odd.stderr).toContain('INVALID: EDIT cannot be "x"');
 });
 
 test('suggests a similar name for a missing file', async () => {

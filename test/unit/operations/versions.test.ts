@@ -278,7 +278,11 @@ test('the export of a project does not depend on other objects, or on access to 
   await deploy({ web: web(1) });
   await deploy({ app: { image: 'demo/blog:1' } }, { name: 'blog' });
   await run('role add lb --host h1 --yes');
-  await chain.call('site/add', { site: 'admin.test', service: 'trellis', wait: false });
+  await chain.apply(
+    'prod',
+    { sites: { 'admin.test': { service: 'trellis' } } },
+    { source: 'admin.yaml' },
+  );
   await write({
     object: chain.view().services.get('blog-app')!.id,
     pointer: '/follows',

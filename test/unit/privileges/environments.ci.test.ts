@@ -63,7 +63,7 @@ test('promoting backward needs the permission to read the values of the source',
     { env, from: 'prod', dryRun: true },
     otto,
   );
-  expect(message).toContain('read the changes of environment prod');
+  expect(message).toContain('read the change sets of environment prod');
 });
 
 test("a viewer's digest of a promotion does not depend on a hidden value", async () => {

@@ -232,3 +232,19 @@ test('a service that is added in the editor belongs to the project', async () =>
   await chain.call('desired/apply', { env: 'staging', source: 'shop', was, text, noPush: true });
   expect(chain.view('staging').services.get('shop-cache')?.source).toBe('shop');
 });
+
+test('the preview and `change show` print the difference between the Compose files', async () => {
+  const chain = await promoted();
+  const environment = { ...web.environment, MODE: 'slow' };
+  await succeeds(apply(chain, 'staging', { services: { web: { ...web, environment } } }));
+  const lines = [
+    'change show --env staging',
+    'change publish v2 --env staging',
+    'change show v2',
+    'promote --dry-run',
+  ];
+  for (const line of lines)
+    expect((await cli(chain, line)).out).toContain(
+      'service shop-web (changed)\n    environment:\n  -   MODE: fast\n  +   MODE: slow\n',
+    );
+});
