@@ -29,6 +29,7 @@ const titles: Readonly<Record<ProjectTab, string>> = {
 const sections = [
   {
     variables: () => import('./variables.tsx'),
+    versions: () => import('./versions.tsx'),
     edit: () => import('./compose-file.tsx'),
   },
   ...pluginPages.map(({ inProject = {} }) => inProject),
