@@ -19,6 +19,8 @@ const firstCollectionMs = 2 * 60_000;
  * references it.
  */
 const graceMs = 60 * 60_000;
+const fileVersionsKept = 10;
+const searchedEditsMax = 200;
 
 /** Starts the periodic collection. */
 export function collectBlobs(
@@ -44,8 +46,10 @@ export function collectBlobs(
         .map((env) => blobsToKeep(node.at(env), blobs));
       return ofOthers.some((used) => used.has(hash));
     };
+    let earlier: ReadonlySet<string> | undefined;
+    const isEarlierFile = (hash: Hash): boolean => (earlier ??= earlierFiles(node)).has(hash);
     blobs
-      .collect((hash) => needed.has(hash) || isUsedByOthers(hash), graceMs)
+      .collect((hash) => needed.has(hash) || isEarlierFile(hash) || isUsedByOthers(hash), graceMs)
       .then(
         ({ removed, freedBytes }) => {
           if (removed > 0) log.info('blobs.collected', { removed, freedBytes });
@@ -82,4 +86,17 @@ export function usedFiles(node: NodeApi): readonly Hash[] {
       ...former.flatMap(({ given }) => given?.files ?? []),
     ]),
   ];
+}
+
+/** Returns the latest versions of each file that an existing service has mounted, for `project rollback`. */
+function earlierFiles(node: NodeApi): ReadonlySet<string> {
+  const services = new Set<string>([...node.envView().services.values()].map(({ id }) => id));
+  const writes = node.past
+    .edits()
+    .slice(0, searchedEditsMax)
+    .flatMap((edit) => node.past.writes(edit))
+    .filter(({ object, pointer }) => services.has(object) && pointer.startsWith('/carries/'));
+  const byMount = Map.groupBy(writes, ({ object, pointer }) => object + pointer);
+  const latest = [...byMount.values()].flatMap((own) => own.slice(0, fileVersionsKept));
+  return new Set(latest.map(({ value }) => String(value)));
 }
