@@ -90,3 +90,6 @@ export function shortVersion(version: string): string {
 
 /** Starts the names of the secrets that Trellis creates for itself. They are never promoted. */
 export const ownSecretPrefix = 'trellis:';
+
+/** Starts the names of the secrets that the web UI creates for a backup repository. Like it, they are never promoted. */
+export const repositorySecretPrefix = 'backup-repository:';

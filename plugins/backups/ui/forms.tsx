@@ -1,4 +1,5 @@
 /** The forms that add a repository and schedule the backups of a storage. */
+import { repositorySecretPrefix } from '../../../crdt/files/secrets.ts';
 import { useSignal, signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
@@ -24,7 +25,7 @@ export function RepositoryForm({ next }: { readonly next?: (name: string) => VNo
   // Each form uses new secrets, because an existing one may be the only key to older backups.
   const suffix = useMemo(() => Date.now().toString(36), []);
   const put = async (what: string, secretValue: string): Promise<string> => {
-    const secret = `backup-${what}-${suffix}`;
+    const secret = `${repositorySecretPrefix}${what}-${suffix}`;
     await call('secret/put', { name: secret, secretValue });
     return secret;
   };

@@ -13,7 +13,7 @@ import { imagePrefix, leafPromotion, objectPath, ownerOf, promotionOf, travels }
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
 import { Reading } from '../../../crdt/document/leaf-reading.ts';
 import { variantsForm } from '../../../crdt/kinds/file-body.ts';
-import { ownSecretPrefix } from '../../../crdt/files/secrets.ts';
+import { ownSecretPrefix, repositorySecretPrefix } from '../../../crdt/files/secrets.ts';
 
 /** The values of fields by path. Fields that are not set are omitted. */
 export type Snapshot = ReadonlyMap<string, LeafValue>;
@@ -71,7 +71,7 @@ export const snapshotOf = memoized((view: EnvView): Snapshot => {
   const snapshot = new Map<string, LeafValue>();
   for (const kind of objectKinds)
     for (const object of objectsOf(view, kind).values())
-      if (!object.name.startsWith(ownSecretPrefix))
+      if (![ownSecretPrefix, repositorySecretPrefix].some((one) => object.name.startsWith(one)))
         for (const [path, value] of flatten(kind, object)) snapshot.set(path, value);
   for (const { name, image, env } of view.services.values()) {
     for (const variable of localVariables(view, name))

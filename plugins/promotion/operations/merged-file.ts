@@ -207,7 +207,8 @@ export class MergedFile {
       kind === 'secret'
         ? `run \`trellis secret put ${subject} --env ${this.#view.env}\` first, or `
         : '';
-    const text = `${this.#view.env} has no value for ${kind === 'secret' ? 'secret ' : ''}${subject}${about}`;
+    const name = subject.replace(/^services\/([^/]+)\/env\/(.+)$/, 'variable $2 of $1');
+    const text = `${this.#view.env} has no value for ${kind === 'secret' ? 'secret ' : ''}${name}${about}`;
     this.questions.push({ kind, subject, text, todo: `${put}add --set ${subject}=VALUE` });
   }
 }
