@@ -252,7 +252,7 @@ function appliedLine(data: ApplyAnswer, isNow: boolean): string {
     return isHurried
       ? 'the rollout now replaces all remaining instances at once'
       : 'no changes needed';
-  return `applied: ${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`;
+  return `applied: ${count(data.changed, 'field')} changed (edit ${data.hash.slice(0, 12)})`;
 }
 
 /** Converts a field change to the field names and value syntax of the user's file. */

@@ -34,7 +34,7 @@ export function editedText(
     .filter((warning) => !printed.includes(warning))
     .map((warning) => style.warn(`warning: ${warning}`));
   if (data.hash === null) lines.push('no changes needed');
-  else lines.push(`${count(data.changed, 'field')} changed (change ${data.hash.slice(0, 12)})`);
+  else lines.push(`${count(data.changed, 'field')} changed (edit ${data.hash.slice(0, 12)})`);
   if (data.seenBy !== undefined) lines.push(`received by ${data.seenBy.join(', ')}`);
   return lines.join('\n');
 }

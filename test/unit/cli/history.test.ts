@@ -107,7 +107,7 @@ test('undo previews the reverted fields, the kept fields and the plan, and does 
     expect(refused.err).toContain(text);
   const done = await typed(['history', 'undo', '3f2a91b0', '--yes'], undone);
   expect(done.asked).toEqual([{ hash: '3f2a91b0' }]);
-  expect(done.out).toContain('reverted: 1 field changed (change 3f2a91b0c4d2)');
+  expect(done.out).toContain('reverted: 1 field changed (edit 3f2a91b0c4d2)');
   const warned = { ...undone, warnings: ['one host votes'] };
   const { out } = await typed(['history', 'undo', '3f2a91b0', '--yes'], warned);
   expect(out).toMatch(/warning: one host votes\nreverted: 1 field changed/);
