@@ -158,9 +158,9 @@ test('gives it a domain, and keeps the form when the request fails', long, async
 test('shows live logs and a shell of the other environment', long, async () => {
   await page.getByText('listening with 2 workers').first().waitFor();
   await press('Shell');
-  await page.locator('.terminal').getByText('#').first().waitFor();
+  await page.locator('.xterm-rows', { hasText: '/ #' }).waitFor();
   await page.keyboard.type('echo $((6 * 7))$SENDER\n');
-  await page.locator('.terminal').getByText('42staging').first().waitFor();
+  await page.locator('.xterm-rows', { hasText: '42staging' }).waitFor();
   expect(await page.getByText('Logs are unavailable').count()).toBe(0);
 });
 

@@ -2,6 +2,7 @@
 import { useSignal } from '@preact/signals';
 import type { DisplayAnswer, DisplayRow } from '../../operations/cluster/cluster-answers.ts';
 import { ApiError, call } from '../data/api.ts';
+import { selectedEnv } from '../data/environment.ts';
 import { nowMs } from '../data/clock.ts';
 import { duration } from '../parts/format.ts';
 import { useEditableList } from '../data/requests.ts';
@@ -38,7 +39,7 @@ export default function Me() {
       </div>
       {hasPermission('viewer') && <Logins />}
       {hasAccess.value && <SecondFactor operator={own.operator} />}
-      {hasPermission('viewer') && <Displays />}
+      {hasPermission('viewer') && selectedEnv === null && <Displays />}
       <Preferences />
     </>
   );

@@ -7,10 +7,20 @@ import {
   Switch,
   type Action,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { usePolled, at } from '../../../daemon/sdk/ui-data.ts';
+import { selectedEnv, usePolled, at } from '../../../daemon/sdk/ui-data.ts';
 import { PageHead, Table } from '../../../daemon/sdk/ui-parts.ts';
 
 export default function Adopt() {
+  if (selectedEnv === null) return <Candidates />;
+  return (
+    <>
+      <PageHead title="Move in" />
+      <p>Open this page on the host in {selectedEnv} that runs the project.</p>
+    </>
+  );
+}
+
+function Candidates() {
   const all = usePolled('project/adoptable', {}, 10_000);
   const empty =
     'No Docker Compose projects on this host. Open this page on the host that runs the project.';
