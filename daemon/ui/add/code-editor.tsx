@@ -64,9 +64,10 @@ export default function CodeEditor(props: EditorProps) {
     return () => view.destroy();
   }, [text]);
   useLayoutEffect(() => {
-    const { state, dispatch } = editor.current!;
+    const { state } = editor.current!;
     const insert = state.toText(text.peek());
-    if (!insert.eq(state.doc)) dispatch({ changes: { from: 0, to: state.doc.length, insert } });
+    if (!insert.eq(state.doc))
+      editor.current!.dispatch({ changes: { from: 0, to: state.doc.length, insert } });
   }, [text.value]);
   useLayoutEffect(() => markErrors(editor.current!, props), [text, JSON.stringify(errors)]);
   const show = (line: number): void => {
