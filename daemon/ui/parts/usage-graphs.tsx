@@ -35,7 +35,9 @@ export default function UsageGraphs(subject: Subject) {
   const sinceMs = period.value;
   const isShort = sinceMs <= hourMs;
   const call = 'host' in subject ? 'host/load' : 'service/load';
-  const polled = usePolled(call, { ...subject, sinceMs }, isShort ? 30_000 : 300_000);
+  // The newest five-minute record is unfinished, so a short period needs one more.
+  const params = { ...subject, sinceMs: isShort ? sinceMs + 300_000 : sinceMs };
+  const polled = usePolled(call, params, isShort ? 30_000 : 300_000);
   const history = polled.data?.history;
   // An offline host sends no samples. Its records are then shown alone.
   const { answer, problem } = useAnswer(call, isShort ? subject : null, polled.refresh);
@@ -110,7 +112,7 @@ function Availability({ history }: { readonly history: UsageHistory }) {
             key={x}
             x={x}
             y={state === 'down' ? 0 : 0.6}
-            width="0.8"
+            width={1 - bars.length / 480}
             height="2"
             data-state={state}
           >
