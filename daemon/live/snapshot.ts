@@ -13,6 +13,7 @@ import { isExclusive } from '../health/services/service-rows.ts';
 import type { ServiceStatus } from '../health/services/service-status.ts';
 import { RowCache } from '../operations/row-cache.ts';
 import type { Situation } from '../health/situation.ts';
+import { differencesIn } from '../health/status.ts';
 import { evaluateSlot } from '../health/services/conditions.ts';
 import { isInformational } from '../health/findings/kinds.ts';
 import { findingsIn } from '../health/findings/findings.ts';
@@ -83,6 +84,7 @@ function clusterOf(node: NodeApi, seen: Situation): LiveCluster {
     version: own?.version ?? '',
     hosts: hosts.length,
     hostsSeen: hosts.filter(({ state }) => state !== 'dead' && state !== 'suspect').length,
+    ok: differencesIn(seen).length === 0,
     quorum: { mode, has: hasQuorum, survives, ifOneMoreGoes },
     peers: peersOf(node),
     stepsWaiting,

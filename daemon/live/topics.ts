@@ -21,6 +21,8 @@ export interface LiveCluster {
   readonly version: string;
   readonly hosts: number;
   readonly hostsSeen: number;
+  /** Whether `trellis status` succeeds. Older releases omit it. */
+  readonly ok?: boolean;
   readonly quorum: {
     readonly mode: 'none' | 'single' | 'pair' | 'majority';
     readonly has: boolean;
