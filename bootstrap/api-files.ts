@@ -20,7 +20,6 @@ export async function sourceStamp(): Promise<string> {
   return `// Source: ${hash.digest('hex')}\n`;
 }
 
-/** Generates the files if they are missing or the source has changed. */
 export async function updateApiFiles(): Promise<void> {
   const types = existsSync(documentFile) ? await readText(typesFile) : null;
   if (types?.startsWith(await sourceStamp()) === true) return;

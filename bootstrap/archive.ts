@@ -17,7 +17,6 @@ export interface Archive {
   readonly sizeBytes: number;
 }
 
-/** The archive of a release. */
 export interface Bundle extends Archive {
   readonly version: string;
   /** The CPU architecture: 'x64' or 'arm64'. */

@@ -251,7 +251,6 @@ function stubModules(names: RegExp): Plugin {
   };
 }
 
-/** An esbuild plugin that replaces `daemon/version.ts` with the given release version. */
 function versionPlugin(release: string): Plugin {
   return {
     name: 'release',
@@ -319,7 +318,6 @@ export async function licenses(places: readonly string[]): Promise<string> {
   return parts.join('\n');
 }
 
-/** Writes the checksum file of a release file, and prints its path. */
 async function publish({ file, sha256, sizeBytes }: Archive): Promise<void> {
   await writeFile(`${file}.sha256`, `${sha256}  ${path.basename(file)}\n`);
   const mebibytes = (sizeBytes / 2 ** 20).toFixed(1);

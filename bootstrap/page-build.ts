@@ -47,7 +47,6 @@ export async function buildPage(): Promise<BuiltPage> {
   return { files, metafile };
 }
 
-/** Renders index.html with the hashed file names of this build. */
 async function indexPage(metafile: Metafile, files: readonly OutputFile[]): Promise<string> {
   const [name, output] =
     Object.entries(metafile.outputs).find(([, one]) => one.entryPoint === entry) ?? [];

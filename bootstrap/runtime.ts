@@ -41,7 +41,6 @@ export async function writeManifest(
   return about;
 }
 
-/** Lists the shared libraries that a distribution's Node binary depends on, according to its build settings. */
 export function sharedLibraries(settings: object): string[] {
   return Object.entries(settings)
     .filter(

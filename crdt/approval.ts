@@ -3,7 +3,6 @@
  * replicated and kept like the rest of the history, and a later edit cannot erase them.
  */
 
-/** The first feature level at which every host checks approvals. */
 export const approvalLevel = 7;
 
 /** The setting that `trellis env set approval` writes. */

@@ -21,7 +21,6 @@ const sizeUnits = {
   Ti: 2 ** 40,
 } as const;
 
-/** The longest stop grace period that a service can have. */
 export const stopGraceMsMax = 3_600_000;
 
 /**

@@ -37,7 +37,6 @@ export function chainPut(names: readonly string[]): LeafPut {
   return { object: 'settings', pointer: chainPointer, value: names };
 }
 
-/** Whether both are in the chain, and `earlier` comes before `later`. */
 export function isBefore(chain: readonly string[], earlier: string, later: string): boolean {
   return chain.includes(earlier) && chain.indexOf(earlier) < chain.indexOf(later);
 }

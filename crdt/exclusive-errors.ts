@@ -11,7 +11,6 @@ import { pathsOverlap } from './storage-path.ts';
 
 export interface ExclusiveError {
   readonly object: { readonly kind: 'service' | 'storage'; readonly name: string };
-  /** The field name as written in a file. */
   readonly field: 'follows' | 'count' | 'lease' | 'placement' | 'path' | 'ports';
   readonly words: string;
 }
@@ -113,10 +112,6 @@ function disagreements(storage: Storage, services: readonly Service[]): Exclusiv
   ];
 }
 
-/**
- * Reports host ports that are published by two services which use the same storage and therefore always run on the same
- * host.
- */
 function portClashes(services: readonly Service[], storage: Storage): ExclusiveError[] {
   const owners = new Map<string, string>();
   return services.flatMap(({ name, ports }) =>

@@ -163,10 +163,8 @@ function levelsIn(fields: Readonly<Record<string, Levelled>>): readonly Omit<Fie
   });
 }
 
-/** The path of the setting that stores an environment's feature level. */
 export const levelPointer = '/needs';
 
-/** Returns the write that raises an environment's feature level. */
 export function levelPut(level: number): LeafPut {
   return { object: 'settings', pointer: levelPointer, value: level };
 }

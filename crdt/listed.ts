@@ -30,7 +30,6 @@ export function withMore(entries: readonly string[], namedMax: number): readonly
   return leftOut > 0 ? [...entries.slice(0, namedMax), `and ${leftOut} more`] : entries;
 }
 
-/** Formats a count with its noun: '1 host', '2 hosts'. */
 export function count(number: number, noun: string, plural = `${noun}s`): string {
   return `${number} ${number === 1 ? noun : plural}`;
 }

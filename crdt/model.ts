@@ -67,7 +67,6 @@ export interface HostSettings {
   readonly drain?: DrainOptions;
 }
 
-/** The options that an operator set for draining a host. */
 export interface DrainOptions {
   /** The host's boot ID when the drain started. The drain ends when the host reboots. */
   readonly boot?: string;

@@ -175,7 +175,6 @@ export type PlacementPolicy =
   | 'pinned'
   | 'location';
 
-/** The lease settings of an exclusive service or storage. */
 export interface LeaseSettings {
   readonly profile: 'fast' | 'wan' | 'fenced';
   readonly onLoss: 'stop' | 'freeze' | 'keep';

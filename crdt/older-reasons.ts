@@ -4,7 +4,6 @@
  */
 import type { Reason, StartProblem } from './reason.ts';
 
-/** Returns the code for a host's reason not to acquire a lease. */
 export function olderUnfitCode(why: string): string {
   if (/did not start/i.test(why)) return 'start-failed';
   if (/(has not been created yet|is being recreated)$/.test(why)) return 'preparing';
@@ -57,18 +56,15 @@ export function isOlderPortDispute(message: string): boolean {
   return /^port (tcp|udp)\/\d+ .*is in use by /.test(message);
 }
 
-/** Whether an error in a file means that a port already has an owner. */
 export function isOlderPortConflict(message: string): boolean {
   return /\bport \S+( of \S+)? belongs to /.test(message);
 }
 
-/** Returns the code for a host's reason not to have its secrets. */
 export function olderSecretsCode(reason: string): string {
   if (reason.startsWith('volatile secrets are refused')) return 'unsafe-memory';
   return reason.startsWith("the host's guard is not responding") ? 'unknown-vault' : 'other';
 }
 
-/** Returns the host that a `host.alive` or `host.dead` event is about. */
 export function olderEventHost(text: string): string | undefined {
   return /^host (\S+) is (?:alive|dead)$/.exec(text)?.[1];
 }
@@ -78,7 +74,6 @@ export function wasNotAsked(host: { readonly reason: string; readonly isAsked?: 
   return host.isAsked === false || host.reason === 'was not asked';
 }
 
-/** Returns the plan that a STALE error is about. */
 export function olderSeenPlan(since: unknown): string | undefined {
   return /^plan (\S+) was shown$/.exec(String(since))?.[1];
 }
@@ -114,7 +109,6 @@ export function withoutOutcome(lacking: string): string {
 /** Matches a plan's reason that a host lacks a metadata key. */
 export const missingMetadata = /(\S+) is not set, not /g;
 
-/** Whether a reason in a lease's history is one of `automaticMoveReasons`. */
 export function isAutomaticMove(why: string): boolean {
   const reason = why.replace(/^.*? handed it over: /s, '');
   return /^failing: |did not renew it$|^(the daemon is gone|a better candidate is there|not renewed in time)$/.test(

@@ -64,7 +64,6 @@ const files = z.looseObject({
   hosts: z.array(z.looseObject({ host: text, use: count, hasFiles: z.boolean() })),
 });
 
-/** The schema of the object list for each kind. */
 const objects = Object.fromEntries(
   objectKinds.map((kind) => {
     const { section } = tableOf(kind);

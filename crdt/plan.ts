@@ -14,7 +14,6 @@ export interface Plan {
   readonly warnings: readonly string[];
 }
 
-/** A plan together with the inputs that it was computed from. */
 export interface Planned {
   readonly inputs: PlanInputs;
   readonly plan: Plan;

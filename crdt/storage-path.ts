@@ -68,7 +68,6 @@ export function reservedPathProblem(path: string, more: readonly string[] = []):
   return held === undefined ? null : `contains ${held}, which belongs to the system or to Trellis`;
 }
 
-/** Whether two paths are equal or one contains the other. */
 export function pathsOverlap(a: string, b: string): boolean {
   return isAtOrBelow(a, b) || isAtOrBelow(b, a);
 }

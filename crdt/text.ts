@@ -31,7 +31,6 @@ export function shellQuote(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", String.raw`'\''`)}'`;
 }
 
-/** Returns the trimmed lines of a text, without blank lines and comments. */
 export function contentLines(text: string): readonly string[] {
   return text
     .split('\n')

@@ -33,12 +33,10 @@ import { serviceReferencesOf, type ServiceReference } from './file/templates.ts'
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { memoized } from './memoized.ts';
 
-/** Builds the typed view of an environment's configuration from scratch, without caching. */
 export function buildEnvView(env: string, reader: LeafSource): EnvView {
   return new EnvViewCache(env).update(reader, 'all');
 }
 
-/** The cache that built each view. */
 const builders = new WeakMap<EnvView, EnvViewCache>();
 
 /** Builds the view of `reader`, which differs from the configuration behind `view` only in the `touched` parts. */
@@ -134,7 +132,6 @@ export class EnvViewCache {
     return images[0] !== images[1] && images.some((image) => (image?.ports ?? []).length > 0);
   }
 
-  /** Updates the view for changes that cannot affect other objects. */
   #refresh(view: EnvView, owners: readonly LeafOwner[]): EnvView {
     const changed = new Map<ObjectKind, Map<string, ConfigObject>>();
     for (const owner of owners) {
@@ -390,7 +387,6 @@ function checkExclusive(
   }
 }
 
-/** Reports contradictory container settings, if any service has network or namespace settings. */
 function checkContainers(services: ReadonlyMap<string, Service>, problems: Problem[]): void {
   const all = [...services.values()];
   if (!all.some(hasCheckedSettings)) return;

@@ -30,7 +30,6 @@ export const systemCrypto: Crypto = {
   },
 };
 
-/** Derives an Ed25519 key pair deterministically from a secret 32-byte seed. */
 export function keyPairFromSeed(seed: Uint8Array): KeyPair {
   const privateKey = createPrivateKey({
     key: Buffer.concat([pkcs8Prefix, seed]),

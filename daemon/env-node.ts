@@ -19,7 +19,6 @@ import type { Replica } from './replication/replica.ts';
 import { spreadOf } from './replication/replication-progress.ts';
 import { instancesTopic } from '../crdt/facts/instances-fact.ts';
 
-/** The components that all environments share. */
 export interface NodeParts {
   readonly replica: Replica;
   readonly hostList: KnownHosts;
@@ -116,7 +115,6 @@ export abstract class EnvNode {
     return this.#has(this.self.node) ? all : all.filter(({ host }) => host !== this.self.host);
   };
 
-  /** Returns the planning options that read this environment's state. */
   protected planningSources() {
     return {
       env: () => this.env,

@@ -69,7 +69,6 @@ function formatTerminalLine(level: LogLevel, event: string, values: LoggedEvent[
   return `${new Date().toTimeString().slice(0, 8)} ${level.padEnd(5)} ${formatEvent(event, values)}\n`;
 }
 
-/** A logger that discards all messages. */
 export const silentLog: Log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} };
 
 function clean(value: unknown, depth: number): unknown {

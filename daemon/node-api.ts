@@ -191,7 +191,6 @@ export interface Exclusion {
    * same ID. A surplus host keeps running its services.
    */
   readonly how: 'removed' | 'left' | 'surplus';
-  /** The reason that the operator gave for removing the host. */
   readonly reason: string;
 }
 
@@ -204,7 +203,6 @@ export interface HypotheticalCluster {
   readonly keepsConfiguration?: boolean;
 }
 
-/** A host that has left the cluster or was removed from it. */
 export interface RemovedHost {
   readonly id: HostId;
   /** The name under which the host joined. */

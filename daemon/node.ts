@@ -252,7 +252,6 @@ export class TrellisNode extends EnvNode implements NodeApi {
     return member !== undefined && isInSync(this.replica, member, this.#nowMs());
   }
 
-  /** Lists the members of all environments. */
   allMembers(): readonly MemberInfo[] {
     return this.#hostList.members(null);
   }

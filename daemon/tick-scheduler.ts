@@ -6,7 +6,6 @@ import type { Clock, Timer } from './ports.ts';
 
 export interface TickSchedulerOptions {
   readonly clock: Clock;
-  /** Runs the work that is due now. */
   readonly run: (nowMs: number) => void;
   readonly nextDeadlineMs: () => number;
   /** The minimum time between two notifications. */
@@ -36,7 +35,6 @@ export class TickScheduler {
     return this.#isStopped;
   }
 
-  /** Runs the work that is due, and schedules the timer for the next deadline. */
   run(): void {
     if (this.#isStopped) return;
     this.#timerAtMs = Number.POSITIVE_INFINITY;
@@ -73,7 +71,6 @@ export class TickScheduler {
     });
   }
 
-  /** Registers a change listener and returns a function that unsubscribes it. */
   onChange(handle: (isOnlyReports: boolean) => void): () => void {
     this.#listeners.add(handle);
     return () => this.#listeners.delete(handle);

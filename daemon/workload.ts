@@ -71,7 +71,6 @@ const serialized = memoized((view: Partial<DesiredView>) =>
 );
 
 export class Workload {
-  /** Whether the plugins have started and can be queried. */
   isStarted = false;
   readonly #options: WorkloadOptions;
   readonly #host: PluginHost;
@@ -245,7 +244,6 @@ export class Workload {
     });
   }
 
-  /** Adds a plugin that started late, after the other plugins were already running without it. */
   #addLatePlugin(started: Started): void {
     this.#services.set(started.name, started.running);
     this.#options.member.node.emit({

@@ -100,7 +100,6 @@ export interface ContainerRuntime {
    * none.
    */
   imagePlatform(reference: string): Promise<string | null>;
-  /** Returns when the image of each running instance was built. */
   runningImages(): Promise<readonly { readonly service: string; readonly builtMs: number }[]>;
   /** Returns the ports that a local image exposes, such as '8123/tcp'. Empty if the engine does not have the image. */
   imagePorts(reference: string): Promise<readonly string[]>;

@@ -46,7 +46,6 @@ export class Timers {
     this.#blocked = blocked;
   }
 
-  /** Aborted when the owner stops. */
   get stopped(): AbortSignal {
     return this.#stopping.signal;
   }

@@ -135,7 +135,6 @@ const progressCode: Schema = {
     'Set if the next line supersedes this one: `change-saved` or `no-change` when waiting starts, `step` for a change of state, and `detail` for a minor update.',
 };
 
-/** Schemas of the progress and error lines, which are the same for every operation. */
 const lineSchemas: Readonly<Record<string, Schema>> = {
   ProgressLine: line('progress', 'text', { type: 'string' }, { code: progressCode }),
   ErrorLine: line('error', 'error', { $ref: `${toNamed}Fault` }),
@@ -154,7 +153,6 @@ function line(
   };
 }
 
-/** Builds the schema for one line of an operation's streamed response. */
 function linesOf(answer: Schema, message: Schema | undefined): Schema {
   const hasData = message !== undefined && message['type'] !== 'null';
   return {
@@ -168,7 +166,6 @@ function linesOf(answer: Schema, message: Schema | undefined): Schema {
   };
 }
 
-/** Returns the shared schemas that `from` references, directly or indirectly. */
 function referencedSchemas(
   schemas: Readonly<Record<string, Schema>>,
   from: unknown,

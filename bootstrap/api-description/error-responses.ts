@@ -77,7 +77,6 @@ function nameOf(status: number): string {
   return `Refused${status}`;
 }
 
-/** Returns references to the error responses for the given HTTP statuses. */
 export function errorResponsesFor(...named: readonly number[]): Readonly<Record<string, Schema>> {
   return Object.fromEntries(
     named.map((status) => [status, { $ref: `#/components/responses/${nameOf(status)}` }]),

@@ -7,7 +7,6 @@ import { createGenerator, createProgram, DEFAULT_CONFIG, ts } from 'ts-json-sche
 import { toNamed, type Schema } from './schema.ts';
 import { operationName } from '../../daemon/cli/command.ts';
 
-/** The fields of a command that carry a type. */
 const typedFields = ['answer', 'messages', 'input'] as const;
 
 export interface TypeSchemas {

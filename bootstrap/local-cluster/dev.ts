@@ -15,7 +15,6 @@ import { readRecord, removeRun, runsDir } from './run-record.ts';
 import { isRunning, processId, type ProcessId } from './process-id.ts';
 import { machineOn, providerProgram, serveProvider } from './dev-provider.ts';
 
-/** Called with a progress message before each step. */
 type Progress = (text: string) => void;
 
 export interface DevHost {

@@ -68,7 +68,6 @@ export interface SpawnOptions {
   readonly label?: string;
 }
 
-/** A background process running on a simulated host. */
 export interface HostProcess {
   /** The PID in the host's PID namespace. */
   readonly pid: number;
@@ -301,7 +300,6 @@ export class LocalHost {
     this.#options.onProcesses();
   }
 
-  /** Reads a file, given its path inside the host. */
   readFile(path: string): string {
     return readFileSync(this.#fileInside(path), 'utf8');
   }

@@ -104,7 +104,6 @@ export class LocalLan {
     return this.#switch;
   }
 
-  /** Adds a host to the network and boots it. */
   async grow(
     options: { readonly engine: boolean } & Partial<Pick<LanOptions, 'hasTrellis' | 'hostClass'>>,
   ): Promise<LocalHost> {

@@ -20,7 +20,6 @@ import { isRunning, killProcess, type ProcessId } from './process-id.ts';
 export interface RunRecord {
   readonly v: 1;
   readonly name: string;
-  /** The directory that contains all of the network's files. */
   readonly dir: string;
   /**
    * The process responsible for removing the network, or null if it stays until it is removed explicitly (`trellis dev

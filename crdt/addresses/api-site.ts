@@ -7,7 +7,6 @@ interface Inputs {
   readonly services: readonly { readonly name: string }[];
 }
 
-/** Returns the domains under which a plan publishes the API. */
 export function apiDomains(inputs: Inputs | undefined): readonly string[] {
   if (!inputs?.sites || inputs.services.some(({ name }) => name === apiService)) return [];
   return inputs.sites.filter(({ service }) => service === apiService).map(({ name }) => name);

@@ -44,7 +44,6 @@ export function prefixLengthOf(network: string): number {
   return Number(network.split('/')[1] ?? 32);
 }
 
-/** Whether two IPv4 networks or addresses have an address in common. */
 export function overlaps(a: string, b: string): boolean {
   const length = Math.min(prefixLengthOf(a), prefixLengthOf(b));
   const widened = (one: string): string | null => readNetwork(`${one.split('/')[0]}/${length}`);

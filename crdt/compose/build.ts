@@ -242,7 +242,6 @@ function secretsOf(build: ServiceReading): Secrets {
   return { flags, texts };
 }
 
-/** Quotes a value as a CSV field. */
 function csv(text: string): string {
   return /[",]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }

@@ -63,7 +63,6 @@ interface Dependency {
   readonly at: Place;
   readonly condition: string;
   readonly isRequired: boolean;
-  /** Whether an update of the dependency restarts the service. */
   readonly restarts: boolean;
 }
 

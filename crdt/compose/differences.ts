@@ -24,7 +24,6 @@ interface ConvertedProject {
   readonly name: string;
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
-  /** Whether the environment has more than one host. */
   readonly hasOtherHosts: boolean;
   /** Whether the project can continue on another host. */
   readonly canMove: boolean;

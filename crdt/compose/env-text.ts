@@ -176,7 +176,6 @@ function unescaped(text: string): string {
   });
 }
 
-/** Returns warnings for values that are probably not what their author intended. */
 export function envWarnings(lines: readonly EnvLine[], file: string): ComposeWarning[] {
   const todo = 'put the value in single quotes to keep a literal $';
   const comment =

@@ -30,7 +30,6 @@ export function countField(service: ServiceReading): string | undefined {
   return ['scale', 'count'].find((field) => nodeAt(service.node(extensionKey), field));
 }
 
-/** Adds a service's `x-trellis` settings to its converted fields. */
 export function withExtension(service: ServiceReading, fields: DesiredFields): DesiredFields {
   const declared = service.node(extensionKey);
   const passed = passedFields.flatMap((field) => {

@@ -143,7 +143,6 @@ export function serviceFields(path: string): {
   return { known, unsupported: Object.fromEntries(words), instead: fieldAlternatives };
 }
 
-/** Converts the per-instance settings of a Compose service to fields of a desired-state service. */
 export function readFields(service: ServiceReading): DesiredFields {
   for (const field of unused) {
     const entry = service.fields.get(field);
@@ -236,7 +235,6 @@ function logging(service: ServiceReading): DesiredFields {
   };
 }
 
-/** Reads a container's name resolution settings: `dns`, `dns_search`, `dns_opt` and `extra_hosts`. */
 function nameServiceOf(service: ServiceReading): DesiredFields {
   return {
     dns: unlessEmpty(service.texts('dns')),

@@ -18,7 +18,6 @@ export interface ImageBuild {
   readonly dockerfile: string | null;
   /** The contents of the Dockerfile, if it is inline in the Compose file. */
   readonly inline?: string;
-  /** Additional arguments for the build command. */
   readonly flags: readonly string[];
   /** Build secrets by environment variable name. Passing them in variables keeps them out of the process list. */
   readonly secrets: Readonly<Record<string, string>>;

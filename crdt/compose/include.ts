@@ -77,7 +77,6 @@ function variablesOf(item: FileNode, base: string, loading: Loading): Variables 
   return loading.mark?.(variables) ?? variables;
 }
 
-/** Adds all declarations of an included project to this project. */
 function withAll(whole: MapNode, other: FileNode, loading: Loading): MapNode {
   const entries = [...whole.entries];
   for (const section of sections) {

@@ -53,7 +53,6 @@ function warnOfSixFields(service: ServiceReading, run: string): void {
   service.warn(at, extensionKey, `run ${message}`);
 }
 
-/** Warns about settings that request concurrent runs of a job. */
 function warnOfConcurrentRuns(service: ServiceReading): void {
   const labels = schedulerLabels(service);
   const deploy = service.node('deploy');
@@ -82,13 +81,11 @@ export function isJob(service: FileNode): boolean {
   return isRun || all.some((labels) => labelsIn(labels).has(`${swarm}schedule`));
 }
 
-/** Combines a service's container labels and Swarm `deploy` labels. */
 function schedulerLabels(service: ServiceReading): ReadonlyMap<string, string> {
   const deploy = service.deploy('labels');
   return new Map([...labelsIn(service.node('labels')), ...labelsIn(deploy)]);
 }
 
-/** Reads labels from a map or from a list of `name=value` strings. */
 export function labelsIn(node: FileNode | undefined): ReadonlyMap<string, string> {
   if (node?.kind === 'map')
     return new Map(node.entries.map(({ key, value }) => [key, scalarText(value) ?? '']));

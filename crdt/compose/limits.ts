@@ -67,7 +67,6 @@ function thousandths(cores: number): number {
 
 const periodDefault = 100_000;
 
-/** Converts `cpu_quota` per `cpu_period`, or else `cpu_count`, to a number of CPUs. */
 function cpuShare(service: ServiceReading): number {
   const quota = Number(service.text('cpu_quota') ?? 0);
   if (quota > 0) return quota / (Number(service.text('cpu_period') ?? 0) || periodDefault);

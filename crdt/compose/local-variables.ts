@@ -27,7 +27,6 @@ export function localVariablesOf(
   return Object.fromEntries(lists);
 }
 
-/** Counts the substitutions in each entry of `environment` that has a value. */
 function substitutionsIn(service: FileNode | undefined): ReadonlyMap<string, number> {
   const node = nodeAt(service, 'environment');
   const counts = new Map<string, number>();

@@ -150,10 +150,6 @@ function nothing(at: FileNode): FileNode {
   return { kind: 'scalar', value: null, text: '', ...placeOf(at) };
 }
 
-/**
- * Returns the long syntax that an entry of `depends_on: [db]` stands for: a required dependency with the condition
- * `service_started`.
- */
 function started(at: FileNode): FileNode {
   const entries = [
     { key: 'condition', at, value: scalar(at, 'service_started') },
@@ -162,7 +158,6 @@ function started(at: FileNode): FileNode {
   return { kind: 'map', entries, ...placeOf(at) };
 }
 
-/** Expands the short form `build: ./web` to a map. */
 function contextOf(build: FileNode): FileNode {
   if (build.kind !== 'scalar' || build.value === null) return build;
   const at = placeOf(build);
@@ -198,12 +193,10 @@ function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): 
   return { ...over, items };
 }
 
-/** Merges mounts or devices by their target path in the container. */
 function mergeMounts(base: FileNode, over: FileNode): FileNode {
   return mergeBy(targetOf, base, over);
 }
 
-/** Merges `secrets` or `configs` entries by their target. */
 function mergeFileMounts(base: FileNode, over: FileNode): FileNode {
   const placeIn = (one: FileNode): string =>
     scalarText(one) ?? textIn(one, 'target') ?? textIn(one, 'source') ?? '';

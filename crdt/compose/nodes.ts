@@ -13,7 +13,6 @@ export function entryOf(node: FileNode | undefined, key: string): MapEntry | und
   return node?.kind === 'map' ? node.entries.find((entry) => entry.key === key) : undefined;
 }
 
-/** Returns the value at a path of map keys. */
 export function nodeAt(
   node: FileNode | undefined,
   ...keys: readonly string[]

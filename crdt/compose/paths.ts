@@ -38,7 +38,6 @@ export function relativePath(from: string, to: string): string {
   return plainPath([...up, ...(end ?? []).slice(shared)].join('/'));
 }
 
-/** Strips the leading './' from a path for display. */
 export function shownPath(path: string): string {
   return path.replace(/^\.\/(?=.)/, '');
 }

@@ -38,7 +38,6 @@ export function hostSpecificPaths(service: ContainerSettings): readonly string[]
   return places.filter((path) => isHostSpecific(path) && pathScopes[path] === undefined);
 }
 
-/** Lists the services whose network, PID or IPC namespace a service joins. */
 function namespaceOwners({ networkMode, pidMode, ipcMode }: ContainerSettings): readonly string[] {
   return [networkMode, pidMode, ipcMode].flatMap((mode) => joinedIn(mode) ?? []);
 }

@@ -110,7 +110,6 @@ export interface ComposeProject {
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
   readonly privateFiles: readonly PrivateFile[];
-  /** All volumes that the file declares. */
   readonly volumes: readonly ComposeVolume[];
   readonly containerNames: readonly string[];
   /** Variables that are referenced without a default and are not set. */

@@ -19,7 +19,6 @@ export type HealthCheck = 'own' | 'image' | 'none';
 
 export interface Project extends Loading {
   readonly name: string;
-  /** The valid field names of a service. */
   readonly fieldNames: readonly string[];
   /** Suggested commands for reverse proxy routes; see `proxies/site-hints.ts`. */
   readonly siteHints: ComposeWarning[];
@@ -62,7 +61,6 @@ export interface Project extends Loading {
   /** The configs whose contents include a secret variable. */
   readonly markedConfigs: ReadonlySet<string>;
   readonly privateFiles: PrivateFile[];
-  /** The mounts of the services that have been read. */
   readonly mounts: ComposeMount[];
   /** Host paths and devices that pin the project to one host. */
   readonly bound: Set<string>;
@@ -167,7 +165,6 @@ export class ServiceReading {
     warnAt(this.project.warnings, at, path, `${path} ${words}`);
   }
 
-  /** Reports an error at the position of a field's key. */
   fieldError(field: string, words: string): undefined {
     return this.error(this.at(field), field, words);
   }
@@ -176,7 +173,6 @@ export class ServiceReading {
     this.warn(this.at(field), field, words);
   }
 
-  /** Returns a value below `deploy`. */
   deploy(...keys: readonly string[]): FileNode | undefined {
     return nodeAt(this.node('deploy'), ...keys);
   }
@@ -194,7 +190,6 @@ export class ServiceReading {
     return fieldsOf(node, this.pathOf(field), this.project.errors, { known, outer });
   }
 
-  /** Returns the source position of a field, or of the service if the field is not set. */
   at(field: string): Place {
     return this.fields.get(field)?.at ?? this.entry.at;
   }

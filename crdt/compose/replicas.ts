@@ -114,7 +114,6 @@ function colocationError(count: number, { ports = [] }: DesiredFields): string |
     : null;
 }
 
-/** Whether an unparsed service entry is scaled to zero replicas. */
 export function isScaledToZero(service: FileNode): boolean {
   if (isJob(service)) return false;
   const replicas = textIn(nodeAt(service, 'deploy'), 'replicas');

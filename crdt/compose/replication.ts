@@ -31,7 +31,6 @@ const pluginKeys = pluginFieldNames('storage');
 
 export const replicationKeys = [...Object.keys(fields), ...pluginKeys];
 
-/** Reads the replication settings and returns them in desired-state file format. */
 export function readReplication(
   entries: ReadonlyMap<string, MapEntry>,
   errors: FileErrors,

@@ -34,7 +34,6 @@ export function warnOfTemplates(service: ServiceReading): void {
   }
 }
 
-/** Returns warnings for Docker Swarm templates in an `env_file`. */
 export function templatesIn(lines: readonly EnvLine[], file: string): ComposeWarning[] {
   return lines.flatMap(({ name, value, line }) => {
     const found = swarmTemplate(value ?? '');

@@ -10,9 +10,7 @@ import { joinedIn, joiningFields } from './shared-namespaces.ts';
 import { ipv4Number } from '../addresses/networks.ts';
 
 export interface ContainerError {
-  /** The name of the service. */
   readonly service: string;
-  /** The field name as written in a file. */
   readonly field: string;
   readonly words: string;
 }
@@ -50,7 +48,6 @@ export function containerErrors(
   );
 }
 
-/** Reports network settings that conflict with the service's `networkMode`, `utsMode` or `internal`. */
 function checkModes(service: Service, report: Report): void {
   const { networkMode, utsMode, internal, networks = {}, ports, health } = service;
   if (utsMode !== undefined && service.hostname !== undefined)

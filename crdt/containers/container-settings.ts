@@ -26,7 +26,6 @@ export type ContainerSettings = { readonly [K in SettingName]?: SettingValues[Ta
 
 export const settingNames = Object.keys(containerSettings) as readonly SettingName[];
 
-/** Extracts the container settings from an object that also has other fields. */
 export function settingsOf(from: ContainerSettings): ContainerSettings {
   return Object.fromEntries(
     settingNames.flatMap((name) => (from[name] === undefined ? [] : [[name, from[name]]])),

@@ -5,7 +5,6 @@ export function isHealthCheck(test: readonly string[] | null | undefined): boole
   return !['', 'NONE'].includes(test?.[0] ?? '');
 }
 
-/** Whether an image's JSON configuration defines a health check. */
 export function hasHealthCheck(config: string): boolean {
   const { config: parsed } = JSON.parse(config) as {
     config?: { Healthcheck?: { Test?: readonly string[] | null } | null } | null;

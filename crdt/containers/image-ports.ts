@@ -20,7 +20,6 @@ export function readImagePorts(value: unknown): readonly string[] {
     .slice(0, imagePortsMax);
 }
 
-/** Returns the exposed ports in an image's configuration. */
 export function portsInConfig(config: Uint8Array): readonly string[] {
   const { config: parsed } = JSON.parse(new TextDecoder().decode(config)) as {
     config?: { ExposedPorts?: Readonly<Record<string, unknown>> | null } | null;

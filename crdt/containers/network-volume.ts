@@ -43,7 +43,6 @@ export function parseNetworkVolume(text: string): NetworkVolume | null {
   return networkVolumeProblem(volume) === null && !hasPassword(options) ? volume : null;
 }
 
-/** Lists the network volumes of a service with their container paths. */
 export function networkVolumesOf({
   networkVolumes = {},
 }: {

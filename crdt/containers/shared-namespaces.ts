@@ -14,7 +14,6 @@ export function joinedIn(mode: string | undefined): string | null {
   return mode?.startsWith('with:') === true ? mode.slice('with:'.length) : null;
 }
 
-/** Returns the sorted names of the services whose namespaces this service joins. */
 export function joinedServices(modes: Modes = {}): readonly string[] {
   const { networkMode, pidMode, ipcMode } = modes;
   if (networkMode === undefined && pidMode === undefined && ipcMode === undefined) return [];

@@ -56,7 +56,6 @@ function pathTo(end: string, cameFrom: ReadonlyMap<string, string>): string[] {
   return way.toReversed();
 }
 
-/** The maximum number of services to name when describing a cycle. */
 const namedMax = 12;
 
 /** Describes a cycle, as in 'a depends on b, b depends on a: …'. `how` can add detail to each step. */

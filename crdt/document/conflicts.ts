@@ -130,7 +130,6 @@ export class ConflictIndex {
     return out.toSorted((a, b) => compareText(keyOf(a.ref), keyOf(b.ref)));
   }
 
-  /** Serializes the index for a snapshot. */
   save(): unknown {
     return {
       leaves: [...this.#leaves.values()].map((leaf) => [

@@ -9,7 +9,6 @@ import type { ApprovalMark } from '../approval.ts';
 /** The value of one configuration field. Lists are atomic: two concurrently written lists conflict and are never merged. */
 export type LeafValue = null | boolean | number | string | readonly unknown[];
 
-/** The fields of one object, by pointer. */
 export type LeafMap = ReadonlyMap<string, LeafValue>;
 
 /**

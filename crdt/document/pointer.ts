@@ -1,7 +1,6 @@
 /** Helpers for RFC 6901 JSON pointers, which address fields in the configuration document. */
 import type { LeafValue } from './leaves.ts';
 
-/** Joins segments, escaping '~' and '/' in each. */
 export function pointerOf(...segments: readonly string[]): string {
   return segments.map((segment) => `/${escapeSegment(segment)}`).join('');
 }

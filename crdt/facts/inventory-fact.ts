@@ -107,7 +107,6 @@ export interface ReportedInventory {
   /** The one-minute load average. */
   readonly load: number | null;
   readonly takenAtWallMs: number | null;
-  /** The CPU architecture. */
   readonly architecture: string | null;
   /** Architectures that the host can run through an emulator. */
   readonly emulated: readonly string[] | null;

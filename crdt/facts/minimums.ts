@@ -39,7 +39,6 @@ export interface Shortfall {
   readonly text: string;
 }
 
-/** Lists the minimum requirements that a host does not meet, in a fixed order. */
 export function shortfalls(
   inventory: InventoryFact,
   minimums: Minimums = hostMinimums,

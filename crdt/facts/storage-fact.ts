@@ -44,7 +44,6 @@ const failover = z.object({
   missingMs: time.nullable(),
 });
 
-/** The results of comparing a host's replica with the primary. */
 export const verificationShape = z.object({
   /** When the replica was last found identical, by the host's wall clock. */
   verifiedAtMs: time.optional(),

@@ -57,7 +57,6 @@ export function sendsThroughTunnel(stage: EncryptionStage | undefined): boolean 
   return stage === 'sending' || stage === 'on';
 }
 
-/** Whether the host has a direct or relayed path to a peer. */
 export function reaches(own: TunnelFact, peer: string): boolean {
   return own.state === 'up' && (!own.indirect.includes(peer) || peer in own.relays);
 }

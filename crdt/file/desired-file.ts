@@ -63,7 +63,6 @@ export interface ExistingServices extends PluginSettings, FileCheckContext {
   /** Whether a time zone exists. If omitted, time zones are not checked. */
   isTimeZone?(zone: string): boolean;
   readonly roles?: ReadonlyMap<string, unknown>;
-  /** Whether a role is defined, or a host has it. */
   hasRole?(name: string): boolean;
 }
 
@@ -112,7 +111,6 @@ export function parseDesiredFile(
   return errors.count > 0 ? { errors: errors.sorted() } : { ok: file };
 }
 
-/** Turns the configuration values that have `secret: true` into secrets. */
 function withSecretValues(lists: SpecLists): SpecLists {
   const { values: all = [], secrets: declared = [], ...others } = lists;
   const moved = all.flatMap(({ name, description, isSecret }) =>
@@ -324,7 +322,6 @@ function checkExclusive({ file, tree, errors, existing, report }: Checking): voi
   }
 }
 
-/** Validates services that share namespaces or have static addresses. */
 function checkContainers({ file, tree, existing, report }: Checking): void {
   if (!file.services.some(hasCheckedSettings)) return;
   const services = withDefaults('service', file.services);

@@ -6,7 +6,6 @@ import type { FileErrors, FileNode } from './file-tree.ts';
 import { settingError } from '../containers/setting-values.ts';
 import { commandWords, longPairs } from './short-forms.ts';
 
-/** Reads one container setting, reporting any error with its line. */
 export function readSetting(
   name: SettingName,
   node: FileNode,

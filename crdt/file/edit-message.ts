@@ -37,7 +37,6 @@ function describeChange({ kind, object, name }: ChangeSummary): string {
   return `${verbs[kind]} ${object} ${name}`;
 }
 
-/** Returns the last component of a source path, for display. */
 export function shortSource(source: string): string {
   return source.split('/').findLast((part) => part !== '') ?? source;
 }

@@ -82,13 +82,11 @@ export interface MapNode extends Tagged {
 }
 export interface MapEntry {
   readonly key: string;
-  /** The source position of the key. */
   readonly at: Place;
   readonly value: FileNode;
 }
 export type FileNode = ScalarNode | ListNode | MapNode;
 
-/** Collects the errors of a file and returns them sorted by line. */
 export class FileErrors {
   readonly #file: string;
   readonly #errors: FileError[] = [];
@@ -101,7 +99,6 @@ export class FileErrors {
     return this.#errors.length;
   }
 
-  /** Adds the errors of a related file. */
   take(errors: readonly FileError[]): void {
     this.#errors.push(...errors);
   }

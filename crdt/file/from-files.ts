@@ -23,7 +23,6 @@ export interface FromFile {
   readonly node: FileNode;
 }
 
-/** Returns the tree with each `{ from: FILE }` replaced by the result of `replace`. */
 export function mapFromFiles(tree: FileNode, replace: (named: FromFile) => FileNode): FileNode {
   const body = (node: FileNode): FileNode =>
     mapEntries(node, ({ key, value }) => {

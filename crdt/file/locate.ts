@@ -33,7 +33,6 @@ export function locate(tree: FileNode, where: Where): { line: number; column: nu
   return place;
 }
 
-/** Reports an error about the field at a key path. */
 export type Report = (where: Where, words: string, details?: ErrorDetails) => void;
 
 export function reporterFor(tree: FileNode, errors: FileErrors): Report {

@@ -3,7 +3,6 @@
  * its internals.
  */
 
-/** A syntax error as reported by the YAML parser. */
 export interface SyntaxProblem {
   readonly code: string;
   readonly message: string;

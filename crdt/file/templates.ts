@@ -16,7 +16,6 @@ export type TemplateRef =
   | { readonly kind: 'braces' }
   | { readonly kind: 'secret'; readonly name: string };
 
-/** A piece of a template: literal text or a reference. */
 export type TemplatePart = string | TemplateRef;
 
 export interface ParsedTemplate {
@@ -51,7 +50,6 @@ export function parseTemplate(text: string): ParsedTemplate {
   return { parts, errors };
 }
 
-/** Replaces every reference in a string with the result of `resolve`. */
 export function renderTemplate(text: string, resolve: (ref: TemplateRef) => string): string {
   if (!text.includes('{{')) return text;
   return parseTemplate(text)
@@ -66,7 +64,6 @@ export function literal(text: string): string {
   return text.replaceAll(/\{\{(?=\s*[A-Za-z])/g, braces);
 }
 
-/** Returns the references in all strings, including duplicates. */
 export function referencesOf(texts: Iterable<string>): TemplateRef[] {
   const refs: TemplateRef[] = [];
   for (const text of texts) {
@@ -76,7 +73,6 @@ export function referencesOf(texts: Iterable<string>): TemplateRef[] {
   return refs;
 }
 
-/** A reference from one service to another, optionally to a specific port. */
 export interface ServiceReference {
   readonly service: string;
   readonly port?: string | undefined;
@@ -86,12 +82,10 @@ export function serviceReferencesOf(texts: Iterable<string>): ServiceReference[]
   return referencesOf(texts).filter((ref) => 'service' in ref);
 }
 
-/** Returns the names of the configuration values that the strings refer to. */
 export function valuesIn(texts: Iterable<string>): string[] {
   return referencesOf(texts).flatMap((ref) => (ref.kind === 'value' ? ref.name : []));
 }
 
-/** Returns the names of the secrets that the strings refer to. */
 export function secretsInTexts(texts: Iterable<string>): string[] {
   return referencesOf(texts).flatMap((ref) => (ref.kind === 'secret' ? ref.name : []));
 }

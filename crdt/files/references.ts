@@ -21,7 +21,6 @@ export interface Known {
   readonly services: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Lists the names that templates may use for an environment's values and secrets. */
 export function knownNames(
   values: Iterable<string>,
   secrets: Iterable<Pick<Secret, 'name' | 'isConfig'>>,
@@ -39,7 +38,6 @@ export type ResolvedName =
     }
   | { readonly fault: string };
 
-/** Returns the first occurrence of each name. */
 export function firstUses(names: readonly TemplateName[]): readonly TemplateName[] {
   const groups = Map.groupBy(names, ({ parts }) => parts.join('.'));
   return [...groups.values()].flatMap((uses) => uses.slice(0, 1));

@@ -83,7 +83,6 @@ export function replacePlaceholders(
   });
 }
 
-/** Abbreviates a version for display. */
 export function shortVersion(version: string): string {
   return version.slice(0, 8);
 }

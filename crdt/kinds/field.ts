@@ -14,13 +14,11 @@ export interface Shape {
   /** A readable description of the type and its limits, such as 'a whole number from 0 to 64'. */
   readonly type: string;
   readonly schema: Schema;
-  /** The nested fields of the value. */
   readonly parts?: Described;
   /** Set if the value is a list, in which case `parts` describes each item. */
   readonly isList?: true;
 }
 
-/** A JSON Schema. */
 export type Schema = Readonly<Record<string, unknown>>;
 
 /**

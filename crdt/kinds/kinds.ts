@@ -29,7 +29,6 @@ export type SpecOf<K extends ObjectKind> =
   Kinds[K] extends Kind<infer _Value, infer Spec, infer _Section> ? Spec : never;
 export type ConfigObject = ObjectOf<ObjectKind>;
 
-/** A map of objects by name for each kind. */
 export type ObjectMaps = {
   readonly [K in ObjectKind as Kinds[K]['section']]: ReadonlyMap<string, ObjectOf<K>>;
 };
@@ -39,12 +38,10 @@ const firstKinds = ['role', 'service'] as const satisfies readonly ObjectKind[];
 type FirstSections = Kinds[(typeof firstKinds)[number]]['section'];
 type Lists<All> = Pick<All, FirstSections & keyof All> & Partial<Omit<All, FirstSections>>;
 
-/** The lists of objects in a plan, by kind. */
 export type ObjectLists = Lists<{
   readonly [K in ObjectKind as Kinds[K]['section']]: readonly ObjectOf<K>[];
 }>;
 
-/** The lists of object specs in a file, by kind. */
 export type SpecLists = Lists<{
   readonly [K in ObjectKind as Kinds[K]['section']]: readonly SpecOf<K>[];
 }>;
@@ -90,13 +87,11 @@ export function tableOf(kind: ObjectKind): AnyKind {
   return kinds[kind];
 }
 
-/** Returns the name of the file section that lists objects of a kind. */
 export function sectionInFile(kind: ObjectKind): string {
   const { inFile, section } = tableOf(kind);
   return inFile ?? section;
 }
 
-/** Returns an environment's configuration objects of one kind, by name. */
 export function objectsOf<K extends ObjectKind>(
   view: ObjectMaps,
   kind: K,

@@ -117,7 +117,6 @@ export function hasHostPreference({ policy, hosts, key }: Placement): boolean {
   return policy !== placementDefault.policy || hosts !== undefined || key !== undefined;
 }
 
-/** Whether a service is pinned to a list of hosts that excludes this host. */
 export function isPinnedAway(
   { policy, hosts = [] }: Pick<Placement, 'policy' | 'hosts'>,
   host: string,

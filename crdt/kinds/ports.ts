@@ -22,7 +22,6 @@ const reaches = ['cluster', 'loopback'] as const satisfies readonly PortReach[];
 const isReach = (value: unknown): value is PortReach =>
   reaches.includes(value as 'cluster') || isHostAddress(value);
 
-/** A port as written in a file. */
 interface WrittenPort extends ServicePort {
   readonly reach?: PortReach | 'host';
 }

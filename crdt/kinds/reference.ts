@@ -87,14 +87,12 @@ function flow(value: unknown): string {
   return `{ ${parts.join(', ')} }`;
 }
 
-/** Lists all fields, including nested ones. */
 export function everyField(
   fields: readonly FieldReference[] = fileReference().flatMap((kind) => kind.fields),
 ): readonly FieldReference[] {
   return fields.flatMap((field) => [field, ...everyField(field.fields)]);
 }
 
-/** Lists the supported and unsupported service fields of a Compose file. */
 export function composeReference(): {
   readonly taken: readonly string[];
   /** The unsupported fields, each with a suggested alternative. */

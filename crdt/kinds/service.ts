@@ -44,7 +44,6 @@ export interface ServiceSpec
     Partial<Omit<Service, keyof Named | 'role' | 'image' | keyof PartialFields>>,
     PartialFields {}
 
-/** Service fields that may be specified partially. */
 interface PartialFields {
   readonly count?: CountSpec;
   readonly ports?: readonly PortSpec[];

@@ -27,7 +27,6 @@ export interface StorageSpec extends ObjectSpec, Partial<Omit<Storage, Redeclare
   readonly placement?: PlacementSpec;
 }
 
-/** The maximum number of storage objects per file and per environment. */
 export const storageMax = 1_000;
 
 export const volumeBytes = { min: 64 * 2 ** 20, max: 4 * 2 ** 40 } as const;

@@ -98,7 +98,6 @@ const parts: PartsOf<UpdateSettings> = {
 
 export const updateForm: Form<UpdateSettings> = group<UpdateSettings, UpdateSettings>(parts);
 
-/** The default update policy of a service. */
 export const updateDefaults = Object.freeze({
   maxUnavailable: 1,
   watchMs: 5_000,

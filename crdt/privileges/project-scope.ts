@@ -61,7 +61,6 @@ export class ProjectScope {
     );
   }
 
-  /** Lists the images that services of other projects use. */
   othersImages(): readonly string[] {
     return this.#othersServices.map(({ image }) => image);
   }

@@ -18,7 +18,6 @@ export interface Schedule {
   readonly isEveryHour: boolean;
 }
 
-/** A parsed schedule with its normalized text, or an error. */
 export type ReadSchedule =
   | { readonly schedule: Schedule; readonly text: string }
   | { readonly fault: string };

@@ -20,7 +20,6 @@ import { randomToken } from '../trust/text-forms.ts';
 import { Timers } from '../../plugins/timers.ts';
 import { invalidParams } from '../operations/param-errors.ts';
 
-/** Maximum number of concurrent calls per listener. */
 const callsMax = 128;
 /** Maximum number of concurrent calls per login, so that one login cannot use up the listener's limit. */
 const callsOfLoginMax = 32;

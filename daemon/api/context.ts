@@ -48,6 +48,5 @@ export interface ApiContext {
   /** Returns the plugin that serves the paths that start with this segment, if any. */
   mount?(segment: string): Mount | null;
   metrics(): readonly Metric[];
-  /** Whether the daemon has finished starting. */
   isReady(): boolean;
 }

@@ -53,11 +53,9 @@ export interface Api {
   openHttps(options: { address: string; port: number; certificate: Certificate }): Promise<number>;
   /** Replaces the TLS certificate for new connections. */
   setCertificate(certificate: Certificate): void;
-  /** Closes the HTTPS listener, after the host has left the cluster. */
   closeHttps(): Promise<void>;
   /** Closes both listeners and all connections, including streams. */
   close(): Promise<void>;
-  /** Returns connection and request counters for the metrics endpoint. */
   counters(): ApiCounters;
 }
 

@@ -12,7 +12,6 @@ import { isoOf } from '../operations/format-time.ts';
 import type { Clock } from '../ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 
-/** Maximum number of concurrent event streams. */
 const followersMax = 64;
 /**
  * A client that falls behind by more than this many bytes is disconnected. It can catch up from the stored recent

@@ -34,7 +34,6 @@ import { tokenPrefix } from '../trust/token-text.ts';
  * stay well below this limit.
  */
 export const bodyBytesMax = 8 << 20;
-/** Maximum number of concurrent release bundle downloads. */
 const bundlesMax = 32;
 /** Maximum concurrent downloads per address. Several hosts behind one NAT address may join at the same time. */
 const bundlesPerAddressMax = 8;

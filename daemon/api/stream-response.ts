@@ -51,7 +51,6 @@ export async function streamResponse(
   return reply;
 }
 
-/** Returns a signal that aborts if the client disconnects before the response is complete. */
 export function disconnectSignal(response: ServerResponse): AbortSignal {
   const gone = new AbortController();
   response.once('close', () => {

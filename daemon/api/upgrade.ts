@@ -16,7 +16,6 @@ import { notFound } from '../operations/only-match.ts';
 import { parseJson } from '../operations/wire-lines.ts';
 
 const protocol = 'trellis-stream';
-/** Maximum number of concurrent upgraded connections per listener. */
 const upgradesMax = 128;
 
 /** Handles upgrade requests on a server. Returns a function that closes all upgraded connections. */

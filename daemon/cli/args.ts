@@ -109,7 +109,6 @@ function impliedCommand(
   return command !== undefined && /^(?!-).*[./]/.test(first) ? { command, taken: 1 } : null;
 }
 
-/** Builds the error for a non-global flag that appears before the command name. */
 function unknownFirstFlag(
   table: readonly Command[],
   text: string,
@@ -131,7 +130,6 @@ function unknownFirstFlag(
   return usageError(`unknown flag ${text}${hint === null ? '' : `, did you mean --${hint}?`}`, '');
 }
 
-/** Returns the subcommand names that can follow `words`. */
 export function subcommands(table: readonly Command[], words: readonly string[]): string[] {
   const members = table.filter((command) => words.every((word, i) => command.words[i] === word));
   return [...new Set(members.flatMap((command) => command.words[words.length] ?? []))];
@@ -368,7 +366,6 @@ function bindPositionals(command: Command, given: readonly string[]): Record<str
   return out;
 }
 
-/** Builds a USAGE error that points to the command's help, or to the general help if no command was recognized. */
 export function usageError(reason: string, command: string): ClusterError {
   return new ClusterError('USAGE', { reason, command });
 }

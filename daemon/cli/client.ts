@@ -22,12 +22,10 @@ import { splitLines, untilDrained } from '../operations/wire-lines.ts';
 import { rootSocket } from './socket.ts';
 import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
 
-/** The named parameters of an API operation. */
 export type Params = Readonly<Record<string, unknown>>;
 
 export interface CallHooks {
   onProgress?(text: string, plan?: PlanRows, code?: ProgressCode): void;
-  /** Called for each data message of a streaming operation. */
   onData?(data: unknown): void;
   /** Request timeout. If omitted, the client waits until the operation finishes. */
   timeoutMs?: number;
@@ -59,7 +57,6 @@ export interface Transport {
   request(options: RequestOptions): ClientRequest;
   /** Explains why a request got no response. */
   explain(error: unknown): ClusterError;
-  /** Explains why a response ended early. */
   explainLoss?(error: unknown): ClusterError;
   close?(): void;
 }
@@ -171,7 +168,6 @@ function protocolError(reason: string, cause?: unknown): ClusterError {
   return new ClusterError('INTERNAL', { reason }, cause);
 }
 
-/** Passes progress and data lines to the hooks, and returns the data of the result line. */
 async function readStreamedResponse(
   lines: AsyncIterable<ServerLine>,
   hooks: CallHooks,

@@ -62,7 +62,6 @@ export interface CommandSpec<
   readonly isFailure?: (data: NoInfer<Answer>) => boolean;
 }
 
-/** Defines a command together with its API operation. */
 export function command<
   Answer,
   const Flags extends readonly Flag[] = [],

@@ -63,7 +63,6 @@ export async function applyConfirmedPlan<T>(
   }
 }
 
-/** The response of an operation that was called with `dryRun`. */
 export interface DryRun {
   readonly plan?: readonly string[];
   /** The deployment plan that the operation would carry out, if it creates one. */

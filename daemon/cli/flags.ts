@@ -166,7 +166,6 @@ export function hostFlag(summary: string) {
   return stringFlag('host', 'H', summary, { complete: 'host', max: 64 });
 }
 
-/** A flag for a file that the CLI reads itself. */
 export function localFileFlag<const Name extends string>(
   name: Name,
   value: string,

@@ -12,7 +12,6 @@ import { jsonOrNull } from '../../crdt/json.ts';
 const lineBytesMax = 8 << 20;
 
 export class GuardConnection {
-  /** Resolves when the connection to the guard process closes for any reason. */
   readonly closed: Promise<void>;
   readonly #socket: Socket;
   readonly #lines = new LineSplitter(lineBytesMax);

@@ -196,14 +196,12 @@ export function stateLabel(word: string): string {
   return stateLabels.get(word) ?? word;
 }
 
-/** Formats a status word in its color. */
 export function state(word: string, style: Style): string {
   const color = colors[word];
   const label = stateLabel(word);
   return color === undefined ? label : style[color](label);
 }
 
-/** Formats the value of a configuration field for display. */
 export function value(leaf: unknown): string {
   if (leaf === null || leaf === undefined) return '(unset)';
   return typeof leaf === 'string' ? leaf : JSON.stringify(leaf);

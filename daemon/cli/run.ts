@@ -164,10 +164,6 @@ async function parsed(argv: readonly string[], terminal: Terminal): Promise<Pars
   }
 }
 
-/**
- * Runs a command that has no custom handler: asks for confirmation if needed, calls the operation and prints the
- * result.
- */
 async function runPlain(run: Run): Promise<number> {
   const { command } = run;
   const isAsked = !run.options.isConfirmed && run.params['dryRun'] !== true;
@@ -207,7 +203,6 @@ function showError(error: ClusterError, isJson: boolean, terminal: Terminal): nu
   return errorTable[code].exit;
 }
 
-/** Formats the last output lines of a process, if the error includes them. */
 function outputIn({ details }: ClusterError): string[] {
   const lines: readonly unknown[] = Array.isArray(details['output']) ? details['output'] : [];
   if (lines.length === 0) return [];

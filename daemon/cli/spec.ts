@@ -108,7 +108,6 @@ export interface Positional extends Rules {
   readonly complete?: Completer;
 }
 
-/** The context of a running CLI command: its definition, parameters, terminal and daemon client. */
 export interface Run {
   readonly command: Command;
   /** The full command table, which `trellis help` needs. */

@@ -33,8 +33,6 @@ export interface LeaseApi {
    * services.
    */
   testGate(signal: AbortSignal): Promise<GuardReply>;
-  /** Returns the lease status that each host last published, together with the publishing host. */
   facts(): readonly { readonly owner: NodeId; readonly ageMs: number; readonly fact: LeaseFact }[];
-  /** Registers a callback for changes of `status()`, and returns a function that unsubscribes it. */
   onChange(handle: () => void): () => void;
 }

@@ -77,7 +77,6 @@ export interface LeaseDesiredInput extends FilesInput {
   readonly failingProbes: readonly string[];
   /** Why this host takes no new work for now; see `plan/withheld.ts`. */
   readonly withheld?: string | undefined;
-  /** Whether this host is leaving the cluster. */
   readonly isLeaving: boolean;
   /** Set if this host has no plan, although another online host has one. */
   readonly isMissingPlan?: boolean;

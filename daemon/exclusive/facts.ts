@@ -161,10 +161,6 @@ function shortened(why: string): string {
 const unfitMax = 512;
 const grantedMax = 1024;
 
-/**
- * Returns a function that tells whether a host is able to acquire a lease, according to the status that the host last
- * published.
- */
 export function eligibilityFromFacts({
   hosts,
   leaseFacts,

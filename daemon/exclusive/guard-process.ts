@@ -34,7 +34,6 @@ export function isGuardOfServiceManager(start: GuardStart): boolean {
   );
 }
 
-/** Whether the source tree or bundle includes the guard program. */
 export function hasGuardProgram(): boolean {
   return existsSync(guardProgram());
 }

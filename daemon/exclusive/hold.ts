@@ -17,7 +17,6 @@ import { profiles } from '../lease/profiles.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { Timers } from '../../plugins/timers.ts';
 
-/** A held lease, as passed to the task that runs under it. */
 export interface Hold {
   readonly name: LeaseName;
   /** The fencing token, which increases with every new holder. */

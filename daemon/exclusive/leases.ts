@@ -47,7 +47,6 @@ import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-le
 import { rootVolumeFile } from '../paths.ts';
 import { Timers } from '../../plugins/timers.ts';
 
-/** How this daemon's guard process is run. */
 export interface GuardOptions {
   /** The guard's listen address, as 'ADDRESS:PORT'. Port 0 selects a free port. */
   readonly listen: string;
@@ -380,7 +379,6 @@ export class Leases implements PlanningLeases {
     else this.workload.onNotice(notice);
   }
 
-  /** Records one of the guard's events in this host's event log. */
   #recordEvent({ event, severity, name, text }: Extract<GuardNotice, { kind: 'event' }>): void {
     const { node } = this.#options.member;
     // Skip routine events of short-lived leases. One for every job run would crowd out all other events.

@@ -135,7 +135,6 @@ export interface GiveUpSteps extends Pick<
 > {
   readonly name: LeaseName;
   readonly title: string;
-  /** Sends a command to this host's guard. */
   readonly send: (command: GuardCommand) => Promise<GuardReply>;
 }
 

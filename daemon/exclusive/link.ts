@@ -39,13 +39,11 @@ export interface LeaseLinkOptions {
   readonly start: GuardStart;
   /** Whether the daemon may start the guard. False if something else starts it. */
   readonly maySpawn: boolean;
-  /** The daemon's version. */
   readonly version: string;
   readonly hostName: () => string;
   readonly clock: Clock;
   readonly log: Log;
   facts(): ReturnType<LeaseApi['facts']>;
-  /** Returns the lease status of the hosts that are online. */
   onlineFacts(): readonly HostLeaseFact[];
   onNotice(notice: GuardNotice): void;
 }

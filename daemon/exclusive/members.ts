@@ -8,7 +8,6 @@ export function envMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
   return node.hosts().filter(({ liveness }) => liveness !== 'left');
 }
 
-/** Returns the members that are not witnesses. */
 export function regularMembers(node: Pick<NodeApi, 'hosts'>): HostView[] {
   return envMembers(node).filter((host) => !isWitness(host));
 }

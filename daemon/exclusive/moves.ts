@@ -65,7 +65,6 @@ export class LeaseMoves {
     return nowMs - (this.#leavingMs.get(lease) ?? Number.NEGATIVE_INFINITY) < handoverMsMax;
   }
 
-  /** Returns the lease handovers and releases to request from the guard process now. */
   decide(input: MoveInput): readonly Move[] {
     return input.outlooks.flatMap((outlook) => {
       const { lease } = outlook.subject;
@@ -155,7 +154,6 @@ function moveKey({ kind, reason }: Move): string {
   return `${kind}: ${reason}`;
 }
 
-/** Counts the lease's automatic moves between hosts in the last hour. */
 export function movesWithinHour(history: readonly LeaseHistory[], wallMs: number): number {
   return automaticMoves(history).filter(({ atWallMs }) => atWallMs >= wallMs - hourMs).length;
 }

@@ -141,7 +141,6 @@ export class JobScheduler {
     this.#timers.every(jobLimits.lookMs, () => this.look());
   }
 
-  /** Stops the scheduler and aborts any runs in progress. */
   stop(): void {
     this.#timers.stop();
     this.#ending.abort(new Error('the daemon is stopping'));
@@ -312,7 +311,6 @@ function newestRun(id: string, known: readonly KnownRun[]): KnownRun | null {
   return newest;
 }
 
-/** Returns the job runs that all hosts have published. */
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {
   return node
     .facts(jobsTopic)

@@ -20,7 +20,6 @@ export function leaseFactsOf(node: NodeApi): readonly HostLeaseFact[] {
   });
 }
 
-/** Returns the lease status published by each member of this environment, with its publishing host and age. */
 export function leaseFactsByOwner(node: NodeApi): ReturnType<LeaseApi['facts']> {
   const own = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   const hosts = new Map(node.hosts().map((host) => [host.node as string, host.id]));

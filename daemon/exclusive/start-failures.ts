@@ -128,7 +128,6 @@ export class StartWatch {
     return this.#failing;
   }
 
-  /** Records the start failures from a Docker plugin run. */
   look(outcome: ReconcileOutcome): void {
     const failures = startFailuresIn(outcome);
     this.#failing = new Map([...failures].map(([lease, { why }]) => [lease, why]));

@@ -64,7 +64,6 @@ export function storageFactOf(
   return { ...fact, storage };
 }
 
-/** Whether a host's daemon has restarted since it published this fact. */
 export function isOfEarlierRun(node: Pick<NodeApi, 'fact'>, { owner, run }: FactEntry): boolean {
   return run !== undefined && run < (node.fact(hostTopic, owner)?.run ?? run);
 }

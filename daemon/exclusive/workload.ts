@@ -50,7 +50,6 @@ export interface LeaseWorkloadOptions {
   onGates(): void;
   /** Called before all containers under the lease are stopped, either to move the lease or to restart them. */
   onStop?(lease: LeaseName, purpose: 'leave' | 'restart'): void;
-  /** Requests a full reconciliation of this host with its desired state. */
   requestReconcile(): void;
   /**
    * Returns the leases whose standby containers do not need to be created yet, each with the reason. See

@@ -117,7 +117,6 @@ export class AutoPark {
     this.#connectedMs = this.#parts.nowMs();
   }
 
-  /** Records that the last connection to another guard has closed. */
   onDisconnected(from: HostId): void {
     const voter = this.#stopping.get(from);
     if (voter !== undefined) voter.isDisconnected = true;
@@ -277,7 +276,6 @@ export class AutoPark {
     log[isParked ? 'info' : 'warn']('guard.parked', { leases: held.length, isParked });
   }
 
-  /** Whether a majority of the voters is reachable and not shutting down. */
   #isMajorityLeft(): boolean {
     const { self, voters } = this.#parts.status();
     const nowMs = this.#parts.nowMs();

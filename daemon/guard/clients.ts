@@ -106,7 +106,6 @@ export class Clients {
     return this.#lastId;
   }
 
-  /** Whether a command other than `id` is waiting to acquire this lease. */
   isAskedFor(name: LeaseName, id: number): boolean {
     for (const [other, { command }] of this.#waiting)
       if (other !== id && command.kind === 'acquire' && command.lease.name === name) return true;
@@ -123,7 +122,6 @@ export class Clients {
     for (const connection of this.#greeted()) connection.sendText(text);
   }
 
-  /** Schedules a status update for all clients. */
   statusChanged(): void {
     if (this.#push !== null || this.#greeted().length === 0) return;
     const delayMs = Math.max(statusMs, this.#statusCostMs * statusShare);

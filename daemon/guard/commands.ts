@@ -70,7 +70,6 @@ export class Commands {
       void this.ask({ kind: 'release', name, reason: 'the client that held it disconnected' });
   }
 
-  /** Forwards a reply from the lease state machine to the client. */
   reply(id: number, reply: GuardReply): void {
     const { clients, table, end } = this.#parts;
     const command = clients.commandOf(id);
@@ -89,7 +88,6 @@ export class Commands {
     if (command?.kind === 'exit' && reply.isOk) end();
   }
 
-  /** Forwards a notice from the lease state machine to all clients. */
   notice(notice: GuardNotice): void {
     const { clients, log, table } = this.#parts;
     if (notice.kind === 'event') {

@@ -31,7 +31,6 @@ export interface CoreRunnerParts {
   readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
   /** Called just before the lease state machine handles its first event. */
   readonly onStarted: () => void;
-  /** Returns the status of all leases as reported to clients. */
   readonly leases: () => GuardStatus['leases'];
 }
 
@@ -100,7 +99,6 @@ export class CoreRunner {
     void this.#history.keep(this.desired, this.#historyOf(this.core), monoMs);
   }
 
-  /** Stops processing events. */
   stop(): void {
     this.#loop?.stop();
   }

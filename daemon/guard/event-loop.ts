@@ -66,7 +66,6 @@ export class EventLoop {
     this.#schedule();
   }
 
-  /** Starts the loop with an initial tick event. */
   start(): void {
     this.enqueue({ kind: 'tick' });
   }

@@ -35,7 +35,6 @@ import type { Core } from './event-loop.ts';
 
 export interface GuardParts extends Omit<FencingParts, 'table' | 'openUntilMs'> {
   readonly makeCore: (start: CoreStart) => Core;
-  /** Exits the process. */
   readonly exit: (status: number) => void;
 }
 

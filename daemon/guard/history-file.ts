@@ -26,7 +26,6 @@ import type { HistoryEntry } from '../lease/history.ts';
 const keptMax = 16;
 const entriesMax = 8_192;
 const whyCharsMax = 500;
-/** The delay before retrying a failed write. */
 const retryMs = 60_000;
 
 type LeaseOwnHistory = Pick<LeaseStatus, 'name' | 'history'>;

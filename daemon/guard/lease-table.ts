@@ -48,7 +48,6 @@ export class LeaseTable {
     return this.#wanted.has(name);
   }
 
-  /** Returns all leases that are in the desired state or that clients have acquired directly. */
   all(): LeaseEntry[] {
     return [...this.#wanted.values(), ...this.#acquired.values()];
   }

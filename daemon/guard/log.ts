@@ -18,7 +18,6 @@ const linesPerSecondMax = 20;
 const stderrFd = 2;
 
 export type GuardLog = Log & {
-  /** Sends all further log lines to this file. */
   toFile(path: string): void;
   /** Sends lines to this journal stream from now on. */
   toJournal(fd: number): void;

@@ -211,7 +211,6 @@ function validationError(check: () => void): string | null {
   }
 }
 
-/** Whether the value is a valid request id for the guard's socket protocol. */
 export function isLineId(value: unknown): boolean {
   return validationError(() => integer(value, 0, Number.MAX_SAFE_INTEGER)) === null;
 }

@@ -77,7 +77,6 @@ export class JobRunner {
   readonly #file: LatestFile;
   /** The run history of each job that this host has run, including runs reported by other hosts. */
   readonly #history: Map<ObjectId, readonly RunRecord[]>;
-  /** The cached next run of each job. */
   readonly #next = new Map<ObjectId, Due & { readonly key: string }>();
   /** When to next count the skipped runs of each job. */
   readonly #nextSkip = new Map<ObjectId, { readonly key: string; readonly nextMs: number }>();
@@ -124,7 +123,6 @@ export class JobRunner {
     );
   }
 
-  /** Whether a run is in progress or starting on this host under the given lease. */
   isBusy(lease: LeaseName): boolean {
     return this.#jobsUnder(lease).some(
       (job) => this.#running(job) !== null || this.#trying.has(job.id),

@@ -11,7 +11,6 @@ import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 import { type Parsed, listOf, optional, textAs, numberOrZero } from '../../crdt/shapes.ts';
 import { defineState } from '../../plugins/shared/state.ts';
 
-/** The number of results kept per job. */
 export const runsMax = 10;
 /** The maximum number of runs that one host publishes across all jobs, which keeps its published status small. */
 const allRunsMax = 1_000;

@@ -162,7 +162,6 @@ export interface LinkMark {
   readonly ttlMsMax: number;
 }
 
-/** The inputs from which the lease state machine starts. */
 export interface CoreStart {
   readonly self: HostId;
   readonly env: string;

@@ -14,7 +14,6 @@ const answeredMs = 20_000;
 /** Maximum number of hosts whose last contact is tracked. Non-voters are evicted first. */
 const trackedHostsMax = 256;
 
-/** The last contact with a host, on the monotonic clock. */
 interface LastContact {
   readonly atMs: number;
   /**

@@ -11,7 +11,6 @@ import type { Instant, LeaseName } from './model.ts';
 
 const noEffects: readonly CoreEffect[] = Object.freeze([]);
 
-/** A command whose reply is pending, with the time at which it times out. */
 export interface PendingCommand {
   readonly id: number;
   readonly untilMs: number;

@@ -430,7 +430,6 @@ export interface GuardStatus {
    */
   readonly leasePort?: number;
   readonly chosen: ChosenConfig | null;
-  /** The voters and their reachability from this host. */
   readonly voters: readonly {
     readonly host: HostId;
     readonly isReachable: boolean;
@@ -442,7 +441,6 @@ export interface GuardStatus {
     /** Milliseconds since the voter's last message, or null if none was received. */
     readonly lastHeardMs: number | null;
   }[];
-  /** Whether a majority of the voters is responding. */
   readonly hasQuorum: boolean;
   /** How much longer this host must wait before it may vote, in milliseconds, or 0 if it is not waiting. */
   readonly silentMs: number;

@@ -50,7 +50,6 @@ export const guardMallocSettings = {
 /** The exit status of a guard that finds another guard already running. Its parent should not restart it. */
 export const lockedStatus = 75;
 
-/** The names of the files in `stateDir`. */
 export const guardStateFiles = {
   /** The seed of the guard's Ed25519 key, as 64 hex digits and a newline. The file mode is 0600. */
   key: 'key',
@@ -58,7 +57,6 @@ export const guardStateFiles = {
   certificate: 'certificate.json',
 } as const;
 
-/** The names of the files in `runDir`. */
 export const guardRunFiles = {
   socket: 'guard.sock',
   pid: 'guard.pid',

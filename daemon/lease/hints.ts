@@ -14,7 +14,6 @@ const hintIntervalMs = 5_000;
 /** How long an announcement of the lease's holder may be delayed so that it can be sent along with a renewal. */
 const hintDelayMsMax = 1_500;
 
-/** The properties of a lease that are needed to announce its holder to other hosts. */
 export interface HintedHost {
   readonly name: LeaseName;
   readonly env: string;

@@ -11,7 +11,6 @@ export interface HistoryEntry extends Omit<LeaseHistory, 'atWallMs'> {
 /** A bounded list of lease history entries, newest last. The oldest are dropped first. */
 export class History {
   readonly #entries: HistoryEntry[];
-  /** The number of changes that this process has made to the history. */
   added = 0;
 
   constructor(remembered: readonly HistoryEntry[] = []) {

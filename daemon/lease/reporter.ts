@@ -11,12 +11,10 @@ import type { Shared } from './shared.ts';
 import { History } from './history.ts';
 import type { EventContext } from './event-context.ts';
 
-/** The view of a lease that the reporter needs. */
 export interface ReporterHost {
   readonly name: LeaseName;
   readonly epoch: Epoch;
   readonly hints: Hints;
-  /** Returns the other candidate hosts. */
   others(): readonly HostId[];
 }
 

@@ -8,7 +8,6 @@ import type { Ballots, Instant, LeaseName } from './model.ts';
 import type { Electorate } from './chain/electorate.ts';
 import type { HistoryEntry } from './history.ts';
 
-/** The timeout for the voters to complete a command for one lease. */
 export const commandMsMax = 5_000;
 
 export interface Shared {
@@ -39,7 +38,6 @@ export interface Shared {
   watchDue: LeaseName[];
 }
 
-/** Creates the initial shared state, in which the daemon has not connected yet. */
 export function newShared(start: CoreStart, random: Random, now: Instant): Shared {
   const { self, attemptsMax } = start;
   return {

@@ -50,7 +50,6 @@ interface Detail {
   readonly linesMax: number;
 }
 
-/** A summary of the hosts that have a role. */
 interface RoleHosts {
   readonly count: number;
   /** The host name that is widest when drawn. */

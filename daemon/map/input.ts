@@ -11,7 +11,6 @@ export interface KnownHost {
   /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */
   readonly silentSince: string | null;
   readonly roles: readonly string[];
-  /** The address at which other members reach the host. */
   readonly address: string | null;
   readonly meta: Readonly<Record<string, string>>;
 }
@@ -36,7 +35,6 @@ export interface KnownService {
   readonly on: readonly string[];
   /** The maximum number of hosts that should have an instance. */
   readonly hostsMax: number;
-  /** The names of the services that this service depends on. */
   readonly uses: readonly string[];
   /** The name of the storage that the service uses, or null if it uses none. */
   readonly storage: string | null;
@@ -51,7 +49,6 @@ export interface KnownStorage {
    * same directory. `local`: neither replicated nor shared.
    */
   readonly kind: 'copied' | 'shared' | 'local';
-  /** The host on which the storage is currently in use. */
   readonly activeOn: string | null;
   /** The other hosts on which the storage could be used, because they have the role that it is assigned to. */
   readonly others: readonly {
@@ -83,7 +80,6 @@ export function isService(thing: MapItem): thing is KnownService {
   return 'condition' in thing;
 }
 
-/** Returns the ID of the map box for a host, service or storage. */
 export function boxId(thing: MapItem): string {
   const { name } = thing;
   if (isHost(thing)) return `host/${name}`;

@@ -10,7 +10,6 @@ export interface PathShape {
   readonly outline: Outline;
   readonly fill?: Color;
   readonly stroke?: Color;
-  /** The stroke width. */
   readonly width?: number;
   readonly isDashed?: boolean;
 }

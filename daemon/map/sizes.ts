@@ -34,7 +34,6 @@ export function laneWidth(columns: number): number {
   return (columns - 1) * columnStep + boxWidth + 2 * laneEdge;
 }
 
-/** Returns the width of a map with the given number of columns. */
 export function widthOf(columns: number): number {
   return laneWidth(columns) + 2 * margin;
 }

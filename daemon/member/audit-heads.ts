@@ -44,7 +44,6 @@ export interface AuditHeadsOptions extends StatePlace {
   readonly log: Log;
   /** Returns the node IDs of all members, sorted. */
   members(): readonly NodeId[];
-  /** Returns the latest audit log hash that each host has published. */
   facts(): readonly FactEntry<AuditHead>[];
 }
 

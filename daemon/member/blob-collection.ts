@@ -22,7 +22,6 @@ const graceMs = 60 * 60_000;
 const fileVersionsKept = 10;
 const searchedEditsMax = 200;
 
-/** Starts the periodic collection. */
 export function collectBlobs(
   node: NodeApi,
   blobs: BlobTransfer,
@@ -60,10 +59,6 @@ export function collectBlobs(
   timers.every(collectIntervalMs, collect, firstCollectionMs);
 }
 
-/**
- * Returns the hashes of the data to keep: every image that is available to services or used by the current plan, and
- * the files bundled with services.
- */
 function blobsToKeep(node: NodeApi, blobs: BlobTransfer): ReadonlySet<Hash> {
   const view = node.envView();
   const committed = node.committedPlan()?.inputs;

@@ -15,7 +15,6 @@ import type { Log } from '../ports.ts';
 export interface CurrentFact<Fact = unknown> {
   /** The host's status under the topic, or null if its running daemon has published none. */
   readonly value: Fact | null;
-  /** Whether the host has begun to leave the cluster. */
   readonly isLeaving: boolean;
 }
 

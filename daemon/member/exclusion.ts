@@ -23,7 +23,6 @@ export interface ExclusionsOptions {
 export class Exclusions {
   readonly #options: ExclusionsOptions;
   #reported: Exclusion['how'] | null = null;
-  /** When each removed host last tried to contact this one. */
   readonly #lastContactMs = new Map<NodeId, number>();
 
   constructor(options: ExclusionsOptions) {

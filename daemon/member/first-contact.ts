@@ -6,7 +6,6 @@ import { Timers } from '../../plugins/timers.ts';
 
 const firstContactMsMax = 5_000;
 
-/** Whether this host has the status of any other host. */
 export function hasHeardFromOthers(node: Pick<NodeApi, 'self' | 'facts'>): boolean {
   return node.facts(hostTopic).some(({ owner }) => owner !== node.self.node);
 }

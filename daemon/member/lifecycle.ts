@@ -44,7 +44,6 @@ import { factAsker, serveFacts, type AskFact } from './current-facts.ts';
 import { ownSoleCopies, refuseToLeave, soleCopiesAfterHandover } from './leave-check.ts';
 import { callOf } from '../operations/call.ts';
 
-/** The settings with which the daemon was started. */
 export interface DaemonSettings extends MemberSettings {
   readonly api: { readonly address: string; readonly port: number };
   readonly hostsFile: string | null;
@@ -289,7 +288,6 @@ export class MemberLifecycle {
     });
   }
 
-  /** Returns the current problems on this host. */
   #faults(): readonly Symptom[] {
     const free = freeBytes(this.#options.store.stateDir);
     return [

@@ -63,7 +63,6 @@ export class LocalHostFact {
     return node.hosts().find((host) => host.id === node.self.host)?.name ?? 'host';
   }
 
-  /** Returns the address at which other hosts should reach this one. */
   advertise(): string {
     if (this.#options.advertise !== null) return this.#options.advertise;
     const listened = /^\/ip[46]\/([^/]+)\//.exec(this.#options.listen[0] ?? '')?.[1];

@@ -61,7 +61,6 @@ export interface MemberSettings extends HostSettings {
   readonly log: Log;
 }
 
-/** The stored state from which a member starts. */
 export interface MemberState {
   readonly store: Store;
   readonly membership: Membership;
@@ -114,7 +113,6 @@ export class LocalMember {
   readonly damaged: DamagedFiles;
   /** Changes on every boot. If it is empty, as outside Linux, reboots go undetected. */
   readonly bootId = readTextOrEmpty(bootIdPath(process.env)).trim();
-  /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
   readonly #options: LocalMemberOptions;
   readonly #gateway: Gateway;

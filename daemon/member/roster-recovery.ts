@@ -113,7 +113,6 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
   return [...roster.records().values()];
 }
 
-/** Returns the stored multiaddrs of each other member. */
 function knownAddresses({ store, hints }: RosterRecoveryOptions): Map<NodeId, readonly string[]> {
   const known = new Map(hints.map((hint) => [hint.node as NodeId, hint.addresses]));
   const { bytes } = store.storage.readFile('addresses');

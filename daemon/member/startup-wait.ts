@@ -23,7 +23,6 @@ export interface StartupWaitOptions {
   readonly timers: Timers;
   /** Whether the daemon has learned which leases this host holds from the guard, the separate process that manages them. */
   readonly isGuardKnown: () => boolean;
-  /** Called once, when the startup wait is over. */
   readonly onWaitOver: () => void;
 }
 

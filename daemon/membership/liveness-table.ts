@@ -47,7 +47,6 @@ const checkersWanted = 8;
 const firstSightingsMax = 16;
 
 export class LivenessTable {
-  /** The liveness updates that are waiting to be gossiped. */
   readonly rumours = new RumorQueue();
   readonly #options: LivenessTableOptions;
   readonly #members = new Map<NodeId, Member>();
@@ -80,7 +79,6 @@ export class LivenessTable {
     return [...this.#members.values()].sort((a, b) => compareText(a.id, b.id));
   }
 
-  /** Returns the live members to which this node has a connection. */
   reachable(): Member[] {
     return [...this.#members.values()].filter((member) => isLive(member) && member.isConnected);
   }
@@ -205,7 +203,6 @@ export class LivenessTable {
 
   // ---- Suspicion ----
 
-  /** Declares suspects dead when their suspicion timeout has expired. */
   expireSuspects(nowMs: number): void {
     for (const member of this.#suspects) {
       const { suspicion } = member;
@@ -236,7 +233,6 @@ export class LivenessTable {
     }
   }
 
-  /** Returns the time at which the earliest suspicion timeout expires. */
   nextDeadlineMs(): number {
     let nextMs = Number.POSITIVE_INFINITY;
     for (const { suspicion } of this.#suspects) {

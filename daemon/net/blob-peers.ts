@@ -20,7 +20,6 @@ const headBytesMax = 256 << 10;
 export interface BlobSource {
   /** Returns the size in bytes of the data with the given hash, or null if it is not stored on this host. */
   size(hash: Hash): number | null;
-  /** Streams the data with the given hash, from `offset` to the end. */
   read(hash: Hash, offset: number): AsyncIterable<Uint8Array>;
 }
 

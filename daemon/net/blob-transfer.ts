@@ -29,7 +29,6 @@ const badPairsMax = 1_000;
 export interface BlobTransferOptions {
   readonly store: BlobStore;
   readonly peers: Pick<BlobPeers, 'serve' | 'connected' | 'have' | 'read'>;
-  /** Whether a host may download an image or file. */
   readonly mayRead: (node: NodeId, hash: Hash) => boolean;
   readonly random: Random;
   readonly log: Log;

@@ -26,7 +26,6 @@ export interface BulkOptions {
   readonly controlConnection: (node: NodeId) => Connection | null;
   /** Describes how long ago the member was last heard from, for error messages. */
   readonly lastSeen: (node: NodeId) => string;
-  /** Returns the member's display name. */
   readonly nameOf: (node: NodeId) => string;
   readonly limits: NetworkLimits;
 }

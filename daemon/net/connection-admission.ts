@@ -19,7 +19,6 @@ const addressesMax = 10_000;
 export interface ConnectionAdmissionOptions {
   readonly limits: NetworkLimits;
   readonly isMember: (node: NodeId) => boolean;
-  /** Returns the number of open connections to a member. */
   readonly connectionsOf: (node: NodeId) => number;
   readonly counters: MutableCounters;
 }

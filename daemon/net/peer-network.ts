@@ -83,7 +83,6 @@ export interface NetworkOptions {
   readonly config: Config;
   /** The source of jitter for reconnection delays. */
   readonly random: Random;
-  /** Overrides for the default limits. */
   readonly limits?: Partial<NetworkLimits>;
 }
 
@@ -310,7 +309,6 @@ export class PeerNetwork implements Network {
     return this.#port;
   }
 
-  /** Returns the IP address at the other end of each connection to a node. */
   remoteAddresses(node: NodeId): readonly string[] {
     return this.#connectionsOf(node).map(({ remoteAddr }) => hostOf(remoteAddr));
   }

@@ -6,7 +6,6 @@ import type { OperationContext } from './operation.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { TypedCall } from './call.ts';
 
-/** Returns the other members of the environment, or those among `hosts`. */
 export function otherHosts(node: NodeApi, hosts = node.hosts()): readonly HostView[] {
   return hosts.filter(({ id, liveness }) => id !== node.self.host && liveness !== 'left');
 }

@@ -39,14 +39,12 @@ const operationTimeLimitMs = 120_000;
 /** Maximum number of concurrent operations. Further calls are rejected. */
 const runningMax = 512;
 
-/** The permission levels that an operator can have in an environment. */
 export type Right = 'viewer' | 'operator' | 'admin';
 
 export interface CallControl {
   /** Aborted when the caller disconnects or the daemon stops. */
   readonly signal?: AbortSignal;
   readonly progress?: OperationContext['progress'];
-  /** Input and output of a streaming operation. */
   readonly io?: StreamIo;
 }
 
@@ -125,7 +123,6 @@ export class Bus {
     return this.#byName.get(`${group}/${command}`) ?? null;
   }
 
-  /** Number of operations in progress, for metrics. */
   get running(): number {
     return this.#running;
   }

@@ -70,7 +70,6 @@ interface Implementation<Spec, More extends Shape> {
 
 type AnySpec = Omit<CommandSpec, 'view' | 'isFailure'> & Placement;
 
-/** Implements a command's operation. */
 export function handle<Spec extends AnySpec, More extends Shape = Record<never, never>>(
   spec: Spec,
   implementation: Run<NoInfer<Spec>, Record<never, never>> | Implementation<NoInfer<Spec>, More>,

@@ -12,7 +12,6 @@ export function onlyMatch<T>(
   throw new ClusterError('AMBIGUOUS', { name, kind, choices: found.map(idOf) });
 }
 
-/** `list` is the command that lists the objects of this kind. */
 export function notFound(kind: string, name: string, list = `trellis ${kind} ls`): ClusterError {
   return new ClusterError('NOT_FOUND', { kind, name, list });
 }

@@ -82,7 +82,6 @@ export interface OperationHooks {
   beforeEdit?(context: OperationContext, edit: Edit): Edit;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
-  /** Waits until the plugin's objects in an applied file are working. */
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;
   /** Waits until requests from outside reach services that are running. */
   waitUntilReachable?(
@@ -140,7 +139,6 @@ export interface Check extends Pick<Problem, 'code' | 'severity'> {
   readonly isAdvisory?: true;
   /** Set if the finding has the severity of the problem. Otherwise it is a warning. */
   readonly gradesFinding?: true;
-  /** Set to leave the check out of `doctor`. */
   readonly skipsDoctor?: true;
   /** Runs on every host once a second, so it must be fast and do no I/O. */
   find(node: NodeApi, nowMs: number): readonly Symptom[];

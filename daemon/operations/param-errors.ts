@@ -63,7 +63,6 @@ function shown(value: unknown): string {
   return text.length > shownCharsMax ? `${text.slice(0, shownCharsMax)}…` : text;
 }
 
-/** Returns the parameter value at an issue's path. */
 export function valueAt(params: unknown, path: readonly PropertyKey[]): unknown {
   let value = params;
   for (const key of path) value = (value as Record<PropertyKey, unknown> | null | undefined)?.[key];

@@ -70,6 +70,5 @@ export interface HostTools {
    * PLUGIN_FAILED.
    */
   plugin<Service>(key: PluginKey<Service>): Service;
-  /** Returns the path of the socket on which root can reach this host's guard process. */
   guardSocket(): string;
 }

@@ -33,7 +33,6 @@ const quietMs = 2_000;
 /** Delay before retrying an automatic plan that could not be committed. */
 const retryMs = 60_000;
 
-/** The functions that this host uses to compute a plan. */
 interface Planner {
   readonly hosts: HostReports;
   /** Returns the current configuration, with all concurrent changes merged, in the form that the planner expects. */

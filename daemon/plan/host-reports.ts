@@ -162,7 +162,6 @@ export class HostReports {
     return out;
   }
 
-  /** Whether more instances of this revision fail their health check than are ready. */
   isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
     const own = this.instances().flatMap(({ instance }) =>
       instance.serviceId === service && instance.revision === revision ? instance : [],
@@ -250,7 +249,6 @@ export class HostReports {
     });
   }
 
-  /** Whether the host list in another host's plan matches the hosts known locally. */
   areAsHere(declared: readonly PlanHost[]): boolean {
     const here = this.#options.hosts();
     return matchesKnownHosts(

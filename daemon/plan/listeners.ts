@@ -3,7 +3,6 @@ import { planHooks } from '../../plugins/generated/plan.ts';
 import type { Listener } from './plan-hooks.ts';
 import type { PluginSettings } from '../../crdt/plugin-schema.ts';
 
-/** Returns the ports on which the plugins listen. */
 export function declaredListeners(
   inputs: PlanInputs,
   settings: PluginSettings = {},

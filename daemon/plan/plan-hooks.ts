@@ -12,7 +12,6 @@ import type { Topic } from '../../crdt/facts/topic.ts';
 export interface PlanHooks {
   /** Declares the ports on which the plugin listens, so that the firewall opens them. */
   ports?(inputs: PlanInputs, settings: PluginSettings): readonly Listener[];
-  /** Adds the plugin's fields to a host's desired state. */
   render?(context: RenderContext): Partial<DesiredView>;
   /** Describes the plugin's objects that a plan changes. `before` is null if no plan was ever committed. */
   explain?(before: PlanInputs | null, after: PlanInputs): readonly PlannedService[];
@@ -56,7 +55,6 @@ export interface RenderContext {
   /** The current state of all hosts in the cluster. */
   readonly hosts: readonly HostView[];
   readonly live: readonly LiveInstance[];
-  /** The ports that all plugins have declared. */
   readonly listeners: readonly Listener[];
   readonly pathTo: (host: HostView) => HostPath | null;
   facts<Fact>(topic: Topic<Fact>): readonly FactEntry<Fact>[];

@@ -30,12 +30,10 @@ export interface PlanningOptions {
   isRefusing(): boolean;
   /** Whether other hosts plan with features of a newer release that this host does not fully support. */
   isBehind(): boolean;
-  /** Returns the container status that each host last published. */
   facts(): readonly FactEntry<InstancesFact>[];
   /** Returns the status that each host last published on the given topic. If omitted, there is assumed to be none. */
   readonly factsOf?: NodeApi['facts'];
   readonly factOf?: NodeApi['fact'];
-  /** Returns the hosts that have files for each storage, as reported by `members`. */
   filesOf(storage: readonly Storage[], members: readonly HostView[]): readonly StorageFiles[];
   /** The file that records which hosts have volume data for which instances, if there is one. */
   readonly dataFile?: DataFile;

@@ -30,7 +30,6 @@ export function jobsEndedElsewhere(
   return out;
 }
 
-/** Returns the instances that one host reports. */
 export function instancesOn(reported: Reported, self: HostId): readonly InstanceFact[] {
   return reported.flatMap(({ host, instance }) => (host.id === self ? [instance] : []));
 }

@@ -78,7 +78,6 @@ export class Reconciler {
     this.requestSome((name) => plugin === undefined || name === plugin);
   }
 
-  /** Requests a run of the plugins whose names pass the filter. */
   requestSome(filter: (plugin: string) => boolean): void {
     this.#request(this.#loops.filter(({ name }) => filter(name)));
   }
@@ -90,7 +89,6 @@ export class Reconciler {
     for (const loop of loops) loop.request(shared);
   }
 
-  /** Returns the failures from each plugin's most recent run. */
   failures(): readonly (ItemFailure & { readonly plugin: string })[] {
     return this.#loops.flatMap((loop) =>
       loop.failures.map((failure) => ({ ...failure, plugin: loop.name })),
@@ -109,7 +107,6 @@ export class Reconciler {
     return this.#loops.some((loop) => loop.isBusy());
   }
 
-  /** Whether every plugin has run at least once. */
   hasRun(): boolean {
     return this.#loops.every((loop) => loop.runs > 0);
   }
@@ -120,7 +117,6 @@ export class Reconciler {
   }
 }
 
-/** Wraps a running plugin with a different `reconcile` function. */
 export function withReconcile(
   running: RunningPlugin,
   reconcile: RunningPlugin['reconcile'],

@@ -43,7 +43,6 @@ export class EnvViews {
     return hosts;
   }
 
-  /** Returns the roles that a group includes, also without building a view. */
   includedIn(env: string, role: string): readonly string[] {
     if (this.#views.has(env)) return this.view(env).roles.get(role)?.includes ?? [];
     const document = this.#documentOf(`env/${env}`);

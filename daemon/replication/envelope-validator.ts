@@ -27,7 +27,6 @@ export interface EnvelopeValidatorOptions extends PrivilegeRules {
   onVoid(edits: readonly EditPosition[]): void;
 }
 
-/** The state outside a document that is needed to validate edits to that document. */
 interface ValidationContext {
   /** Sessions that are suspended because two writers used the same key. */
   readonly suspended: ReadonlySet<SessionId>;

@@ -24,7 +24,6 @@ const eventShape = z.object({
 });
 export const eventsTopic: Topic<readonly EventEntry[]> = defineFact('events', listOf(eventShape));
 
-/** The minimum interval between event publications. */
 const flushMs = 500;
 /** Each publication repeats all events, so a stream of informational ones is published less often. */
 const infoIntervalMs = 3_000;

@@ -20,7 +20,6 @@ export interface HostViewSources {
   settings(member: MemberEntry): HostSettings | null;
   fact<Fact>(topic: Topic<Fact>, owner: NodeId): Fact | null;
   liveness(node: NodeId): Liveness;
-  /** Returns the roles that a group includes. */
   includedIn?(role: string): readonly string[];
 }
 
@@ -125,7 +124,6 @@ function isDrainedNow(settings: HostSettings | null, host: HostFact | null): boo
   return boot === undefined || bootId === '' || bootId === boot;
 }
 
-/** Returns the roles from a host's invitation with operator overrides applied. */
 export function effectiveRoles(
   given: readonly string[],
   overrides: Readonly<Record<string, boolean>>,

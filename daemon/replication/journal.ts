@@ -23,7 +23,6 @@ import type { Snapshot } from './doc-state.ts';
 const rosterLog = 'roster';
 const envelopeLog = 'envelopes';
 const addressesFile = 'addresses';
-/** The maximum number of edits listed in a damage report. */
 const namedEditsMax = 5;
 
 export interface SavedDocument extends Snapshot {
@@ -283,7 +282,6 @@ export class Journal {
   }
 }
 
-/** Returns a write callback that logs a failure as the warning `event`. */
 export function warnOnFailure(log: Log, event: string, values: object = {}): Synced {
   return (error) => {
     if (error !== undefined) log.warn(event, { ...values, error: error.message });
@@ -294,7 +292,6 @@ function shortened(log: string): Damage {
   return { name: log, kind: 'missing', setAside: null, detail: 'records are missing' };
 }
 
-/** Lists the messages of the first few edits, for a damage report. */
 function summarizeEdits(entries: readonly Entry[]): string {
   if (entries.length === 0) return '';
   const named = entries.slice(0, namedEditsMax).map((entry) => entry.message);

@@ -9,7 +9,6 @@ import { ClusterError } from '../errors.ts';
 import type { Documents } from './documents.ts';
 
 export interface LevelContext {
-  /** The environment name, for error messages. */
   readonly env: string;
   /** The feature level that the environment requires. */
   readonly needs: number;

@@ -29,7 +29,6 @@ import { rulesIn } from '../../crdt/privileges/host-paths.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import type { LeafSource } from '../../crdt/document/leaf-source.ts';
 
-/** The parts of the replica that local edits and plans are written to. */
 export interface LocalWriteParts {
   readonly options: ReplicaOptions;
   readonly plans: Plans;
@@ -103,7 +102,6 @@ export class LocalEdits {
   }
 }
 
-/** Validates an edit before any of it is written. */
 function validateEdit(
   parts: LocalWriteParts,
   session: EditSession,

@@ -61,7 +61,6 @@ export function withRunTimestamps(edit: Edit, document: Document, wallMs: number
   return { ...edit, puts: [...others, ...timestamps] };
 }
 
-/** Returns the names of the images that the edit adds or updates. */
 function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
   return new Set(
     puts.flatMap(({ object, pointer }) => {

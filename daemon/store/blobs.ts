@@ -25,11 +25,9 @@ const hashPattern = /^[0-9a-f]{64}$/;
 const floorCheckBytes = 16 << 20;
 
 export interface BlobStoreOptions {
-  /** The directory in which the content-addressed files are stored. */
   readonly dir: string;
   /** The minimum free disk space. Writes that would leave less are rejected. */
   readonly diskFloorBytes: number;
-  /** The size of the chunks that `read` yields. */
   readonly chunkBytes: number;
   readonly log: Log;
   /** Overrides how the disk space available to unprivileged users is measured, for tests. */

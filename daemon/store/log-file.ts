@@ -31,7 +31,6 @@ import {
 
 /** The maximum number of queued bytes that are not durable yet. Further appends are rejected. */
 const queuedBytesMax = 256 << 20;
-/** The maximum size of one write call. */
 const batchBytesMax = 8 << 20;
 
 export type Synced = (error?: Error) => void;
@@ -82,7 +81,6 @@ export class LogFile {
     this.#enqueue({ kind: 'append', frame, synced });
   }
 
-  /** Waits for all queued operations and then closes the file. */
   async close(): Promise<void> {
     while (this.#draining !== null) await this.#draining;
     await this.#file?.close();

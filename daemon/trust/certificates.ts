@@ -17,7 +17,6 @@ export const memberCertificateLifeMs = 90 * dayMs;
 export const renewBeforeMs = memberCertificateLifeMs / 3;
 /** Certificates are backdated by a day, because the clocks of hosts without internet access may be behind. */
 const backdateMs = dayMs;
-/** The maximum number of DNS names and IP addresses in one certificate. */
 const subjectNamesMax = 64;
 
 export const clusterDomain = 'trellis.internal';

@@ -75,7 +75,6 @@ export interface InviteVotersOptions {
    * null if leases are unavailable or there is no quorum.
    */
   voters(): readonly (NodeId | null)[] | null;
-  /** Adds a signed membership record and persists it. */
   keep(record: SignedBytes): Promise<void>;
   readonly clock: Clock;
   readonly log: Log;

@@ -85,10 +85,6 @@ export function createInvite(options: {
 /** The reason why an invitation code was rejected. Trying another member can help only if the reason is `unknown`. */
 export type RejectionReason = CodeError | 'unknown' | 'expired' | 'used-up' | 'revoked';
 
-/**
- * The explanation that is inserted into the INVITE_REFUSED error message, for each reason why an invitation code is
- * rejected.
- */
 export const rejectionMessages: Readonly<Record<RejectionReason, string>> = {
   malformed: 'it is not a valid invitation code (expected eight groups of four letters and digits)',
   mistyped: 'it contains a typo (the checksum does not match)',

@@ -46,7 +46,6 @@ export interface AdmissionOptions {
   readonly issuingKeyPem: string;
   /** Returns the members' addresses, starting with this member's. */
   readonly peers: () => readonly PeerHint[];
-  /** Returns what an environment requires of the release of a new host. */
   readonly requiredRelease?: (env: string) => RequiredRelease;
   /** Stores a new member's record and sends it to the online members. */
   readonly admit: (record: SignedBytes, addresses: readonly string[]) => Promise<void>;

@@ -114,7 +114,6 @@ export type JoinAnswer = z.infer<typeof joinAnswerSchema>;
 
 /** The addresses of an existing member, which a new host uses for its first connections. */
 export interface PeerHint {
-  /** The member's node ID. */
   readonly node: string;
   /** The member's addresses, as multiaddrs. */
   readonly addresses: readonly string[];

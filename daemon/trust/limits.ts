@@ -6,7 +6,6 @@ import { ClusterError } from '../errors.ts';
 const addressesMax = 10_000;
 
 export interface BucketSize {
-  /** The number of tokens in a full bucket. */
   readonly burst: number;
   readonly perSecond: number;
 }

@@ -27,7 +27,6 @@ const loginFilesMax = 100;
 export interface Login {
   readonly operator: string;
   readonly operatorKey: Uint8Array;
-  /** The private seed of the login key. */
   readonly seed: Uint8Array;
   /** The login record, signed with the operator's key. */
   readonly record: SignedBytes;
@@ -79,7 +78,6 @@ export function dropLogin(runDir: string, operator: string, loginKey: string): v
   rmSync(path, { force: true });
 }
 
-/** Lists the operators that have a login file. */
 function loginFiles(runDir: string): readonly string[] {
   return unlessGone(() => readdirSync(runDir), [])
     .map((name) => /^login-([a-z0-9-]{1,63})\.json$/.exec(name)?.[1])

@@ -410,6 +410,5 @@ export class Logins {
 
 export interface LoginsOptions extends LoginFiles {
   readonly host: HostId;
-  /** Called when a session closes. */
   readonly onEnd?: () => void;
 }

@@ -16,7 +16,6 @@ import { fromBase64 } from './text-forms.ts';
 export interface MemberRecordOptions {
   readonly clusterId: ClusterId;
   readonly roster: RosterAccess;
-  /** The key pair of the admitting member. */
   readonly hostKeys: KeyPair;
   readonly nowWallMs: number;
   /** Whether a quorum of hosts has counted this use of the invitation. */

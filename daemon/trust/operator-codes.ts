@@ -89,7 +89,6 @@ export function isCodeOpen(roster: RosterAccess, code: OperatorRecord, nowWallMs
   return !isTaken && !isUsed(roster, code) && (code.expiresAt ?? 0) > nowWallMs;
 }
 
-/** Returns the keys of the operator invitation codes that are used or expired and should be revoked. */
 export function codesToRevoke(roster: RosterAccess, nowWallMs: number): readonly string[] {
   return roster
     .operatorCodes()

@@ -234,7 +234,6 @@ export function normalPassphrase(passphrase: string): string {
   return canonical(text) ?? text;
 }
 
-/** Whether a login comes from this machine or over the network. */
 type LoginOrigin = 'here' | 'network';
 
 type Cost = Pick<Sealed, 'iterations' | 'memoryKib' | 'parallelism'>;

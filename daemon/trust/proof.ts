@@ -102,7 +102,6 @@ export function signedAuthority(roster: RosterAccess): SignedBytes | null {
   return first;
 }
 
-/** Returns the signed record of an invitation that the roster has. */
 export function signedInvite(roster: RosterAccess, invite: string): SignedBytes {
   return summaries(roster).find(({ kind, id }) => kind === 'invite' && id === invite)!.signed;
 }

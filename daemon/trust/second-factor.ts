@@ -24,7 +24,6 @@ export function totpRequirement(cluster: LeafReader): TotpRequirement {
   return value === null ? 'off' : value === 'admins' ? value : 'all';
 }
 
-/** Whether an operator needs a second factor for a login over HTTPS. */
 export function needsTotp(
   requirement: TotpRequirement,
   roster: RosterAccess,

@@ -16,7 +16,6 @@ export function randomToken(bytes: number): string {
   return Buffer.from(systemRandom.bytes(bytes)).toString('base64url');
 }
 
-/** Returns the hex-encoded SHA-256 hash that is stored in place of a token. */
 export function hashToken(token: string): string {
   return hex(systemCrypto.sha256(Buffer.from(token)));
 }

@@ -135,7 +135,6 @@ export default section('hosts', {
   }),
 });
 
-/** Formats the output of the `account` commands. */
 function accountTable(rows: readonly AccountRow[], { style }: ViewContext): string {
   if (rows.length === 0) return 'no accounts; create one with `trellis account add NAME FILE`';
   const accounts = rows.map(({ name, role, hasSudo, hosts }) => ({

@@ -27,7 +27,6 @@ export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
   );
 }
 
-/** Returns the problem of an address that does not have exactly one holder. */
 export function holderProblem({ role, address, hosts }: FloatingAddressRow): Symptom | null {
   const holders = hosts.filter(({ state }) => state === 'holding').map(({ name }) => name);
   if (holders.length === 1) return null;

@@ -154,7 +154,6 @@ async function earlierData(context: OperationContext, project: string): Promise<
     );
 }
 
-/** Finds the service that replaces each container. */
 function pairsOf(
   { services }: ProjectFiles,
   project: string,

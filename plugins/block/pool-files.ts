@@ -65,7 +65,6 @@ export class PoolFiles {
     this.copies.set(state.id, state);
   }
 
-  /** Allocates the space of a copy, from `fromBytes` up to `sizeBytes`. */
   async allocate(id: string, fromBytes: number, sizeBytes: number): Promise<void> {
     const start = fromBytes && headerBytes + fromBytes;
     await runSlow(

@@ -155,7 +155,6 @@ export function blockFactOf(node: NodeApi, host: HostView | undefined): BlockFac
   return (host && node.fact(blockTopic, host.node)?.value) ?? noBlockFact;
 }
 
-/** Returns the member that has a pool. */
 export function poolHost(node: NodeApi, pool: string): HostView | undefined {
   const host = blockRecords(node.envView()).pools.get(pool)?.host;
   return node.hosts().find(({ id, liveness }) => id === host && liveness !== 'left');

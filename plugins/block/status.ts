@@ -12,7 +12,6 @@ const storageIn = memoized(({ storage = [] }: PlanInputs) =>
   storage.filter(({ driver }) => driver === 'iscsi'),
 );
 
-/** Returns the deployed storage that has `driver: iscsi`. */
 export function volumeStorage(node: NodeApi): readonly Storage[] {
   const inputs = node.committedPlan()?.inputs;
   return inputs ? storageIn(inputs) : [];
@@ -48,7 +47,6 @@ export function poolRows(node: NodeApi): readonly PoolRow[] {
   });
 }
 
-/** Returns the online host that uses a volume, with its report. */
 export function userOf(
   node: NodeApi,
   name: string,

@@ -24,7 +24,6 @@ export interface VolumeUse extends Omit<AttachmentParts, 'array' | 'history'> {
   readonly file: string;
   readonly timers: Timers;
   allowedPaths(): readonly string[] | undefined;
-  /** Stops the services while `work` runs. */
   whileStopped(work: () => Promise<void>): Promise<void>;
 }
 
@@ -97,7 +96,6 @@ export class VolumeUser {
     await this.#running;
   }
 
-  /** Writes cached data to the copies. */
   async flush(): Promise<void> {
     if (this.#isMounted) await runSlow('sync', '-f', this.use.path ?? '/.data');
   }

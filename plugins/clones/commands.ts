@@ -6,7 +6,6 @@ import type { ReportAnswer } from './protocol.ts';
 export interface MachineAnswer {
   /** The actions that were taken, or that a dry run would take. */
   readonly plan: readonly string[];
-  /** The next step for the user. */
   readonly next: string;
 }
 

@@ -44,7 +44,6 @@ export function putsOf(fields: string): readonly LeafPut[] {
   return JSON.parse(fields) as LeafPut[];
 }
 
-/** Counts the objects of each kind, the operators, the hosts and the images. */
 export function countsOf({ fields, operators, hosts }: Contents): Record<string, number> {
   const nouns = fields.flatMap(putsOf).flatMap(({ object, pointer, value }) => {
     if (object === 'settings') return pointer.startsWith('/images/') ? 'image' : [];

@@ -7,7 +7,6 @@ declare module '../../crdt/plugin-schema.ts' {
     readonly hasDailyBackup?: true;
     /** The program that gets the path of each daily backup. */
     readonly backupCommand?: string;
-    /** When the cluster was created from a backup. */
     readonly restoredAtMs?: number;
   }
 }

@@ -51,7 +51,6 @@ export function isOurs(labels: Labels, self: Self): boolean {
   return isOfHost(labels, self) && labels[label.instance] !== undefined;
 }
 
-/** Returns the engine's label filter for everything that this host created. */
 export function hostFilter({ clusterId, hostId }: Self): string[] {
   return [`${label.cluster}=${clusterId}`, `${label.host}=${hostId}`];
 }

@@ -31,9 +31,7 @@ export interface BaseParts {
   readonly history: RunHistory;
   readonly forwarding: () => PortForwarding | null;
   readonly trials: TrialRecords;
-  /** Called when the status of an instance may have changed. */
   readonly onChange: () => void;
-  /** Returns the most recently observed state of the containers. */
   readonly seen: () => SeenState;
 }
 

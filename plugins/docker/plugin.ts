@@ -170,7 +170,6 @@ async function start(
   };
 }
 
-/** Creates the plugin's parts and connects them. */
 async function open(
   given: Pick<Parts, 'context' | 'config' | 'view' | 'forwarding'>,
 ): Promise<Parts> {

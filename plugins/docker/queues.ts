@@ -28,7 +28,6 @@ export class Limiter {
 
 /** Runs the tasks that have the same key one at a time, in order of arrival. */
 export class KeyedQueue {
-  /** The most recently queued task for each key. */
   readonly #last = new Map<string, Promise<unknown>>();
 
   run<T>(key: string, task: () => Promise<T>): Promise<T> {
@@ -50,7 +49,6 @@ export class KeyedQueue {
     return this.#last.has(key);
   }
 
-  /** Resolves when all queued tasks have finished or failed. */
   async settled(): Promise<void> {
     await Promise.allSettled(this.#last.values());
   }

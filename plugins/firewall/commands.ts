@@ -103,7 +103,6 @@ export default section('sites', {
   }),
 });
 
-/** Formats the output of the `firewall` commands. */
 export function firewallReport(data: FirewallAnswer, { style }: ViewContext): string {
   const rows = data.rows.map((row) => [
     `${row.port}${row.at === undefined ? '' : ` at ${row.at}`}`,

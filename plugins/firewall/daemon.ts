@@ -32,7 +32,6 @@ export default definePlugin({
 
 const connectMsMax = 3_000;
 
-/** Connects the firewall plugin to the rest of the daemon. */
 function firewallPorts(
   { node, network, ownFact }: LocalMember,
   docker: () => Pick<RunningDocker, 'addresses' | 'sharedBridges'> | null,

@@ -59,7 +59,6 @@ export class Remote {
     this.#options = options;
   }
 
-  /** Returns the branch's commit. */
   async head(): Promise<string> {
     const { url, branch } = this.#options.source;
     const ref = `refs/heads/${branch}`;

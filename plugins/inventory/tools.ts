@@ -26,7 +26,6 @@ export async function toolVersions(
   return Object.fromEntries(await Promise.all(entries));
 }
 
-/** Returns the engine endpoint from DOCKER_HOST, or Docker's default. */
 export function engineEndpoint(environment: Readonly<Record<string, string | undefined>>): string {
   return environment['DOCKER_HOST'] || 'unix:///var/run/docker.sock';
 }

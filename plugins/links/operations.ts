@@ -78,7 +78,6 @@ export function parseAddress(text: string): string {
 
 type Named = Pick<OutgoingLink, 'name' | 'cluster'>;
 
-/** Checks a new link against the existing ones in the same and in the opposite direction. */
 function checkNew(
   node: NodeApi,
   { name, cluster }: Named,

@@ -15,7 +15,6 @@ const silenceMsMax = 45_000;
 
 export interface Endpoint {
   readonly link: OutgoingLink;
-  /** The ID of this cluster, for error messages. */
   readonly self: string;
   readonly address: string;
   /** The verified CA certificate of the other cluster. Null only for the request that asks for it. */

@@ -21,7 +21,6 @@ const copiesWanted = 2;
 /** About the size of a closed file, so that a request does not time out on a slow link. */
 const partBytesMax = 1 << 20;
 
-/** Whether a host keeps copies. */
 export function takesCopies(host: HostView, role: string | undefined): boolean {
   const hasRole = role === undefined || host.roles.includes(role);
   return hasRole && host.liveness !== 'left' && hasStoredLog(host) && !isInMemory(host);

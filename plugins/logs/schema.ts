@@ -13,7 +13,6 @@ declare module '../../crdt/plugin-schema.ts' {
     readonly logsSizeBytes?: number;
     /** The role whose hosts keep the copies. */
     readonly logsRole?: string;
-    /** The role whose hosts receive syslog. */
     readonly syslogRole?: string;
     /** The server to which every host sends its log over TCP. */
     readonly syslogUpstream?: SyslogServer;

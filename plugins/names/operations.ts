@@ -49,10 +49,6 @@ function nameRows(node: NodeApi): NameRow[] {
     });
 }
 
-/**
- * Returns the forwarding targets of a port: local containers by their own address, and remote ones by their host's
- * address.
- */
 function targetsOf(
   node: NodeApi,
   what: { service: Service; port: ServicePort; number: number | null },

@@ -104,7 +104,6 @@ export default section('desired state', {
   }),
 });
 
-/** Formats the output of the `channel` commands. */
 function channelTable(rows: readonly ChannelRow[], { style }: ViewContext): string {
   if (rows.length === 0) return 'no channels; add one with `trellis channel add`';
   const records = rows.map((row) => ({

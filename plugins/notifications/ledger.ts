@@ -50,7 +50,6 @@ export const ledgerShape = z.object({
 export type Ledger = Parsed<typeof ledgerShape>;
 export const emptyLedger = parseAs(ledgerShape, {})!;
 
-/** A host's ledgers, by channel ID. */
 const shape = z.object({ channels: recordOf(ledgerShape) });
 export const notificationsTopic = defineFact('notifications', shape);
 export type NotificationsFact = FactOf<typeof notificationsTopic>;

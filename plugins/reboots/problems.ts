@@ -49,7 +49,6 @@ function openReboot(status: BootStatus, nowMs: number): Reboot | undefined {
   return status.reboots.findLast(({ atMs }) => isAtRisk(status) || nowMs - atMs < reportedMs);
 }
 
-/** Whether another reboot would disable the host. */
 function isAtRisk({ reboots, policy }: BootStatus): boolean {
   return policy.hasVolatileSecrets && reboots.some(({ isCounted }) => isCounted);
 }

@@ -25,7 +25,6 @@ export interface WitnessOptions {
   readonly keys: KeyPair;
   readonly storage: Pick<Storage, 'readFile' | 'writeFile'>;
   readonly clock: Clock;
-  /** Returns the addresses from which a host is connected. */
   addressesOf(node: NodeId): readonly string[];
   /** Returns the voters' node IDs (null for a removed host), or null if they are not known yet. */
   voters(): readonly (NodeId | null)[] | null;

@@ -20,7 +20,6 @@ export interface Upstream {
 
 export interface ServerSettings {
   readonly kind: ServerKind;
-  /** The role whose hosts run the server. */
   readonly role: string | null;
   readonly upstream: readonly Upstream[];
   /** The addresses of existing servers, which hosts use instead of the role's. */

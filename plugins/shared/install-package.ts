@@ -15,7 +15,6 @@ const installs: Readonly<Record<string, readonly string[]>> = {
   pacman: ['pacman', '-S', '--noconfirm', '--needed'],
 };
 
-/** Returns the path of a program in PATH. */
 export function programPath(program: string, path = process.env['PATH'] ?? ''): string | undefined {
   const dirs = path.split(delimiter).filter((dir) => dir !== '');
   return dirs.map((dir) => join(dir, program)).find((file) => existsSync(file));

@@ -124,7 +124,6 @@ export class Verified {
     return drift;
   }
 
-  /** Clears the cache for a file, or for all files in a directory. */
   forget(path: string): void {
     for (const known of this.#marks.keys())
       if (known === path || known.startsWith(`${path}/`)) this.#marks.delete(known);

@@ -5,7 +5,6 @@ import { readTextOrEmpty } from './system-calls.ts';
 /** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;
 
-/** Whether this process may change the host's network. */
 export function hasNetAdmin(): boolean {
   const status = readTextOrEmpty('/proc/self/status');
   return (BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`) & netAdmin) !== 0n;

@@ -10,7 +10,6 @@ export interface ToolResult extends CommandResult {
 
 const outputCharsMax = 64 << 20;
 const toolTimeoutMs = 20_000 * (timeoutFactor() ?? 1);
-/** The exit code for "command not found". */
 export const notFound = 127;
 
 /** Runs a tool and returns its result. Never throws. */

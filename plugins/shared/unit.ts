@@ -48,7 +48,6 @@ export function hasSystemd(): boolean {
   return existsSync('/run/systemd/system');
 }
 
-/** Quotes a word for a command line in a unit file. */
 export function unitWord(text: string): string {
   return JSON.stringify(text).replaceAll(/[%$]/g, '$&$&');
 }
@@ -80,7 +79,6 @@ export class Unit {
     return existsSync(this.#files.script);
   }
 
-  /** Tells users where to find the program's log. */
   get logPlace(): string {
     return this.isSystemd ? `\`journalctl -u ${this.#name}.service\`` : this.#files.log;
   }

@@ -35,7 +35,6 @@ interface Manifest {
   }[];
 }
 
-/** What this host remembers between checks. */
 export class RegistryMemory {
   /** The wall-clock time until which each registry is left alone, and the reason. */
   readonly blocked = new Map<string, { readonly untilMs: number; readonly reason: string }>();

@@ -29,7 +29,6 @@ export type BuildId = Parsed<typeof buildShape>;
 
 const stepStates = ['preparing', 'waiting', 'switching', 'observing', 'done', 'failed'] as const;
 
-/** A host's progress with one request. */
 export const stepShape = z.object({
   request: z.string(),
   /** The `atMs` of the request. */

@@ -26,7 +26,6 @@ export interface Request {
   readonly atMs: number;
   readonly operator: string;
   readonly isRollback: boolean;
-  /** How long the first host is observed. */
   readonly observeMs: number;
   /** The build for each host ID, in the order of the hosts' turns. */
   readonly targets: ReadonlyMap<string, Target>;

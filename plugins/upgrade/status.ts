@@ -134,7 +134,6 @@ export function turnBlocker(node: NodeApi, upgrade: Upgrade): string | null {
   return busy === undefined ? null : `${busy.host.name} is finishing an earlier upgrade`;
 }
 
-/** Returns the hashes of the bundles that an unfinished upgrade needs. */
 export function bundlesInUse(node: NodeApi): readonly string[] {
   const upgrade = latestUpgrade(node);
   if (upgrade === null || !isOpen(upgradeStatus(node))) return [];

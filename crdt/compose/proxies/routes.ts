@@ -25,12 +25,10 @@ export interface Route {
 /** The labels or the environment variables of a service. */
 type Settings = ReadonlyMap<string, string>;
 
-/** Splits a list at commas and spaces. */
 function itemsIn(text: string | undefined): string[] {
   return (text ?? '').split(/[\s,]+/).filter((item) => item !== '');
 }
 
-/** Extracts routes from caddy-docker-proxy labels. */
 export function caddyRoutes(labels: Settings): Route[] {
   return [...labels].flatMap(([block, addresses]) => {
     // A name in parentheses defines a snippet.
@@ -93,7 +91,6 @@ const protocols: Readonly<Record<string, string>> = {
   grpcs: 'https',
 };
 
-/** Extracts routes from the environment variables of nginx-proxy. */
 export function nginxProxyRoutes(env: Settings): Route[] {
   const isSet = (name: string): boolean => (env.get(name) ?? '') !== '';
   if (isSet('VIRTUAL_HOST_MULTIPORTS'))
@@ -115,7 +112,6 @@ export function nginxProxyRoutes(env: Settings): Route[] {
   }));
 }
 
-/** Extracts routes from the Docker labels of Traefik 1, 2 and 3. */
 export function traefikRoutes(written: Settings): Route[] {
   const labels = new Map([...written].map(([name, value]) => [name.toLowerCase(), value]));
   if (labels.get('traefik.enable')?.toLowerCase() === 'false') return [];
@@ -237,7 +233,6 @@ function sitesOf(rule: string): string[] {
   return isSimple && sites.every((some) => some.length > 0) ? sites.flat() : [`rule ${rule}`];
 }
 
-/** Splits a rule at each `||` outside parentheses. */
 function alternativesOf(rule: string): string[] {
   const parts = [''];
   let depth = 0;

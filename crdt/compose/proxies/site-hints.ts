@@ -33,7 +33,6 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
   }
 }
 
-/** Lists a service's routes for each kind of proxy. */
 export function routesOf(
   service: ServiceReading,
   fields: DesiredFields,

@@ -75,7 +75,6 @@ export function hasPassword(text: string): boolean {
   return replacePasswords(text, () => '') !== text;
 }
 
-/** Returns the parts of an entry's value that look secret. */
 export function secretPartsOf(name: string, value: string): readonly string[] {
   if (isSecretName(name)) return [value];
   return [...value.matchAll(password)].map((match) => match[2] ?? match[4] ?? '');

@@ -53,7 +53,6 @@ export class Markers {
     return this.replace(text, (marked) => marked.text);
   }
 
-  /** Lists the markers in a text. */
   in(text: string): readonly string[] {
     return text.split(marker).filter((part) => this.#texts.has(part));
   }

@@ -8,7 +8,6 @@ import type { DeclaredFile } from '../top-files.ts';
 import type { ProjectSecrets } from './project-secrets.ts';
 import { secretMountsOf } from './uses.ts';
 
-/** One entry of a service's `secrets` or `configs`. */
 export interface WantedFile {
   readonly at: FileNode;
   readonly section: 'secrets' | 'configs';

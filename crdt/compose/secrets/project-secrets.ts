@@ -77,7 +77,6 @@ export class ProjectSecrets {
     return secret.includes(given[0]) ? 'secret' : 'plain';
   }
 
-  /** Whether a value is that of a variable which the user wants readable. */
   isPlainValue(value: string): boolean {
     return this.#plainValues.has(value);
   }
@@ -99,7 +98,6 @@ export class ProjectSecrets {
     return this.mark({ ...variables, ...this.#derived(Object.fromEntries(own)) });
   }
 
-  /** Replaces the values of secret variables with markers. */
   mark(variables: Variables): Variables {
     const entries = Object.entries(variables).map(([name, value]) => {
       const text = this.markers.resolve(value);

@@ -10,7 +10,6 @@ export function secretMountsOf({ secrets = [] }: Fields): readonly SecretMount[]
   return mounts.map((mount) => (typeof mount === 'string' ? { secret: mount } : mount));
 }
 
-/** Lists the secrets that a string, or any string in a list or map, refers to. */
 export function secretsIn(value: unknown): readonly string[] {
   return secretsInTexts([JSON.stringify(value ?? null)]);
 }

@@ -24,7 +24,6 @@ export interface Setting {
   readonly as: keyof SettingValues;
   /** Validates each string in the value. */
   readonly isText?: (text: string) => boolean;
-  /** Validates each key of a map value. */
   readonly isKey?: (key: string) => boolean;
   /** A description of the valid values that completes the error message 'must be …'. */
   readonly words?: string | readonly [type: string, example: string];

@@ -57,7 +57,6 @@ const projectFlag = stringFlag(
   'Compose project name (default: the name that Docker Compose would use)',
   { complete: 'project', only: 'cli' },
 );
-/** Flags that control how a Compose file is read. */
 const readingFlags = [
   stringsFlag(
     'profile',

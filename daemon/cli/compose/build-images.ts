@@ -169,13 +169,11 @@ function formatBuildContext({ context }: Pick<ImageBuild, 'context'>): string {
   return /^\.\/?$/.test(context) ? 'this directory' : context;
 }
 
-/** How many of the last output lines are kept for a failed build. */
 const lastLinesMax = 12;
 const lineCharsMax = 500;
 /** The first Docker version that uses BuildKit automatically if it is installed. Older versions need DOCKER_BUILDKIT=1. */
 const buildKitDefaultSince = 23;
 
-/** Returns the `docker` arguments for a build. */
 export function buildArguments(build: ImageBuild): readonly string[] {
   const { image, dockerfile, inline, flags, context } = build;
   const file = inline === undefined ? dockerfile : '-';

@@ -121,7 +121,6 @@ const tooLarge: PackError = {
   isTooLarge: true,
 };
 
-/** Packs one file with an overridden owner or mode. */
 function packWithPermissions(file: string, rights: FilePermissions): Uint8Array | PackError {
   try {
     const { mode, uid, gid } = statSync(file);

@@ -61,10 +61,6 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   await applyFile(run, input, params, seen);
 }
 
-/**
- * Builds and uploads the images that a file needs, and returns the parameters that tell the daemon how to resolve each
- * image.
- */
 async function withImages(run: Run, input: DesiredInput, params: Params): Promise<Params> {
   const { images } = input;
   const uploads = params['noPush'] === true ? [] : await plannedUploads(run, input, params);

@@ -64,7 +64,6 @@ function withLocalValues(
   );
 }
 
-/** Forwards the remote command's output and returns its exit code. */
 async function passOutput(run: Run, link: DuplexCall): Promise<number> {
   const kept = { stdout: new KeptOutput(), stderr: new KeptOutput() };
   for await (const line of link.lines) {

@@ -66,7 +66,6 @@ function composeText(
   ].join('\n');
 }
 
-/** Formats words as a comma-separated list, wrapped to the given width. */
 function wrapped(words: readonly string[], width: number): readonly string[] {
   const lines = [' '];
   for (const [place, word] of words.entries()) {

@@ -195,14 +195,12 @@ function unplaceableHint({ file, without }: Readonly<Record<string, unknown>>): 
   return `instances that cannot be placed will not run: ${when}run \`trellis plan advise\` for recommendations`;
 }
 
-/** Formats each recommendation with the command that applies it. */
 function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly string[] {
   return (recommendations as readonly { readonly text: string; readonly command: string }[]).map(
     ({ text, command }) => `recommended: ${text}: \`${command}\``,
   );
 }
 
-/** Builds the `trellis apply` command line for the same files and flags as the current command. */
 function applyCommand(params: Readonly<Record<string, unknown>>): string {
   const { file, moreFiles = [] } = params;
   const files = typeof file === 'string' ? [file, ...(moreFiles as readonly string[])] : [];

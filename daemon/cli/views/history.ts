@@ -36,7 +36,6 @@ export function undone(data: UndoAnswer, { style, params }: ViewContext): string
   ].join('\n');
 }
 
-/** Formats an undo preview: the fields that would be reverted, the fields that are kept, and the resulting plan. */
 export function undoLines(data: UndoAnswer, style: Style): readonly string[] {
   if (data.changes.length === 0)
     return [...keptLines(data, style), 'no part of this change can be reverted'];

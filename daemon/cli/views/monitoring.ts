@@ -83,7 +83,6 @@ export function auditReport(
     : auditTable(rows as readonly AuditRow[], context);
 }
 
-/** Formats a finding as two lines: what happened, and what to do next. */
 function findingText(row: Finding, style: Style): string {
   const { severity, since, todo, acknowledged } = row;
   const text = row.outage ?? (isInformational(row) ? row.text : sentenceOf(row));
@@ -176,7 +175,6 @@ const labels: ReadonlyMap<string, string> = new Map([
   ['voters', 'quorum'],
 ]);
 
-/** Formats the output of `doctor`: each problem with its remedy, and one line for the checks that passed. */
 export function doctorReport(
   { host, checks }: DoctorAnswer,
   { style, params }: ViewContext,

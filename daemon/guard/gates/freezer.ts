@@ -18,7 +18,6 @@ export interface Freezer {
   /** Requests a freeze without waiting for it; poll `isFrozen` for completion. Idempotent. */
   freeze(dir: string): void;
   thaw(dir: string): void;
-  /** Whether all processes under `dir` are frozen. */
   isFrozen(dir: string): boolean;
   /** Whether `dir` itself is thawed. Its descendants may still be frozen individually. */
   isThawed(dir: string): boolean;

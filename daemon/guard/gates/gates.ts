@@ -31,7 +31,6 @@ import { codeOf } from './cgroup-processes.ts';
  * the host, may be used.
  */
 export const clearLimitMs = 2_000;
-/** The timeout for a freeze or thaw to complete. */
 const settleLimitMs = 2_000;
 /** The polling interval while waiting for a cgroup to change state. */
 const pollMs = 2;
@@ -43,7 +42,6 @@ const dyingMs = 50;
 
 export type CgroupDriver = 'cgroupfs' | 'systemd';
 
-/** The cgroup hierarchy that contains the leases' cgroups, and the freezer implementation for it. */
 export interface CgroupTree {
   readonly version: 'v1' | 'v2';
   readonly root: string;

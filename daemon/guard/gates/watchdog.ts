@@ -29,7 +29,6 @@ import type { Log } from '../../ports.ts';
 const petMs = 1_000;
 
 export interface WatchdogOptions {
-  /** The path of the watchdog device. */
   readonly path: string;
   /** A marker file, cleared at boot, that records that a guard has started a watchdog that cannot be disarmed. */
   readonly markPath: string;

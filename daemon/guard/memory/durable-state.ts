@@ -117,7 +117,6 @@ export class DurableLog {
     this.#writing ??= this.#drain();
   }
 
-  /** Waits for pending appends and closes the file. */
   async close(): Promise<void> {
     while (this.#writing !== null) await this.#writing;
     await this.#file?.close();
@@ -289,7 +288,6 @@ export class DesiredFile {
     this.#file.keep(JSON.stringify(desired), log);
   }
 
-  /** Retries saving the desired state if the last write failed. */
   retrySave(log: Log): void {
     this.#file.retrySave(log);
   }

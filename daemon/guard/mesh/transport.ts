@@ -22,7 +22,6 @@ import type { OpenChannel } from './secure-channel.ts';
 /** Maximum number of unauthenticated connections. Beyond this, the oldest is closed. */
 const unprovenMax = 32;
 const unprovenPerAddressMax = 8;
-/** The timeout for the handshake and certificate exchange. */
 const authTimeoutMs = 1_500;
 /**
  * Several inbound connections per peer are allowed, because a restarted peer reconnects before its old ones are known

@@ -8,7 +8,6 @@ import type { CoreEffect } from '../core-api.ts';
 import type { ChosenConfig, Instant } from '../model.ts';
 import type { ConfigRef } from '../wire/messages.ts';
 
-/** Minimum interval between configuration messages to the same peer. */
 const sendIntervalMs = 50;
 /** The interval and number of announcements that a proposer sends after its configuration was chosen. */
 const announceMs = 500;

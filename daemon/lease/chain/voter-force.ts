@@ -23,7 +23,6 @@ const forceMs = 60_000;
 interface Force {
   readonly survivors: readonly HostId[];
   readonly dead: readonly HostId[];
-  /** The generation number of the voter configuration that is being replaced. */
   readonly generation: number;
   readonly readyAtMs: number;
   askAtMs: number;

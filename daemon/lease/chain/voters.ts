@@ -19,7 +19,6 @@ export interface VoterHost {
   readonly host: HostId;
   /** How long the host has been dead, in milliseconds, or null if it is alive. */
   readonly deadForMs: number | null;
-  /** The uptime that the host reports. */
   readonly uptimeMs: number;
   /** The location that an operator assigned to the host, such as a room or data center. Empty if not set. */
   readonly location: string;
@@ -39,7 +38,6 @@ export interface VoterHost {
   readonly isLeaving: boolean;
 }
 
-/** Returns the number of voters for an environment with this many hosts. */
 export function voterCount(hosts: number): 1 | 3 | 5 | 7 {
   if (hosts <= 2) return 1;
   if (hosts <= 4) return 3;
@@ -47,7 +45,6 @@ export function voterCount(hosts: number): 1 | 3 | 5 | 7 {
 }
 
 export interface VoterInput {
-  /** All members of the environment. */
   readonly hosts: readonly VoterHost[];
   readonly current: readonly HostId[];
   /** The voters that an operator selected, or null for automatic selection. Hosts that have left are ignored. */

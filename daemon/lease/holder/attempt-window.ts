@@ -60,7 +60,6 @@ export class AttemptWindow {
     return true;
   }
 
-  /** Removes the lease from both the running and the queued acquisition attempts. */
   leave(name: LeaseName): void {
     this.#trying.delete(name);
     this.#waiting.delete(name);

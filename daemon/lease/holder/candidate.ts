@@ -16,7 +16,6 @@ import type { Shared } from '../shared.ts';
 import type { Eligibility } from './eligibility.ts';
 import type { EventContext } from '../event-context.ts';
 
-/** The view of a lease that `Candidate` needs. */
 export interface CandidateHost extends ForcingHost {
   /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null;
@@ -47,7 +46,6 @@ export class Candidate {
     this.#forcing = new Forcing(host, this.candidacy);
   }
 
-  /** Whether an `acquire` command is waiting for this lease. */
   get isAwaited(): boolean {
     return this.#acquiring.isWaiting;
   }
@@ -97,14 +95,12 @@ export class Candidate {
     return !gate.hasGate || gate.onLoss === 'keep' || gate.state !== 'unknown';
   }
 
-  /** Returns the time of the next acquisition attempt. */
   nextMs(): number {
     if (this.#shared.attempts.isWaiting(this.#host.name)) return Infinity;
     if (this.#forcing.isOn) return Math.max(this.candidacy.dueMs, this.#forcing.atMs);
     return this.#host.eligibility.whyNot() === '' ? this.candidacy.dueMs : Infinity;
   }
 
-  /** Returns the time at which a pending command times out. */
   commandMs(): number {
     return Math.min(this.#acquiring.nextMs(), this.#forcing.nextMs());
   }

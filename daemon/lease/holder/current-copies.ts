@@ -32,7 +32,6 @@ export interface CopyRestriction {
   readonly isFinal: boolean;
 }
 
-/** The view of a lease that `CurrentCopies` needs. */
 export interface CopiesHost {
   readonly name: LeaseName;
   readonly epoch: Epoch;
@@ -84,7 +83,6 @@ export class CurrentCopies {
     return memory && { ...memory, confirmedMs: { ...memory.confirmedMs } };
   }
 
-  /** The last set that this host wrote. */
   get written(): CopySet | null {
     return this.#memory?.written ?? null;
   }

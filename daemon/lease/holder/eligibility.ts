@@ -14,7 +14,6 @@ import type { EventContext } from '../event-context.ts';
 /** How long this host waits before reacquiring a lease that it gave up, by reason. */
 const holdOffMs = Object.freeze({ handover: 5_000, release: 15_000, 'start-failed': 900_000 });
 
-/** The view of a lease that the eligibility check needs. */
 export interface EligibilityHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;
@@ -62,7 +61,6 @@ export class Eligibility {
     return '';
   }
 
-  /** Returns the code of the reason that `whyNot` gives. */
   whyCode(): string {
     const { desired } = this.#host;
     if (desired?.isPreparing === true && this.whyNot('prepared') === '') return 'preparing';
@@ -134,7 +132,6 @@ export class Eligibility {
     this.#why = why;
   }
 
-  /** Ends the backoff if the lease's desired state has changed. */
   onDesiredChange(before: LeaseDesired, desired: LeaseDesired): void {
     if (this.#why !== '' && isChanged(before, desired)) this.endHoldOff();
   }

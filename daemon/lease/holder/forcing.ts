@@ -20,7 +20,6 @@ const forceLearnMs = 1_000;
 
 type Failed = Extract<Outcome, { kind: 'failed' }>;
 
-/** The view of a lease that `Forcing` needs. */
 export interface ForcingHost {
   readonly self: HostId;
   readonly name: LeaseName;
@@ -46,7 +45,6 @@ export class Forcing {
     this.#candidacy = candidacy;
   }
 
-  /** Whether a forced takeover is in progress. */
   get isOn(): boolean {
     return this.#isOn;
   }

@@ -14,7 +14,6 @@ import type { EventContext } from '../event-context.ts';
 /** The delay before a failed fence command is retried, if no other host takes the lease. */
 const fenceAgainMs = 5_000;
 
-/** The view of a lease that `GateContents` needs. */
 export interface ContentsHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;

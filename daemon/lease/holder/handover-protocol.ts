@@ -33,7 +33,6 @@ export const handoverLimits = Object.freeze({
   chooseMs: 300,
 });
 
-/** The view of a lease that both sides of a handover need. */
 export interface HandoverHost {
   readonly name: LeaseName;
   readonly env: string;

@@ -22,7 +22,6 @@ export const moveLimits = Object.freeze({
 
 const hourMs = 3_600_000;
 
-/** The view of a lease that `Moves` needs. */
 export interface MovingHost {
   readonly name: LeaseName;
   readonly desired: LeaseDesired | null;

@@ -11,7 +11,6 @@ import type { Proposer } from './proposer.ts';
 import { commandMsMax, type Shared } from '../shared.ts';
 import type { EventContext, PendingCommand } from '../event-context.ts';
 
-/** The view of a lease that `Parking` needs. */
 export interface ParkingHost {
   readonly name: LeaseName;
   readonly env: string;

@@ -78,7 +78,6 @@ export class Watchers {
     this.#dueMs = dueMs;
   }
 
-  /** Notifies the subscribed hosts that the lease has expired or was released. */
   notifyExpired(lease: VoterLease, turn: EventContext): void {
     lease.isExpiryReported = true;
     if (!lease.watchers) return;

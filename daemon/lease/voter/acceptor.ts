@@ -72,7 +72,6 @@ export interface AcceptorOptions {
   readonly env: () => string;
   /** Whether this voter has lost durable state. See `voter-memory.ts`. */
   readonly hasForgotten: () => boolean;
-  /** Returns the voters of the active configuration. */
   readonly voters: () => readonly HostId[];
 }
 
@@ -108,10 +107,6 @@ export class Acceptor {
     this.#leases.restore(records);
   }
 
-  /**
-   * Restores the in-memory state that an earlier guard process saved during this boot, including which leases it had
-   * granted or promised.
-   */
   resume(state: AcceptorState): void {
     this.#silentUntilMs = state.silentUntilMs;
     this.#leases.resume(state.seats, state.floorRest);

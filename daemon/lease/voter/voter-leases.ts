@@ -142,10 +142,6 @@ export class VoterLeases {
     }
   }
 
-  /**
-   * Restores the in-memory state that an earlier guard process saved during this boot, including which leases it had
-   * granted or promised.
-   */
   resume(states: readonly VoterLeaseState[], floorRest: Epoch): void {
     this.#floorRest = Math.max(this.#floorRest, floorRest);
     for (const saved of states) {

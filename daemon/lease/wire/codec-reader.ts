@@ -303,7 +303,6 @@ function add<T>(table: T[], max: number, value: T): void {
   table.push(value);
 }
 
-/** Reads an index and returns the value that the peer sent earlier under that index. */
 function readReference<T>(table: readonly T[], from: ByteReader): T {
   if (table.length === 0)
     throw new Malformed(

@@ -23,7 +23,6 @@ type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
 /** Encodes one direction of a connection and tracks which repeated values the peer already knows by index. */
 export class MessageWriter {
-  /** The frame that is being built. */
   readonly frame = new ByteWriter();
   readonly #part = new ByteWriter();
   readonly #definition = new ByteWriter();

@@ -58,7 +58,6 @@ export interface InviteDeps {
       readonly peers: readonly string[];
       readonly clusterName: string;
       readonly code: string;
-      /** The invitation's ID. */
       readonly invite: string;
       readonly expiresAtWallMs?: number;
       readonly options?: readonly string[];

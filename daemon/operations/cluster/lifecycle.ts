@@ -41,7 +41,6 @@ export interface Lifecycle {
 
 export interface Control {
   readonly signal: AbortSignal;
-  /** Shows a progress message to the user during a slow operation. */
   progress(text: string): void;
 }
 
@@ -60,9 +59,7 @@ export interface ClusterAccess extends Pick<
   readonly node: NodeApi;
   readonly roster: RosterAccess;
   readonly sessions: SessionKeyring;
-  /** The cluster's CA certificate in PEM format. */
   readonly caPem: string;
-  /** Whether the login session is allowed to change the given configuration document. */
   mayWrite(session: SessionId, doc: DocName): boolean;
   /** The 'address:port' of HTTPS APIs: this host's first, then those of online members. */
   apiPeers(): readonly string[];
@@ -80,7 +77,6 @@ export interface ClusterAccess extends Pick<
 }
 
 export interface InitRequest {
-  /** The cluster's name. */
   readonly name: string;
   readonly env: string;
   readonly operator: string;
@@ -110,12 +106,10 @@ export interface Restore extends RestoredOperators {
 }
 
 export interface RestoreOutcome {
-  /** When the backup was made. */
   readonly createdAt: string;
   /** What the backup contained, such as `{ service: 3, secret: 2 }`. */
   readonly counts: Readonly<Record<string, number>>;
   readonly operators: readonly string[];
-  /** The roles of this host. */
   readonly roles: readonly string[];
   /** The other hosts of the backup, which must be invited again. */
   readonly hosts: readonly string[];

@@ -24,7 +24,6 @@ export interface EarlierCopy {
   /** The removed storage. */
   readonly storage: ObjectId;
   readonly kind: 'replica' | 'files' | 'quarantined data';
-  /** The name of quarantined data. */
   readonly name?: string;
 }
 

@@ -21,7 +21,6 @@ import { inspectPathOn, withFiles } from './inspect-path.ts';
 import { findResumedStorage, type ResumedStorage } from './resumed-storage.ts';
 import { storageLease } from '../../exclusive/storage-facts.ts';
 
-/** The host on which each storage is initialized, by storage name. */
 export type InitialHosts = ReadonlyMap<string, HostId>;
 
 /**

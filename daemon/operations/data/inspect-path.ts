@@ -9,7 +9,6 @@ import { callOf } from '../call.ts';
 /** Maximum number of hosts to query. For a larger role, the first hosts by name are used. */
 const hostsMax = 64;
 
-/** Returns the hosts that have files at the path. */
 export async function withFiles(
   context: OperationContext,
   hosts: readonly HostView[],

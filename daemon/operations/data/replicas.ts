@@ -27,7 +27,6 @@ export function storageNotFound(name: string): ClusterError {
   return new ClusterError('NOT_FOUND', { kind: 'storage', name, list: 'trellis storage ls' });
 }
 
-/** Returns the reports of the members that have the storage's role or that report on the storage. */
 export function reportsOn(node: NodeApi, { id, role }: Storage): readonly HostReport[] {
   return envMembers(node).flatMap((host) => {
     const fact = storageFactOf(node, host);
@@ -100,7 +99,6 @@ export function assertReplicated({ name, driver }: Storage): void {
   );
 }
 
-/** Returns the names of the services that use the storage. */
 export function servicesOn(node: NodeApi, { name }: Storage): readonly string[] {
   return [...node.envView().services.values()]
     .flatMap((service) => (service.follows === name ? service.name : []))

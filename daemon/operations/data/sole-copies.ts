@@ -53,7 +53,6 @@ export function refuseSoleCopies(
   });
 }
 
-/** Returns one line for each copy that a forced command abandons. */
 export function lossWarnings(
   { name }: Pick<HostView, 'name'>,
   copies: readonly SoleCopy[],
@@ -72,7 +71,6 @@ export function lossRecord(copies: readonly SoleCopy[], wallMs: number): DataLos
   };
 }
 
-/** Returns one audit log entry for each copy that a forced command has abandoned. */
 export function lossAuditEntries(
   { via, session }: Caller,
   { name }: Pick<HostView, 'name'>,

@@ -16,7 +16,6 @@ import { refuse } from '../../errors.ts';
 interface Applied {
   readonly before: EnvView;
   readonly after: EnvView;
-  /** Names of the services in the applied file. */
   readonly services: readonly string[];
   readonly summary: readonly ChangeSummary[];
 }

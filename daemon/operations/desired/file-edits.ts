@@ -86,7 +86,6 @@ export function usersIn(
   return planned.flatMap(({ name, given }) => (given !== undefined && isUsed(given) ? name : []));
 }
 
-/** Builds the field writes that make a stored configuration file match the given spec. */
 export function filePuts(node: NodeApi, object: ObjectId, spec: FileSpec): readonly LeafPut[] {
   const now = node.reader(envDoc(node)).leaves(object);
   const wanted = objectToLeaves('file', spec);

@@ -13,7 +13,6 @@ import type { ClusterError } from '../../errors.ts';
 import { namesIn } from '../../plan/files/liquid.ts';
 import { isTimeZone } from '../../time-zones.ts';
 
-/** The ports that Trellis itself uses on one host. */
 export interface OwnPorts {
   readonly name: string;
   readonly roles: readonly string[];

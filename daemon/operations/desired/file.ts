@@ -64,7 +64,6 @@ async function* bytesOf(io: StreamIo, bytesMax: number): AsyncGenerator<Uint8Arr
   throw invalid('the upload stream ended unexpectedly');
 }
 
-/** Returns the hashes of all uploaded file archives that the services of one project use. */
 export function filesOf(node: NodeApi, source: string): readonly Hash[] {
   const services = [...node.envView().services.values()].filter((one) => one.source === source);
   return [...new Set(services.flatMap((service) => carriedBlobs(service)))];

@@ -36,7 +36,6 @@ export function replicationLines(notes: readonly ReplicationNote[]): readonly st
   ];
 }
 
-/** Formats the note for existing storage that is not initialized on the requested host. */
 export function formatExistingStorage({
   storage,
   hosts,

@@ -215,7 +215,6 @@ export async function prepare(
   };
 }
 
-/** Computes the plan that applying a file would produce. */
 export async function planFile(
   context: OperationContext,
   given: FileParams & Pick<ApplyParams, 'looks'>,

@@ -11,7 +11,6 @@ export function assertExists(node: NodeApi, env: string): void {
   );
 }
 
-/** Whether the node covers the environment that this host belongs to. */
 export function isHome(node: NodeApi): boolean {
   return node.env === node.homeEnv;
 }

@@ -136,7 +136,6 @@ export function lostMajority(world: LeaseWorld, without: HostId | null): LostMaj
   };
 }
 
-/** Formats the `env force-voters` command to suggest to the user. */
 export function forceCommand({ survivors, dead }: LostMajority): string {
   const listed = (hosts: readonly HostView[]): string => hosts.map(({ name }) => name).join(',');
   const voters = survivors.length === 0 ? 'HOST' : listed(survivors);
@@ -144,10 +143,6 @@ export function forceCommand({ survivors, dead }: LostMajority): string {
   return `trellis env force-voters --voters ${voters}${gone}`;
 }
 
-/**
- * Formats the commands that permanently remove a dead host, replacing the voters first if the host is needed for a
- * quorum.
- */
 export function hostRemovalAdvice(world: LeaseWorld, name: string): string {
   const remove = `\`trellis host remove ${name}\``;
   const host = [...world.hosts.values()].find((one) => one.name === name);

@@ -124,7 +124,6 @@ export function twoHostChoices(node: NodeApi, voters: readonly string[]): string
   ];
 }
 
-/** Splits host names that are given as separate arguments or separated by commas. */
 export function namesIn(words: readonly string[]): readonly string[] {
   return words.flatMap((word) => word.split(',')).filter((name) => name !== '');
 }

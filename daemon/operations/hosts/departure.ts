@@ -31,7 +31,6 @@ export function isVacant(node: NodeApi, host: HostView): boolean {
   );
 }
 
-/** Lists the cluster's images and files that this host has. */
 export function storedBlobs(node: NodeApi, blobs: Pick<Blobs, 'has'>): readonly Hash[] {
   const inputs = node.committedPlan()?.inputs;
   const pushed = [...node.envView().images.values()].map(({ manifest }) => manifest);

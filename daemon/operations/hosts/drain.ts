@@ -43,7 +43,6 @@ const drainTermsLevel = 5;
 const quietMs = 1_000;
 /** Stop following a drain that has made no progress for this long. The drain itself continues. */
 const stalledMs = 30_000;
-/** The maximum number of progress lines sent to one caller. */
 const linesMax = 100;
 
 type DrainGiven = ParamsOf<(typeof hostCommands)['host drain']>;

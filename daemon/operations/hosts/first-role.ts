@@ -44,7 +44,6 @@ export function firstRole(
   };
 }
 
-/** Builds the writes that create a role. */
 export function newRolePuts(id: ObjectId, spec: Omit<RoleSpec, 'source'>): LeafPut[] {
   const leaves = objectToLeaves('role', { ...spec, source: commandSource });
   return [
@@ -53,7 +52,6 @@ export function newRolePuts(id: ObjectId, spec: Omit<RoleSpec, 'source'>): LeafP
   ];
 }
 
-/** Builds the write that gives a host a role, or takes it away. */
 export function hostRolePut({ id }: HostView, role: string, hasRole: boolean): LeafPut {
   return { object: 'settings', pointer: pointerOf('hosts', id, 'roles', role), value: hasRole };
 }

@@ -14,7 +14,6 @@ import { callOf } from '../call.ts';
 
 export const partsMax = 64;
 const partCharsMax = 4_096;
-/** The maximum number of hosts to query. */
 const hostsMax = 64;
 
 export const partsSchema = z.array(z.string().min(1).max(partCharsMax)).max(partsMax);

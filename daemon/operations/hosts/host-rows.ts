@@ -382,7 +382,6 @@ function awaitsReplacement(
   );
 }
 
-/** Adds the protocol from the service's configuration to the ports that a host reports by name. */
 function withProtocols(
   ports: InstanceFact['ports'],
   service: Service | undefined,

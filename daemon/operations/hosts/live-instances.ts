@@ -17,7 +17,6 @@ export function liveInstances(node: NodeApi): readonly LiveInstance[] {
   return hosts.flatMap((host) => instancesOf(node, host).instances.map((fact) => ({ host, fact })));
 }
 
-/** Whether the instance is ready to receive traffic. */
 export function isInstanceReady({ state, health, isLeaving }: InstanceFact): boolean {
   return state === 'running' && (health === 'none' || health === 'healthy') && isLeaving !== true;
 }

@@ -155,7 +155,6 @@ function unplanned(inputs: PlanInputs | undefined, { id }: HostView): string {
     : 'the drain has not been planned yet; see `trellis plan`';
 }
 
-/** Whether the instance should move but no other host can run it. */
 export function hasNoTarget({ code }: LeftWork): boolean {
   return code === 'no-target';
 }
@@ -169,18 +168,15 @@ export function waitsForWindow({ code }: LeftWork): boolean {
   return code === 'window';
 }
 
-/** Returns the suggested operator actions for the instances that remain on a drained host, without duplicates. */
 export function todosOf(left: readonly LeftWork[]): readonly string[] {
   return [...new Set(left.flatMap(({ todo }) => todo ?? []))].slice(0, namedMax);
 }
 
-/** Summarizes the first few remaining instances and their reasons in one line. */
 export function formatRemaining(left: readonly LeftWork[]): string {
   const named = left.slice(0, namedMax).map(({ instance, reason }) => `${instance} ${reason}`);
   return `${named.join(', ')}${andMore(left.length - namedMax)}`;
 }
 
-/** A reachable host that an operator has drained. */
 export interface DrainedHost {
   readonly host: HostView;
   /** Whether every instance that should move has left the host. */

@@ -174,7 +174,6 @@ function refuseLastVoter({ name, liveness }: HostView, lost: LostMajority): neve
   );
 }
 
-/** Returns warnings about how removing the host affects the voters. */
 function votersAfter(
   world: LeaseWorld,
   { id }: HostView,

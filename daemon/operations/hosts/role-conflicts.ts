@@ -38,7 +38,6 @@ export function compatibleRoles(
   return { added, warnings };
 }
 
-/** Lists the roles that the host could get, and gives the reason for each of the others. */
 export function roleChoices(
   view: EnvView,
   host: Host,

@@ -21,7 +21,6 @@ import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../call.ts';
 
-/** The feature level from which the cluster records each image's platform. */
 const platformLevel = 4;
 const progressEveryMs = 3_000;
 

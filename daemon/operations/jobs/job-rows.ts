@@ -18,12 +18,10 @@ export function jobsOf(node: NodeApi, wallMs: number): readonly JobHistory[] {
     .toSorted((a, b) => compareText(a.name, b.name));
 }
 
-/** Removes the run history from a job row. */
 export function withoutRuns({ runs: _runs, ...row }: JobHistory): JobRow {
   return row;
 }
 
-/** Returns the progress message that explains why a requested job run has not started yet. */
 export function waitingMessage(
   { name, runs }: Pick<JobHistory, 'name' | 'runs'>,
   number: number,

@@ -127,7 +127,6 @@ async function sendCommand(
   return null;
 }
 
-/** Converts a rejection from the guard process to an error, replacing host and lease IDs with names. */
 function guardError(
   reply: GuardReply & { readonly isOk: false },
   node: NodeApi,

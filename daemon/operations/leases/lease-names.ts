@@ -19,7 +19,6 @@ const leaseNameParam = z
 
 export const leaseParams = { name: leaseNameParam };
 
-/** The parameters of a command that takes a lease name. */
 export type LeaseParams<Name extends keyof typeof leaseCommands> = ParamsOf<
   (typeof leaseCommands)[Name],
   typeof leaseParams

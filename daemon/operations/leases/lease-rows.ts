@@ -333,7 +333,6 @@ function timingOf(profile: string | null): LeaseTiming | null {
   return { exclusionMs, authorityMs, renewMs, freezeBeforeMs, killBeforeMs };
 }
 
-/** Lists the exclusive services that are supposed to be running. */
 export function exclusiveRows(world: LeaseWorld): ExclusiveRow[] {
   const quorum = quorumOf(world);
   return world.subjects

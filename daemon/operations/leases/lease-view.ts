@@ -26,7 +26,6 @@ import { leaseFactsByOwner } from '../../exclusive/reported-leases.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 
-/** A lease together with its display name and the objects that it covers. */
 export interface LeaseSubject {
   readonly name: LeaseName;
   /** The display name, such as 'service db', 'storage dbdata', 'planner prod' or 'lock backup'. */
@@ -35,7 +34,6 @@ export interface LeaseSubject {
   readonly role: string | null;
   /** The storage of which a host needs an up-to-date replica to acquire the lease, or null if there is none. */
   readonly storage: string | null;
-  /** The services that run under the lease. */
   readonly services: readonly string[];
   /**
    * The IDs of the storage and services whose configuration contains the lease's settings, starting with the one that
@@ -59,7 +57,6 @@ export interface LeaseWorld {
   readonly subjects: readonly LeaseSubject[];
   /** The status of each lease according to this host's guard process, by lease name. */
   readonly statuses: ReadonlyMap<LeaseName, LeaseStatus>;
-  /** The hosts that claim to hold each lease, by lease name. */
   readonly claims: ReadonlyMap<LeaseName, readonly Claim[]>;
 }
 

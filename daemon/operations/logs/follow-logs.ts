@@ -20,7 +20,6 @@ const pollMs = 250;
 const retryMsMin = 2_000;
 const retryMsMax = 60_000;
 
-/** One run of a container, from its start to its exit. */
 export interface LogRun {
   readonly containerId: string;
   /** When the engine started the container, or null if it never did. */
@@ -94,7 +93,6 @@ function isStopped(node: NodeApi, service: string): boolean {
   return node.envView().services.get(service)?.isEnabled !== true;
 }
 
-/** An instance on a host. */
 export interface LogSource {
   readonly host: { readonly id: HostId; readonly name: string };
   readonly fact: InstanceFact;

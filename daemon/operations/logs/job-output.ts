@@ -44,10 +44,6 @@ export function withoutStandbys(places: readonly LogSource[]): readonly LogSourc
   return tried.length === 0 ? places : tried;
 }
 
-/**
- * Sends the last output lines that were saved with a job run's result, and returns an explanation of why the rest of
- * the output is unavailable.
- */
 export async function sendSavedOutput(
   { output = [] }: RunRecord,
   to: {

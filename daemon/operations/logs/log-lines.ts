@@ -14,7 +14,6 @@ import type { OperationContext, StreamIo } from '../operation.ts';
 import type { OutputChunk, OutputEnd, OutputText } from '../wire.ts';
 import { invalid, refuse } from '../../errors.ts';
 
-/** Default number of past lines to send. */
 export const tailDefault = 10_000;
 
 export interface LineOptions {

@@ -31,7 +31,6 @@ export const alertOperations: readonly Operation[] = [
   ),
 ];
 
-/** An alert or finding that can be acknowledged. */
 interface Acknowledgeable {
   readonly id: string;
   readonly isSeen: boolean;

@@ -18,7 +18,6 @@ import { monitoringCommands as commands, liveTopics } from '../../cli/commands/m
 import { handle, type ParamsOf } from '../handle.ts';
 import { ProjectFilter } from '../../live/project-filter.ts';
 
-/** The maximum number of concurrent subscribers. */
 const followersMax = 64;
 /** The heartbeat interval. A subscriber that misses three heartbeats considers this host down. */
 const heartbeatMs = 3_000;

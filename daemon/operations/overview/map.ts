@@ -83,10 +83,6 @@ function validateMapParams(
     );
 }
 
-/**
- * Finds the host, service or storage to highlight on the map, by name or, if several share a name, by the ID of its
- * box.
- */
 function selectedIn(known: MapInput, name: string): string {
   const things = [...known.hosts, ...known.services, ...known.storage];
   const ids = things.map((thing) => boxId(thing));
@@ -98,7 +94,6 @@ function selectedIn(known: MapInput, name: string): string {
   return id;
 }
 
-/** Collects this host's view of the cluster as the input for the map. */
 function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInput {
   const world = worldOf(node, leases);
   const guarded = guardedServices(world);

@@ -128,7 +128,6 @@ function adviceToUndrain(now: Planned, host: PlanHost): Recommendation | null {
 interface Constraint {
   readonly role: string;
   readonly where: PlanHost['meta'];
-  /** The services that require this role and metadata. */
   readonly services: readonly string[];
 }
 

@@ -174,7 +174,6 @@ export async function requestApproval(
   return new ClusterError('APPROVAL_NEEDED', { id, who, approvers });
 }
 
-/** Warns if removing an operator would leave too few to approve a plan. */
 export function approverWarnings(node: NodeApi, removed: string): readonly string[] {
   if (!isApprovalOn(node)) return [];
   const { operators } = node.approvals();

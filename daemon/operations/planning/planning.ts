@@ -221,7 +221,6 @@ function isSamePlaces(a: readonly Placement[], b: readonly Placement[]): boolean
   return a.length === b.length && a.every((one, index) => isSame(one, b[index]));
 }
 
-/** Whether the committed plan is out of date with respect to the desired state or the hosts. */
 export function isPlanStale(node: NodeApi): boolean {
   return node.committedPlan() === null
     ? isWorthPlanning(node.planInputs())
@@ -324,7 +323,6 @@ export function proposePresent(
   return hurried === inputs ? proposal : { ...proposal, isNews: true };
 }
 
-/** Plans the current state and commits the plan if it changes anything. */
 async function planAndCommit(
   context: OperationContext,
   { atOnce, moves, keepsConfiguration }: ProposalOptions,

@@ -190,7 +190,6 @@ function details(world: LeaseWorld, service: Service): ServiceDetails {
   };
 }
 
-/** Serializes a service as a Trellis file in JSON, which is valid YAML. */
 function serviceFileText(service: Service): string {
   return JSON.stringify({
     apiVersion: 'trellis/v1',

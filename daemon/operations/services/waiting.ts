@@ -53,7 +53,6 @@ const dependentAfterMs = 30_000;
 /** How long to wait for further failures after the first, so that they are reported together. */
 const othersAfterMs = 3_000;
 const failuresNamedMax = 3;
-/** The maximum number of progress lines sent to one caller. */
 const linesMax = 100;
 
 export interface Wait {
@@ -443,10 +442,6 @@ function describePending(status: ServiceStatus): string {
   return running >= desired && row.condition === 'failing' ? `${name} to stay up` : counts;
 }
 
-/**
- * Tracks how long each service has been failing, and decides when it has failed for long enough to end the wait with an
- * error.
- */
 class Failures {
   readonly #sinceMs = new Map<string, number>();
   /** When the first service had failed for long enough to end the wait, or null if none has. */

@@ -143,7 +143,6 @@ export class VolumeData {
     return this.#byHost.size === 0;
   }
 
-  /** Returns the hosts that have data for the instance, including dead hosts. */
   hostsOf(instance: string): readonly HostId[] {
     return this.#byInstance.get(instance) ?? [];
   }

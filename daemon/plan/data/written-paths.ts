@@ -25,7 +25,6 @@ export function writtenData(view: EnvView, name: string): readonly string[] {
   return [...writtenPaths(view, name).values(), ...shares.map(shareName)];
 }
 
-/** A storage directory on this host that is written to. */
 export interface WrittenDirectory {
   readonly path: string;
   /** The services that write to the directory, or the storage's name if this host only keeps a replica. */

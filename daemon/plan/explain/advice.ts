@@ -240,7 +240,6 @@ function hostFor(
   return { cpu, memoryBytes, words };
 }
 
-/** Returns the names of hosts that are overcommitted now but would not be under the given plan. */
 function relievedHosts(now: Planned, plan: Plan): readonly string[] {
   const still = new Set(overcommittedHosts({ ...now, plan }).map(({ host }) => host.id));
   return overcommittedHosts(now).flatMap(({ host }) => (still.has(host.id) ? [] : host.name));

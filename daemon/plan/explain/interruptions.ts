@@ -18,7 +18,6 @@ export interface Interruption {
   readonly why: string;
 }
 
-/** Returns the predicted interruptions, sorted by service name. */
 export function interruptions(
   judged: ReadonlyMap<string, readonly InstanceAction<PlacedInstance>[]>,
   after: Planned,

@@ -39,7 +39,6 @@ export interface PlanTransition {
 }
 
 export interface PlacedInstance {
-  /** The service name. */
   readonly service: string;
   readonly slot: Slot;
   readonly host: HostId;
@@ -90,10 +89,6 @@ export function createActionPredictor(transition: PlanTransition): ActionPredict
   };
 }
 
-/**
- * Returns the names of services whose unfinished rollout an operator has just told to replace all instances
- * immediately.
- */
 function newlyImmediateServices(
   before: PlanInputs,
   { changes = [], services }: PlanInputs,

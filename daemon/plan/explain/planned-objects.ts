@@ -18,7 +18,6 @@ export function plannedObjects(
   ];
 }
 
-/** Returns warnings about the problems with files and plugin objects that the plan introduces. */
 export function objectWarnings(after: PlanInputs, before: PlanInputs | null): readonly string[] {
   const known = new Set(before?.services.flatMap(unreadableIn));
   return [

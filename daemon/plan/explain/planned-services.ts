@@ -32,7 +32,6 @@ export interface PlannedService {
 
 interface PlannedServices {
   readonly services: readonly PlannedService[];
-  /** The number of services that the plan does not change. */
   readonly unchanged: number;
 }
 

@@ -83,19 +83,16 @@ function shortImage(image: string): string {
   return image.replace(/(?<=@\w+:)[0-9a-f]+$/i, (digits) => digits.slice(0, digestChars));
 }
 
-/** Names the version before a rollout, using its image tag if the image changed. */
 export function previousVersionName(previous: Service, now: Service): string {
   return previous.image === now.image
     ? 'the previous version'
     : imageAfter(now.image, previous.image);
 }
 
-/** Names the version after a rollout, using its image tag if the image changed. */
 export function newVersionName(previous: Service, now: Service): string {
   return previous.image === now.image ? 'the new version' : imageAfter(previous.image, now.image);
 }
 
-/** Returns the sorted names of the fields that differ between two objects. */
 export function changedFields(before: object, after: object): string[] {
   const [was, is] = [before, after] as Readonly<Record<string, unknown>>[];
   return [...new Set([...Object.keys(before), ...Object.keys(after)])]

@@ -27,7 +27,6 @@ export interface FailoverInput {
   readonly exclusive: ReadonlySet<ObjectId>;
   /** Whether the instance's files exist only on its host. Such an instance waits for that host instead of failing over. */
   isBound(placement: Placement): boolean;
-  /** The committed services, by ID. */
   readonly services: ReadonlyMap<string, Service>;
   /** The committed images. Omitted if the cluster stores none. */
   readonly images?: readonly ImageEntry[] | undefined;

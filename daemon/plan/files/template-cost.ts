@@ -107,7 +107,6 @@ export function meteredFilter(name: string, filter: FilterImplOptions): FilterHa
   };
 }
 
-/** Converts a filter argument to a string the same way Liquid does. */
 function toLiquidString(value: unknown): string {
   const plain: unknown = toValue(value);
   return Array.isArray(plain)

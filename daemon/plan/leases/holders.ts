@@ -17,7 +17,6 @@ const heldStates: ReadonlySet<string> = new Set<LeaseState>([
   'parked',
 ]);
 
-/** Whether a lease state, as reported by any host, means that the lease is held. */
 export function isHeld({ state }: { readonly state: string }): boolean {
   return heldStates.has(state);
 }
@@ -36,7 +35,6 @@ export function isOpenHere(lease: Pick<LeaseStatus, 'state' | 'onLoss' | 'gate'>
   return isHeld(lease) || runsWithoutLease(lease);
 }
 
-/** Returns the holder of each lease according to the status that the hosts last published. */
 export function holdersOf(
   reported: readonly {
     readonly host: HostId;

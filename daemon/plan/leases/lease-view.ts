@@ -250,7 +250,6 @@ class Reservations {
     return this.#placed.has(`${service}@${host}`);
   }
 
-  /** Returns the host of the first of these services that has a placement. */
   homeOf(services: readonly Service[]): HostId | null {
     return services.flatMap(({ id }) => this.#homes.get(id) ?? [])[0] ?? null;
   }

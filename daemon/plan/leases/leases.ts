@@ -16,7 +16,6 @@ import { hasHostPreference, placementDefault } from '../../../crdt/kinds/placeme
 import type { Epoch, LeaseName } from '../../lease/model.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 
-/** The service or storage that a lease belongs to. */
 export interface LeaseOwner {
   readonly kind: 'service' | 'storage';
   readonly id: ObjectId;
@@ -41,7 +40,6 @@ export interface Grant {
 
 export type Grants = ReadonlyMap<LeaseName, Grant>;
 
-/** The storage, services and settings that one lease covers. */
 export interface LeaseSubject extends LeaseOwner {
   readonly lease: LeaseName;
   /** The display name, such as 'service db'. */
@@ -110,7 +108,6 @@ export function leaseSubjectOf(service: ObjectId, inputs: LeaseInputs): LeaseSub
   return lease === null ? null : (leaseSubjects(inputs).get(lease) ?? null);
 }
 
-/** Returns the IDs of all services that run under a lease. */
 export function exclusiveServices(inputs: LeaseInputs): ReadonlySet<ObjectId> {
   return new Set(indexOf(inputs).leases.keys());
 }
@@ -175,7 +172,6 @@ export type LeaseInputs = Pick<PlanInputs, 'env' | 'services' | 'storage'>;
 
 interface LeaseIndex {
   readonly subjects: ReadonlyMap<LeaseName, LeaseSubject>;
-  /** The lease of each service, by service ID. */
   readonly leases: ReadonlyMap<ObjectId, LeaseName>;
   readonly storageByName: ReadonlyMap<string, Storage>;
 }

@@ -40,7 +40,6 @@ export function placementsInWindow(
   });
 }
 
-/** Whether the host is being drained with `--now`, which moves all its instances immediately. */
 export function isImmediateDrain({ hosts }: Pick<EnvView, 'hosts'>, host: HostId): boolean {
   const settings = hosts.get(host);
   return settings?.isDrained === true && settings.drain?.isNow === true;

@@ -27,7 +27,6 @@ interface DepartureInput {
   readonly places: readonly Placement[];
   /** The instances that this host reports. */
   readonly mine: readonly InstanceFact[];
-  /** The placements assigned to this host. */
   readonly own: readonly Placement[];
   /** The instances that live hosts report, by `slotKey`. */
   readonly seen: ReadonlyMap<string, readonly SeenInstance[]>;

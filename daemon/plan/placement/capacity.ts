@@ -20,7 +20,6 @@ export function plannedCount(
   return scale === undefined ? min : Math.max(min, Math.min(max, counts?.[id] ?? min));
 }
 
-/** Returns the total CPU and memory that the services reserve. */
 export function reservedBy(services: readonly Pick<Service, 'resources'>[]): {
   readonly cpu: number;
   readonly memoryBytes: number;
@@ -41,7 +40,6 @@ export function maxInstancesPerHost({ count, networkMode }: Service): number {
     : (count.perHost?.max ?? Number.POSITIVE_INFINITY);
 }
 
-/** Whether the service shares a namespace with its host or with other containers. */
 export function sharesNamespace(service: Service): boolean {
   return service.networkMode === 'host' || joinedServices(service).length > 0;
 }

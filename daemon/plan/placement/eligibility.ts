@@ -136,7 +136,6 @@ function obstacle(what: Placeable, host: PlanHost, platform: string | undefined)
     : obstacles.join(', and ');
 }
 
-/** Whether the host's CPU and memory inventory has been received. */
 export function hasInventory(host: PlanHost): boolean {
   return host.cpu > 0 || host.memoryBytes > 0;
 }

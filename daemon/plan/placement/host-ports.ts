@@ -24,7 +24,6 @@ export class HostPorts {
   /** Maps '<service id> <port>' to the name of another service that already publishes that port on every host. */
   readonly #lost: ReadonlyMap<string, string>;
 
-  /** `isPlaced` tells whether a service had a placement in the previous plan. */
   constructor({ services, images, hosts }: PlanInputs, isPlaced: (service: Service) => boolean) {
     this.#claimsOf = claimsWith(images, hosts);
     const isWide = areNarrowPortsUnknown(hosts);

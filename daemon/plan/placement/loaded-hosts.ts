@@ -40,7 +40,6 @@ export const passedOver = 'was not the best candidate';
 
 export class LoadedHosts {
   readonly inputs: PlanInputs;
-  /** All hosts, sorted by name. */
   readonly byName: readonly Load[];
   /** The placements of the previous plan, by service. */
   readonly previous: PreviousPlacements;
@@ -67,11 +66,9 @@ export class LoadedHosts {
   /** The host lists that are currently sorted, oldest first. */
   readonly #sorted = new Set<HostList>();
   readonly measure: Measure;
-  /** The combined capacity of all hosts. */
   readonly total: Amount;
   /** Counts how many times an instance was added to or removed from a host. */
   changes = 0;
-  /** The number of placed instances of each service. */
   readonly #counts = new Map<string, number>();
 
   constructor(inputs: PlanInputs) {
@@ -211,7 +208,6 @@ export class LoadedHosts {
       : `needs ${inMiB(diskBytes)} of disk space but has ${inMiB(Math.max(0, free))} available`;
   }
 
-  /** Explains to the user why an unplaceable service cannot run on this host. */
   whyNot(service: Service, load: Load): string {
     const { host } = load;
     if (!host.roles.includes(service.role)) return missingRoleReason(service.role);
@@ -278,7 +274,6 @@ export class LoadedHosts {
     return isLeft ? null : why;
   }
 
-  /** Explains why the service conflicts with what is already on the host, regardless of capacity. */
   clash(service: Service, load: Load): string | null {
     const most = maxInstancesPerHost(service);
     if ((load.byService.get(service.id) ?? 0) >= most)
@@ -346,7 +341,6 @@ export class LoadedHosts {
   }
 }
 
-/** Indexes the hosts on which the previous plan placed each service's instances. */
 export class PreviousPlacements {
   /** The previous placements by service. A service with one instance, as most have, is stored without an inner map. */
   readonly #places = new Map<string, Placement | Map<Slot, HostId>>();

@@ -22,9 +22,7 @@ export interface Need {
 }
 
 export interface Measure {
-  /** Returns the total reservations of the services. */
   needOf(services: readonly Pick<Service, 'resources'>[]): Need;
-  /** Returns a host's total capacity and the part of it that can be reserved. */
   roomOf(host: PlanHost): { readonly all: Amount; readonly usable: Amount };
   /** Tolerance for rounding errors in sums of fractional cores. */
   readonly cpuSlack: number;
@@ -113,7 +111,6 @@ function sumOf(
   return { cpu, memory };
 }
 
-/** A host's usable capacity and current reservations. */
 export interface ReservedCapacity {
   readonly usable: Amount;
   readonly cpu: number;

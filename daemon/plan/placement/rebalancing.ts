@@ -18,11 +18,9 @@ import type { Load } from './host-list.ts';
 /** The maximum number of moves per plan. The rest follow in later plans. */
 const movesMax = 16;
 const triesMax = 3;
-/** The maximum number of rebalancing rounds for one command. */
 const roundsMax = 20;
 
 export interface Rebalancing {
-  /** The instance's new placement. */
   readonly to: Placement;
   readonly from: HostId;
 }
@@ -32,7 +30,6 @@ interface Readiness {
   isSteady(host: HostId): boolean;
   /** Whether all instances of the service are healthy and on their planned hosts. */
   isSettled(service: ObjectId): boolean;
-  /** Whether this service should be rebalanced. */
   isWanted(service: Service): boolean;
 }
 

@@ -15,7 +15,6 @@ import { plannedCount } from './capacity.ts';
 
 const roundsMax = 4;
 
-/** Explains why an instance stays on a drained or overcommitted host. */
 function whyUnmoved({ relocatable, count }: Service, files: Bound | null): string {
   if (files !== null)
     return files.storage === null

@@ -17,7 +17,6 @@ interface Migration {
   readonly owners: readonly Service[];
 }
 
-/** Whether a service mounts data that it can write to. */
 export function hasWritableData(service: Service): boolean {
   const { follows, mounts, hostPaths = {}, networkVolumes } = service;
   if (networkVolumes !== undefined || Object.values(hostPaths).some(isWritten)) return true;
@@ -81,7 +80,6 @@ export function servicesAffecting(storage: string, inputs: PlanInputs): readonly
   );
 }
 
-/** Returns the label of the snapshots that are taken for the rollout with this number. */
 export function updateLabel(rollout: number): string {
   return `update-${rollout}`;
 }

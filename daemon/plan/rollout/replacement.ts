@@ -35,7 +35,6 @@ interface ReplacementPlace {
 
 const newFirst: ReplacementOrder = { order: 'start-first', why: null };
 
-/** Returns the replacement order for a service, given its target spec. */
 export function orderOf(
   service: Service,
   inputs: PlanInputs,
@@ -58,7 +57,6 @@ export function isRollingUpdate(service: Service, { hosts, changes }: PlanInputs
   );
 }
 
-/** Returns how many of the service's instances may be unavailable at the same time during a rollout. */
 export function maxUnavailableOf({ update }: Pick<Service, 'update'>, instances: number): number {
   const { maxUnavailable = updateDefaults.maxUnavailable } = update ?? {};
   const most =

@@ -42,7 +42,6 @@ export class Goals {
     this.#changes = new Map((inputs.changes ?? []).map((change) => [change.service, change]));
   }
 
-  /** Yields the target and outgoing specs of each service with a rollout in progress. */
   *open(): Generator<Goal> {
     for (const change of this.#changes.values()) {
       const goal = change.isDone === true ? null : this.of(change.service);

@@ -196,7 +196,6 @@ const imagesByReference = memoized(
   (images: readonly ImageEntry[]) => new Map(images.map((entry) => [entry.reference, entry])),
 );
 
-/** Returns the image that the cluster stores under the service's image reference. */
 export function imageOf(
   { image }: Pick<Service, 'image'>,
   images: readonly ImageEntry[] | undefined,
@@ -204,7 +203,6 @@ export function imageOf(
   return images === undefined ? undefined : imagesByReference(images).get(image);
 }
 
-/** Returns the record of the service's latest rollout. */
 export function rolloutOf(
   { id }: Pick<Service, 'id'>,
   { changes }: Pick<Decided, 'changes'>,

@@ -116,7 +116,6 @@ export class Rollouts {
     return instancesOn(this.#hosts.instances(), this.#options.self);
   }
 
-  /** Whether this host starts the service's new instance before it stops the old one. */
   #isNewFirst(service: Service, { inputs, plan }: CommittedPlan): boolean {
     const place = { placements: plan.placements, host: this.#options.self };
     return orderOf(service, inputs, place).order === 'start-first';
@@ -555,7 +554,6 @@ export class Rollouts {
   }
 }
 
-/** Returns the new versions of the rollouts in progress, as '<service> <revision>'. */
 function triedIn(goals: Goals): ReadonlySet<string> {
   return new Set(
     [...goals.open()].flatMap(({ wanted, other }) =>

@@ -8,7 +8,6 @@ export function goalUsesSteps({ wanted, change }: Goal): boolean {
   return usesRolloutSteps(wanted.service, change);
 }
 
-/** Whether the instance has a container. */
 export function hasContainer({ containerId }: InstanceFact): boolean {
   return containerId !== '';
 }

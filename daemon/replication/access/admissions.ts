@@ -113,7 +113,6 @@ function admissionCheck(records: AdmissionRecords): (entry: MemberEntry) => bool
   }
 }
 
-/** Builds the event text and details that report excluded hosts. */
 export function describeExcluded(entries: readonly MemberEntry[]): {
   readonly text: string;
   readonly details: Readonly<Record<string, unknown>>;

@@ -122,7 +122,6 @@ export class Authorization {
     return this.#validRevocations(`login/${login}`).length > 0;
   }
 
-  /** Returns the current record of each operator who has not been removed. */
   operators(): readonly OperatorRecord[] {
     return this.#activeRecords().filter((record) => record.isInvitation !== true);
   }
@@ -272,7 +271,6 @@ export class Authorization {
     return verdict;
   }
 
-  /** Whether a revocation of the signer invalidates this record. */
   #isInvalidated(node: Node): boolean {
     const signer = this.#signerOf(node);
     return (
@@ -437,7 +435,6 @@ export class Authorization {
   }
 }
 
-/** Returns the permissions required to sign a revocation or an operator record. */
 function needsOf(
   signer: Signer,
   record: RemovalRecord | OperatorRecord,

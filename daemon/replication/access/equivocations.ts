@@ -8,7 +8,6 @@ import type { Entry } from '../chain-entry.ts';
 import { changeOf, type ReplicaOptions } from '../replica-options.ts';
 import type { Roster } from './roster.ts';
 
-/** The maximum number of edits listed in a message. */
 const namedMax = 5;
 
 export class Equivocations {
@@ -22,7 +21,6 @@ export class Equivocations {
     this.#options = options;
   }
 
-  /** Whether the session was created on the given node. */
   isOf(session: SessionId, node: NodeId): boolean {
     const host = this.#roster.anySession(session)?.host;
     return host !== undefined && host === this.#roster.memberEver(node)?.host;

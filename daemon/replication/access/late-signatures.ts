@@ -32,10 +32,6 @@ export class LateSignatures {
     }
   }
 
-  /**
-   * Raises an alert for each newly received invitation, removal or permission grant that was signed with a revoked
-   * login.
-   */
   ofRecords(records: readonly SignedBytes[]): void {
     const roster = this.#roster;
     for (const signed of records) {

@@ -88,7 +88,6 @@ export function revokedBy(
   };
 }
 
-/** Returns the permission required to edit a document. */
 function permissionFor(
   doc: DocName,
   right: 'project' | 'operator' = 'project',

@@ -204,7 +204,6 @@ export class Roster {
     )?.record.lost;
   }
 
-  /** Returns the permissions and revocations that determine which signatures are authorized. */
   authorization(): Authorization {
     this.#authorization ??= new Authorization({
       ends: this.#revocations,
@@ -277,7 +276,6 @@ export class Roster {
     return [...this.#members.keys()].flatMap((node) => this.memberEver(node) ?? []);
   }
 
-  /** Returns the environments that have or once had a member. */
   environments(): readonly string[] {
     return [...new Set(this.membersEver().map(({ record }) => record.env))];
   }

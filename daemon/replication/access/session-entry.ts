@@ -10,9 +10,7 @@ export interface SessionEntry {
   readonly operatorKey: string;
   readonly loginKey: string;
   readonly sessionKey: Uint8Array;
-  /** The host on which the session was created. */
   readonly host: HostId;
-  /** When the session's login expires. */
   readonly expiresAtWallMs: number;
 }
 
@@ -20,7 +18,6 @@ export function sessionIdOf(sessionKey: Uint8Array, crypto: Crypto): SessionId {
   return hex(crypto.sha256(sessionKey)).slice(0, 32) as SessionId;
 }
 
-/** Builds a session entry from a record that has already been verified. */
 export function sessionEntryOf(id: SessionId, { record, signed }: Opened<'session'>): SessionEntry {
   const login = openAs('login', record.login);
   invariant(login !== null, 'a verified session must contain its login');

@@ -27,7 +27,6 @@ export class PlanStore {
     this.#parts = parts;
   }
 
-  /** Loads an environment's saved plan at startup. */
   readBack(env: string): void {
     const { journal, plans, roster } = this.#parts;
     const plan = journal.plan(env);

@@ -35,9 +35,7 @@ export interface PlanValidatorOptions {
   isLimited(session: SessionId, env: string): boolean;
   levelOf(env: string): number;
   rulesOf(env: string): Rules;
-  /** Whether the host is a member of this environment. */
   isMemberOf(node: NodeId, env: string): boolean;
-  /** Runs the planner locally on the given inputs. */
   compute(inputs: PlanInputs): Plan;
   /** Returns the current configuration in the form of planner inputs, or null if this host is not in that environment. */
   desired(env: string): DecidedInputs | null;

@@ -127,7 +127,6 @@ export class Plans {
     for (const oldest of [...rivals.keys()].slice(0, -rivalsMax)) rivals.delete(oldest);
   }
 
-  /** Whether this host has the edits that the active plan was computed from. */
   #hasCaughtUp(env: string): boolean {
     const best = this.#current.get(env);
     return best !== undefined && this.#options.hasHeads(best.pointer.heads);

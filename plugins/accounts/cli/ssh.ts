@@ -4,7 +4,6 @@ import { callOperation } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 
-/** The exit code of ssh for its own errors. */
 const sshFailed = 255;
 
 export async function run(run: Run): Promise<number> {

@@ -179,7 +179,6 @@ function editable(node: NodeApi, name: string): Account {
   });
 }
 
-/** Finds a key by its fingerprint, its comment or the key itself. */
 function findKey({ name, keys }: Account, text: string): PublicKey {
   const found = storedKeys(keys).filter(
     (key) => text === fingerprintOf(key) || text === key.comment || text.includes(key.data),

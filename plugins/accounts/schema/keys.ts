@@ -166,7 +166,6 @@ export function storedKeys(lines: readonly string[]): readonly PublicKey[] {
   });
 }
 
-/** Names a key by its comment, or else by its last characters. */
 export function keyLabel({ comment, data }: PublicKey): string {
   return comment === '' ? `…${data.slice(-8)}` : comment;
 }

@@ -57,5 +57,4 @@ const status = z.object({
 export type AddressStatus = Parsed<typeof status>;
 export const unreported: AddressStatus = status.parse({});
 
-/** Maps each address to its status. */
 export const addressTopic = defineFact('address', recordOf(status));

@@ -63,7 +63,6 @@ export async function startTrial(text: string, timeoutMs: number): Promise<void>
   await mustRunTool('networkctl', ['reload']);
 }
 
-/** Returns to the settings in /etc. */
 export async function endTrial(): Promise<void> {
   await mustRunTool(rollBack[0], rollBack.slice(1));
   await runTool('systemctl', ['stop', `${unit}.timer`]);

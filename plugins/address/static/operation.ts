@@ -113,7 +113,6 @@ function parseSettings(given: Given): StaticSettings | undefined {
   return { address, gateway, dns: servers };
 }
 
-/** Returns the interface that has the advertised address, or else the default route. */
 async function clusterLink(advertise: string | null): Promise<string> {
   const link =
     localAddresses().find(({ address }) => address === advertise)?.interface ??

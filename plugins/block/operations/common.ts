@@ -46,7 +46,6 @@ export function explained<T>(what: string, work: Promise<T>): Promise<T> {
   });
 }
 
-/** Waits until a copy is complete, and reports the progress. */
 export function untilComplete(
   context: OperationContext,
   name: string,

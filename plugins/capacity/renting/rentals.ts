@@ -7,7 +7,6 @@ export const joinMsMax = 15 * 60_000;
 /** The reason in the departure of a host that never ran an instance. */
 export const unusedReason = 'released without being used';
 
-/** One attempt to rent a machine. */
 export interface Rental {
   /** The ID of its invitation. */
   readonly id: string;

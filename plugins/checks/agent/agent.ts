@@ -138,7 +138,6 @@ export class CheckAgent {
     if (clock.monotonicMs() >= this.#publishAtMs) this.#publish();
   }
 
-  /** Resolves when the checks that are running have finished. */
   async idle(): Promise<void> {
     await Promise.all(this.#running.values());
   }

@@ -10,7 +10,6 @@ import type { StatePlace } from '../../api.ts';
 
 const listsDir = '/var/lib/apt/lists';
 
-/** When each pending security update was first seen. */
 const seenState = defineState({
   name: 'updates.json',
   shape: z.record(z.string(), z.number()),

@@ -41,7 +41,6 @@ export class ContainerSpecs {
   }
 }
 
-/** Builds the value of the `trellis.serves` label, which records a container's ports and health check. */
 export function servesText({ ports, health }: Pick<DesiredInstance, 'ports' | 'health'>): string {
   return JSON.stringify({ ports, ...(health === undefined ? {} : { health }) });
 }

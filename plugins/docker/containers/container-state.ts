@@ -50,7 +50,6 @@ export interface ContainerState {
   readonly listed: string;
 }
 
-/** Converts the result of a container inspection. */
 export function fromInspection(
   info: ContainerInspectInfo,
   network: string,

@@ -42,7 +42,6 @@ const hostsWritesMax = 8;
 /** How long a host that is leaving the cluster waits for aborted work to finish. */
 const lateWorkMsMax = 10_000;
 
-/** The state of one reconcile. */
 interface Pass {
   readonly view: DesiredView;
   readonly containers: readonly Observed[];
@@ -123,7 +122,6 @@ export class Containers {
     return this.#tasks.isBusy(container) || this.departures.ending().includes(container);
   }
 
-  /** The number of containers currently being changed. */
   get busyCount(): number {
     return this.#tasks.count;
   }
@@ -364,7 +362,6 @@ export class Containers {
     void this.#tasks.start({ container: name, item: name, run }, batch);
   }
 
-  /** Reports why a container with an outdated configuration is still running. */
   #reportWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
     const isRefused = this.#parts.trials.isRefused(instance);

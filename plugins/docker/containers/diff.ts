@@ -146,7 +146,6 @@ export interface DiffInput {
   readonly wanted: readonly Wanted[];
   /** The names of instances that must not be touched. */
   readonly keep: ReadonlySet<string>;
-  /** All containers that the engine has. */
   readonly containers: readonly Observed[];
   /** See `DesiredView.isEarly`. */
   readonly isEarly?: boolean;

@@ -59,7 +59,6 @@ export class IntendedStops {
     return this.#ends.get(id)?.isOver === false;
   }
 
-  /** Whether the container's exit at this time was intended. */
   has(id: string, atMs: number): boolean {
     const own = this.#ends.get(id);
     if (own === undefined || own.isOver) return own !== undefined && atMs <= own.atMs;

@@ -41,7 +41,6 @@ const stopExtraMs = 20_000;
 
 export class Lifecycle {
   readonly #parts: BaseParts;
-  /** This host's name, for error messages. */
   hostName = '';
   readonly #starts = new Limiter(startsMax);
   readonly #stops = new Limiter(stopsMax);
@@ -60,7 +59,6 @@ export class Lifecycle {
     });
   }
 
-  /** Creates a container that runs under a lease without starting it, and returns its ID. */
   createOnly(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
     return this.#gated.run(async () => {
       // Create the networks before the container, because this host is considered ready to take over the service as

@@ -4,7 +4,6 @@ import type { ProgressTracker } from '../status/progress-tracker.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import type { BaseParts } from '../parts.ts';
 
-/** The parts that `Containers` shares with the classes that change containers. */
 export interface ReconcilerParts extends BaseParts {
   readonly addressKeys: AddressKeys;
   readonly tracker: ProgressTracker;

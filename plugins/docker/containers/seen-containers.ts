@@ -32,7 +32,6 @@ const quickPolls = 40;
 const listPollMs = 25;
 const slowPollMs = 250;
 
-/** A pending engine query about one container. */
 interface Query {
   /** The container's state in the list, or '' if it has changed since. */
   readonly listed: string;
@@ -133,7 +132,6 @@ export class SeenContainers {
     }
   }
 
-  /** Records a container's state from the engine's list. */
   take(info: ContainerInfo): void {
     const wallMs = this.#parts.context.clock.wallMs();
     const before = this.#all.get(info.Id);

@@ -33,7 +33,6 @@ export interface Place extends NetworkPlace {
   readonly forwarding: PortForwarding | null;
 }
 
-/** The path of the lease directory inside the container. */
 const leaseTarget = '/run/trellis/lease';
 
 const hostnameCharsMax = 63;

@@ -37,12 +37,10 @@ export class Tasks {
     this.#options = options;
   }
 
-  /** Whether a task is currently running for this container. */
   isBusy(container: string): boolean {
     return this.#running.has(container);
   }
 
-  /** Resolves when no task is running for this container. */
   async whenFree(container: string): Promise<void> {
     while (this.#running.has(container)) await this.#running.get(container);
   }

@@ -35,7 +35,6 @@ export function callContainer<T = void>(
   return engine.call(`${verb} ${name}`, send, { mayBlock: true, ...options });
 }
 
-/** Inspects a container by ID or name. */
 export async function inspectExisting(engine: Engine, id: string): Promise<Inspection> {
   const info = await callContainer<Inspection>(engine, 'inspect', { id });
   const masker = engine.masker();

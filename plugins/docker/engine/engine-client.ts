@@ -82,7 +82,6 @@ export interface EngineVersion {
 /** The fields of `docker info` that Trellis uses. */
 export interface EngineInfo {
   readonly CgroupDriver: string;
-  /** The directory in which the engine stores images and containers. */
   readonly DockerRootDir: string;
   /** Enabled security features, such as 'name=selinux'. */
   readonly SecurityOptions?: readonly string[] | null;

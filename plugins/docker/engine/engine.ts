@@ -47,7 +47,6 @@ const notContacted = 'not contacted yet';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
 
-/** What most classes of the plugin are built from. */
 export interface EngineParts {
   readonly engine: Engine;
   readonly context: PluginContext;

@@ -14,7 +14,6 @@ export function statusOf(error: unknown): number | undefined {
   return (error as EngineError | null)?.statusCode;
 }
 
-/** Returns the engine's HTTP status from an error of dockerode or of `Engine.call`. */
 export function statusIn(error: unknown): unknown {
   return error instanceof PluginError ? error.details['status'] : statusOf(error);
 }
@@ -77,7 +76,6 @@ export const permanentCodes: ReadonlySet<string> = new Set([
   'START_FAILED',
 ]);
 
-/** Creates the error for a request that the engine received and rejected. */
 export function engineRejected(action: string, error: unknown): PluginError {
   const reason = reasonOf(error);
   return new PluginError(

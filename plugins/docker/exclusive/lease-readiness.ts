@@ -10,20 +10,16 @@ import { bindMismatch } from '../network/published.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import type { Observed } from '../containers/diff.ts';
 
-/** The last observed state of an instance's container. */
 export type SeenContainer = Pick<Observed, 'id' | 'labels' | 'state'> & { isRunning: boolean };
 
-/** Access to the desired state and the last observed containers. */
 export interface Known {
   view(): DesiredView | null;
   seen(instance: string): SeenContainer | null;
-  /** Returns the names of the secrets that this host lacks for an instance. */
   missingSecrets?(instance: DesiredInstance): readonly string[];
   /** Returns why the instance's container cannot be created, or null if no problem is known. */
   faultOf(instance: string): string | null;
   /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
   failingMs(instance: string): number;
-  /** Returns the address and ports that the instance's container should have on this host. */
   readonly bindOf: (instance: DesiredInstance, view: DesiredView) => string;
 }
 

@@ -21,7 +21,6 @@ export interface Attempt {
 interface History {
   readonly key: string;
   startedMs: number | null;
-  /** The number of consecutive short runs. */
   shortRuns: number;
   dueMs: number;
   /** Why the container counts as failing on this host. Cleared once a run lasts long enough. */
@@ -36,7 +35,6 @@ export const shortRunsMax = 7;
 export class Restarts {
   readonly #histories = new Map<string, History>();
 
-  /** Records that an instance is being started. */
   started(instance: string, attempt: Attempt, nowMs: number): void {
     this.#of(instance, attempt).startedMs = nowMs;
   }

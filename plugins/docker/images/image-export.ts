@@ -27,7 +27,6 @@ export interface ExportOptions {
   readonly signal: AbortSignal;
   /** Reports progress. `what` is 'layer N' in export order, because the real layer order is only known at the end. */
   readonly onProgress: (what: string, doneBytes: number, totalBytes: number) => void;
-  /** The image's name, for error messages. */
   readonly image: string;
   /** The diff IDs ('sha256:…') of the image to export. An export may contain other images too. */
   readonly layers: readonly string[];

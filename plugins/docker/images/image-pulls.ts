@@ -20,7 +20,6 @@ import { PullProgress } from './pull-progress.ts';
 import { splitLines } from '../logs/output-lines.ts';
 
 const pullsMax = 3;
-/** The minimum delay before a failed pull is retried. */
 const retryAfterMs = 5_000;
 const failuresKeptMax = 200;
 

@@ -86,7 +86,6 @@ function fieldsIn(json: Uint8Array): Readonly<Record<string, unknown>> {
   return fieldsOf(jsonOrNull(Buffer.from(json).toString('utf8')));
 }
 
-/** Extracts the hash from a 'sha256:<64 hex digits>' digest. */
 export function hashOf(digest: unknown): Hash | null {
   const match = typeof digest === 'string' ? /^sha256:([0-9a-f]{64})$/.exec(digest) : null;
   return match === null ? null : (match[1] as Hash);

@@ -57,7 +57,6 @@ export async function loginFor(
   return { serveraddress: server, username: text.slice(0, colon), password };
 }
 
-/** Returns the address under which Docker knows an image's registry. */
 export function serverOf(reference: string): string {
   const registry = registryOf(reference);
   return registry === dockerHub || registry === 'index.docker.io' ? hub : registry;

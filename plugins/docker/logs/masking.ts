@@ -38,7 +38,6 @@ export function maskLines(
   return masker === null ? lines : lines.map((line) => ({ ...line, text: masker.mask(line.text) }));
 }
 
-/** Masks a container's start error and the output of its health checks, in place. */
 export function maskState({ State: state }: ContainerInspectInfo, masker: Masker): void {
   state.Error = masker.mask(state.Error ?? '');
   for (const check of state.Health?.Log ?? []) {

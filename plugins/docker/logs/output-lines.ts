@@ -23,7 +23,6 @@ export interface LogPiece {
   readonly isFirst?: boolean;
 }
 
-/** A log line with the number of log entries that it was assembled from. */
 export interface ReadLine extends OutputLine {
   readonly entries: number;
 }

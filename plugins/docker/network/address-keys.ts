@@ -9,7 +9,6 @@
 import type { DesiredInstance } from '../../api.ts';
 import { type Self, containerNameOf, isOurs, label } from '../labels.ts';
 
-/** The fields needed to identify a container. */
 interface Labelled {
   readonly names: readonly string[];
   readonly labels: Readonly<Record<string, string>>;
@@ -80,7 +79,6 @@ export class AddressKeys {
     this.#self = self;
   }
 
-  /** Updates the state from the engine's current container list. */
   follow(containers: readonly Labelled[]): void {
     const serving = new Map<string, string>();
     const next = new Map<string, string>();

@@ -21,7 +21,6 @@ const queueOf = memoized((_engine: Engine) => new Limiter(1));
 const dockerMtu = 1_500;
 const ipLimits = { timeoutMs: 10_000, charsMax: 8 << 20 };
 
-/** Lists the networks that a host created, or all networks. */
 export function listNetworks(engine: Engine, host?: Self): Promise<NetworkInspectInfo[]> {
   const options = host === undefined ? {} : { filters: { label: hostFilter(host) } };
   return engine.call('list networks', (abortSignal) =>

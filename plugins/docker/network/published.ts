@@ -41,7 +41,6 @@ export function published(instance: DesiredInstance, publishing: Publishing): Pu
   );
 }
 
-/** Returns the host ports on which an instance is published, with where each can be reached from. */
 export function fixedPortsOf(instance: DesiredInstance): { port: ServicePort; fixed: FixedPort }[] {
   const { ports, publish, settings } = instance;
   // A container on the host's network needs no forwarding, and one without an address cannot be forwarded to.

@@ -43,7 +43,6 @@ export class SharedNetworks {
   #known: Set<string> | null = null;
   /** The bridge interface of each existing shared network, or null until they are first listed. */
   #bridges: Map<string, string> | null = null;
-  /** This host's name, for error messages. */
   hostName = 'this host';
   #advertise = '';
   /** The static addresses that instances have configured, in any network. */
@@ -56,7 +55,6 @@ export class SharedNetworks {
     this.#prefix = `${parts.ownNetwork}-`;
   }
 
-  /** Updates the host details and the instances' static addresses from the desired state. */
   follow({ hostName, advertise, instances }: DesiredView): void {
     this.#advertise = advertise;
     this.hostName = hostName;
@@ -300,7 +298,6 @@ export class SharedNetworks {
   }
 }
 
-/** Returns the name that Docker gives to a network's bridge interface. */
 function bridgeOf(networkId: string): string {
   return `br-${networkId.slice(0, 12)}`;
 }

@@ -94,7 +94,6 @@ export function parseRoutes(text: string): Subnet[] {
 
 export interface Allocation {
   readonly subnet: string;
-  /** The allocated address of each instance. */
   readonly addresses: Readonly<Record<string, string>>;
 }
 

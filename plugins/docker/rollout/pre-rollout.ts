@@ -26,7 +26,6 @@ export function awaitsCommand({ replacement }: DesiredInstance, labels: Labels):
   return replacement?.before !== undefined && keyOf(replacement.before) === labels[label.before];
 }
 
-/** Whether these labels belong to a pre-rollout command's container on this host. */
 export function isPreRolloutContainer(labels: Labels, self: Self): boolean {
   return labels[label.before] !== undefined && isOfHost(labels, self);
 }

@@ -15,7 +15,6 @@ import { Limiter } from '../queues.ts';
 import type { Timers } from '../../timers.ts';
 import type { SiteRequest } from '../../routes-api.ts';
 
-/** The maximum number of concurrent probes. */
 const probesMax = 16;
 const startingIntervalMs = 200;
 const lateIntervalMs = 1_000;

@@ -39,7 +39,6 @@ export interface InstanceFactSources extends Parts {
   readonly engineFault: string | null;
   readonly specs: ContainerSpecs;
   readonly files: MountedFiles;
-  /** Whether the plugin is currently changing the container with this name. */
   isBusy(container: string): boolean;
   /** Whether the instance is draining, so that its traffic should go to other instances. */
   isLeaving(instance: string): boolean;

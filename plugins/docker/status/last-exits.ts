@@ -40,7 +40,6 @@ export class LastExits {
   readonly #startedMs = new Map<string, number>();
   /** The durations of each container's recent runs, newest last. */
   readonly #runsMs = new Map<string, readonly number[]>();
-  /** The time of the last OOM kill in each container. */
   readonly #oomKillMs = new Map<string, number>();
   readonly #reads = new Limiter(readsMax);
   readonly #options: LastExitsOptions;
@@ -64,7 +63,6 @@ export class LastExits {
     return { text: (this.of(id) ?? describeExit(how)).text };
   }
 
-  /** Returns the number of observed exits of a container. */
   count(id: string): number {
     return this.#counts.get(id) ?? 0;
   }

@@ -53,7 +53,6 @@ export class Observer {
   #scanning: Promise<void> | null = null;
   #shouldRescan = false;
   #firstChangeMs: number | null = null;
-  /** When the first scan finished. */
   #firstScanMs: number | null = null;
 
   constructor(parts: Parts) {
@@ -68,7 +67,6 @@ export class Observer {
     return this.#fact;
   }
 
-  /** Returns the container that has an instance's expected name. */
   containerOf(instance: string): SeenContainer | null {
     const name = this.#desired(instance)?.containerName;
     for (const seen of this.#seen.all()) if (seen.name === name) return seen;
@@ -79,7 +77,6 @@ export class Observer {
     return this.#seen.get(containerId)?.isRunning === true;
   }
 
-  /** Whether the container is running and, if it is probed, has passed its health check. */
   isKnownWell(containerId: string): boolean {
     const probe = this.#health.prober.of(containerId);
     return this.isRunning(containerId) && (probe === null || probe.health === 'healthy');
@@ -107,7 +104,6 @@ export class Observer {
     return this.#firstScanMs === null || this.#published === '' ? null : this.#seen.all();
   }
 
-  /** Returns the instances that have a Trellis container. */
   instances(): string[] {
     return this.#seen.all().map(({ labels }) => labels[label.instance] ?? '');
   }
@@ -124,7 +120,6 @@ export class Observer {
     this.#parts.context.timers.every(this.#parts.config.lookIntervalMs, () => void this.look());
   }
 
-  /** Resolves when the scan in progress has finished. */
   async settled(): Promise<void> {
     await this.#scanning;
   }
@@ -139,7 +134,6 @@ export class Observer {
     });
   }
 
-  /** Handles an engine event for a Trellis container. */
   onEvent(event: EngineEvent): void {
     if (!isOurs(event.labels, this.#parts.context.self)) return;
     if (event.action === 'destroy') {

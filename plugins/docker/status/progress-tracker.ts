@@ -47,15 +47,10 @@ export class ProgressTracker {
       if (!this.#wanted.has(instance)) this.#taken.delete(instance);
   }
 
-  /** Whether the instance should still run on this host with this configuration. */
   isWanted({ instance, spec }: Described): boolean {
     return this.#wanted.get(instance) === spec;
   }
 
-  /**
-   * Records the configuration that is now being applied to the instance, and discards progress for any other
-   * configuration.
-   */
   take(instance: string, spec: string): void {
     if (this.#taken.get(instance) === spec) return;
     this.#taken.set(instance, spec);

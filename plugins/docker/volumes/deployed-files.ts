@@ -39,7 +39,6 @@ export class DeployedFiles implements MountSource {
     return all.filter(({ target }) => !mounts.some((one) => one.target === target));
   }
 
-  /** Returns the path of the unpacked content of the archive with this hash. */
   async contentOf(hash: string): Promise<string> {
     await this.#unpacking.share(hash, () => this.#unpackOnce(hash));
     return join(this.#dir, hash, 'content');

@@ -84,7 +84,6 @@ export class MountedFiles implements MountSource {
     return isInDirectory(file) ? join(source, file.name) : source;
   }
 
-  /** Returns the names of the secrets that this host lacks for an instance. */
   missingSecrets({ secrets = [] }: Pick<DesiredInstance, 'secrets'>): readonly string[] {
     return this.#context.secrets?.missing(secrets) ?? [];
   }

@@ -28,7 +28,6 @@ const mayBlock = { mayBlock: true };
 type Mounted = NetworkVolume & { readonly target: string };
 
 export class NetworkVolumes {
-  /** This host's name, for error messages. */
   hostName = 'this host';
   readonly #engine: Engine;
   readonly #self: Self;
@@ -49,7 +48,6 @@ export class NetworkVolumes {
     this.#deployed = parts.deployed;
   }
 
-  /** Returns the network volume mounts for an instance's container. */
   async mounts({ settings }: DesiredInstance): Promise<MountSettings[]> {
     return await Promise.all(networkVolumesOf(settings).map((one) => this.#mountOf(one, true)));
   }

@@ -46,7 +46,6 @@ export class Reloads {
   #wanted: ReadonlyMap<string, DesiredInstance> = new Map();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, { readonly error: unknown; readonly atMs: number }>();
-  /** Changes for the next reconcile to report. */
   readonly #changes: string[] = [];
 
   constructor(parts: ReconcilerParts) {

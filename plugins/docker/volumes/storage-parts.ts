@@ -29,7 +29,6 @@ import type { EngineParts } from '../engine/engine.ts';
 import { orNull } from '../../shared/system-calls.ts';
 import { unpack } from '../../shared/unpack.ts';
 
-/** The timeout for copying the initial content into a storage subdirectory. */
 const initTimeoutMs = 600_000;
 
 /**
@@ -37,7 +36,6 @@ const initTimeoutMs = 600_000;
  * service.
  */
 export interface Origin {
-  /** Returns the ID of the container's image. */
   imageId(): Promise<string>;
   /** Returns the directory that contains the instance's existing data for this container path, or null if there is none. */
   formerly(target: string): Promise<string | null>;

@@ -49,7 +49,6 @@ const contentsState = defineState({
 export class VolumeData {
   readonly #log: PluginContext['log'];
   readonly #file: StateFile<typeof contentsState.empty>;
-  /** The initial content that the image provided, by volume name. */
   readonly #initialContents: Map<string, Content>;
   /** Volumes that were empty just before their container was created. */
   readonly #empty = new Set<string>();

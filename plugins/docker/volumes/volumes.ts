@@ -172,7 +172,6 @@ export class Volumes {
     return (await readdir(volume.Mountpoint)).length === 0 ? null : volume.Mountpoint;
   }
 
-  /** Returns the VOLUME paths that an image declares. */
   async declaredBy(imageId: string): Promise<readonly string[]> {
     const known = this.#declared.get(imageId);
     if (known !== undefined) return known;

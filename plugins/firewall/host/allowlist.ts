@@ -66,7 +66,6 @@ export function buildAllowlist(
   return validEntries([...entries.values()]);
 }
 
-/** Sorts allowlist entries and removes anything that is not a valid port or network. */
 export function validEntries(entries: readonly AllowlistEntry[]): readonly AllowlistEntry[] {
   return entries
     .filter(({ protocol, first, last }) => isProtocol(protocol) && isPort(first) && isPort(last))

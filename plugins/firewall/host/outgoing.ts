@@ -16,7 +16,6 @@ const ports = { dns: '53, 853', mail: '25, 465, 587' };
 const linkScope = ['224.0.0.0/24', '255.255.255.255', 'fe80::/10', 'ff02::/16'];
 const anyPort = 'meta l4proto { tcp, udp } th dport';
 
-/** Whether `next` may block something that `before` allows. */
 export function blocksMore(
   next: OutgoingLimits | undefined,
   before: OutgoingLimits | undefined,

@@ -244,7 +244,6 @@ export class RunningFirewall implements RunningPlugin {
     this.#mark = mark;
   }
 
-  /** Returns the interface that has the advertised address. */
   #link(): string | null {
     const own = `${this.#desired?.advertise}/`;
     const links = this.#parts.machine.interfaces();
@@ -330,7 +329,6 @@ export class RunningFirewall implements RunningPlugin {
   }
 }
 
-/** Whether an operator has configured more than the default firewall rules. */
 function hasCustomRules(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
   return (

@@ -27,7 +27,6 @@ export interface Peer {
 }
 
 export interface FirewallPorts {
-  /** Returns the other members of the cluster. */
   peers(): readonly Peer[];
   /** Returns the firewall status that each of the other hosts last published. */
   said(): readonly { readonly host: HostId; readonly fact: FactOf<typeof firewallTopic> }[];

@@ -17,7 +17,6 @@ export interface ReportInput {
   readonly desired: DesiredFirewall;
   readonly policy: Policy;
   readonly local: HostState;
-  /** The allowlist that is currently active. */
   readonly allowlist: Allowlist;
   /** False if no table is loaded, so that all ports are open to everyone. */
   readonly isClosing: boolean;
@@ -30,7 +29,6 @@ export interface ReportInput {
 const everybody = ['everybody'];
 const refusedRowsMax = 50;
 
-/** Returns the report's rows, sorted by port. */
 export function rowsOf(found: ReportInput): readonly FirewallRow[] {
   const counted = countedOf(found);
   const { tunnel } = found.policy;
@@ -180,7 +178,6 @@ export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
   return refusedRows(found, held);
 }
 
-/** Groups blocked connections by their source and destination. */
 export function refusedRows(
   { desired, policy, local }: ReportInput,
   all: readonly (Attempt & { readonly tries?: number })[],

@@ -92,7 +92,6 @@ function portFilter(
   };
 }
 
-/** Returns the ports on which `after` may block a client that `before` accepted. */
 export function changedPorts(before: Policy, after: Policy): readonly Port[] {
   const groups = new Map<string, number>();
   const linesOf = (policy: Policy): Map<string, Port> => {

@@ -21,7 +21,6 @@ export interface FirewallInputs {
   readonly inputs: PlanInputs;
   /** Each service's index into the list of service IP addresses; see `EnvView`. */
   readonly addresses: ReadonlyMap<string, number> | undefined;
-  /** The hosts of this environment. */
   readonly hosts: readonly HostView[];
   /** Instances that are running, planned or about to start. May contain duplicates. */
   readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];

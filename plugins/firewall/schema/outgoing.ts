@@ -8,7 +8,6 @@ export const outgoingNetworksMax = 200;
 
 export interface OutgoingLimits {
   readonly deny: readonly (typeof trafficKinds)[number][];
-  /** The networks that stay reachable. */
   readonly allow: readonly string[];
 }
 

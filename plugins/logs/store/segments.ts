@@ -129,7 +129,6 @@ export class Segments {
     return lines;
   }
 
-  /** Returns a segment's file as it is stored. */
   file({ name }: Segment): Promise<Buffer> {
     return readFile(join(this.#dir, name));
   }

@@ -30,7 +30,6 @@ export class Provisioners {
     this.config = config;
   }
 
-  /** Sends a request to the HTTPS API. */
   call(path: string, body?: object): Promise<string> {
     const { ca, servername } = this.config;
     return this.#retry(async (server) => {

@@ -110,7 +110,6 @@ export function knownMachines(node: NodeApi): readonly KnownMachine[] {
   return [...approved, ...others];
 }
 
-/** Returns the members of all environments by their MAC addresses. */
 export function membersByMac(node: NodeApi): ReadonlyMap<string, HostView> {
   const { machines } = metalRecords(node.envView());
   const macsOf = (host: HostView): readonly string[] => [

@@ -57,7 +57,6 @@ export function creationPuts<Kind extends 'netboot' | 'system'>(
   ];
 }
 
-/** Finds a version of a system, by default the latest. */
 export function findVersion(node: NodeApi, system: string, number?: number): SystemVersion {
   const all = metalRecords(node.envView()).versions.filter((one) => one.system === system);
   if (all.length === 0 && (system === 'default' || node.envView().systems.has(system)))

@@ -10,7 +10,6 @@ export function addressNumber(address: string): number {
   return octetsOf(address)?.reduce((sum, octet) => sum * 256 + octet) ?? Number.NaN;
 }
 
-/** Returns the addresses that hosts in a subnet can have. */
 export function subnetSpan(subnet: string): AddressSpan {
   const network = addressNumber(subnet.split('/')[0]!);
   return [network + 1, network + 2 ** (32 - prefixLengthOf(subnet)) - 2];

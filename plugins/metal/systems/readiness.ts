@@ -63,7 +63,6 @@ export class Readiness {
     return moving.length === 0 ? null : formatRemaining(moving);
   }
 
-  /** Lists the host paths that services use. */
   dataPaths(): readonly string[] {
     const { storage, services } = this.#context.member.node.envView();
     const bound = [...services.values()].flatMap(({ hostPaths = {} }) =>

@@ -25,12 +25,10 @@ export function targetsOf(port: RoutePort): Target[] {
   ];
 }
 
-/** Returns the local containers that receive traffic from other hosts. */
 export function inboundTargetsOf(port: RoutePort): Target[] {
   return inboundOf(port).map((address) => localTarget(port, address));
 }
 
-/** Returns the addresses of the local containers that receive traffic from other hosts. */
 export function inboundOf(port: Pick<RoutePort, 'inbound' | 'local'>): readonly string[] {
   return port.inbound ?? port.local;
 }

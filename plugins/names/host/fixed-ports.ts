@@ -50,7 +50,6 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     this.isLoopbackLed = hasRules && maySetInterfaces();
   }
 
-  /** `program` is the iptables command from the plugin's configuration. */
   static async create(program: string): Promise<FixedPorts> {
     // A daemon in a container may have NET_ADMIN but no nat table.
     const args = ['-t', 'nat', '-S', 'PREROUTING'];

@@ -184,7 +184,6 @@ export async function syncServiceAddresses(
   return true;
 }
 
-/** Returns this host's local link-local addresses from the kernel's routing table. */
 export function linkLocalIn(table: string): ReadonlySet<string> {
   const all = table.matchAll(/\|-- ([\d.]+)\n +\/32 host LOCAL/g);
   return new Set([...all].map(([, address = '']) => address).filter(isLinkLocal));

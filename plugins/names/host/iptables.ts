@@ -199,7 +199,6 @@ function hashOfSavedRules(chains: Chains, { nat, filter }: Tables): string {
   return hashOf(mine(nat), mine(filter));
 }
 
-/** Finds this host's Trellis chains by their name suffix. */
 function ownChains(chains: Chains, table: Table): string[] {
   const end = chains.nat.slice(chains.nat.lastIndexOf('-'));
   return [...table.chains].filter((chain) => chain.startsWith('TRELLIS-') && chain.endsWith(end));

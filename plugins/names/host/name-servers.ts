@@ -28,7 +28,6 @@ export async function refreshNameServers(before: NameServers | null): Promise<Na
   return nextNameServers(before, { bootId, now: await readNameServers() });
 }
 
-/** Computes the new state from the previous state and the current servers. */
 export function nextNameServers(
   before: NameServers | null,
   { bootId, now }: Pick<NameServers, 'bootId' | 'now'>,

@@ -84,7 +84,6 @@ export function namesPlugin(
 /** A larger hosts file is left alone. It is probably damaged, and every reconcile would have to read all of it. */
 const hostsFileCharsMax = 8 << 20;
 
-/** The maximum number of failures in the status that this plugin publishes. */
 const failuresMax = 50;
 /** If more ports than this are open, the list of open ports is left out of the published status. */
 const openMax = 500;
@@ -123,10 +122,6 @@ export class RunningNames implements RunningPlugin {
     };
   }
 
-  /**
-   * Schedules the removal of the iptables rules and /etc/hosts entries that this machine created under a previous host
-   * ID.
-   */
   forget({ hostId: host }: { readonly hostId: HostId }): void {
     this.#previousHosts.add(host);
     this.#parts.context.requestReconcile(
@@ -391,7 +386,6 @@ export class RunningNames implements RunningPlugin {
   }
 }
 
-/** Collects the changes and failures of one reconcile. */
 class Run {
   readonly changes: string[] = [];
   readonly failures: ItemFailure[];

@@ -129,7 +129,6 @@ export class ReservedPorts {
     return true;
   }
 
-  /** Releases all reservations except these. */
   keepOnly(places: readonly PortBinding[]): void {
     const wanted = new Map(places.map((place) => [keyOf(place), place]));
     for (const held of this.#held.values()) {
@@ -170,7 +169,6 @@ export class ReservedPorts {
   }
 }
 
-/** Whether no other process listens on this port and address. */
 export async function isFree(place: PortBinding): Promise<boolean> {
   const opened = await open(place, (client) => client.resetAndDestroy());
   if (typeof opened === 'string') return opened !== 'EADDRINUSE';

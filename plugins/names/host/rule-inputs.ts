@@ -5,7 +5,6 @@ import type { NameServers } from './name-servers.ts';
 import type { UsableRoute, OtherPorts } from './usable-routes.ts';
 import type { FixedPort } from '../../routes-api.ts';
 
-/** A bridge that local containers are attached to. */
 export interface Bridge {
   readonly name: string;
   /** The bridge's subnet, such as '172.30.1.0/24'. */
@@ -14,7 +13,6 @@ export interface Bridge {
   readonly isLetOut: boolean;
 }
 
-/** A host port on which a service is published. */
 export interface OpenPort {
   readonly route: UsableRoute;
   readonly fixed: FixedPort;
@@ -47,7 +45,6 @@ export interface RuleInputs {
   readonly taken: ReadonlySet<string>;
   /** Whether traffic to 127.0.0.1 can be forwarded to containers. False if sysctls are read-only. */
   readonly isLoopbackLed: boolean;
-  /** The published ports that are open on this host. */
   readonly open: readonly OpenPort[];
   /** The host's current DNS servers, and the previous ones that containers may still use. */
   readonly nameServers: Pick<NameServers, 'now' | 'former'>;

@@ -29,7 +29,6 @@ export interface Verdict extends ReleaseStatus {
 export class Ledger {
   readonly #storage: Pick<Storage, 'readFile' | 'writeFile'>;
   #entries: Readonly<Record<string, Entry>>;
-  /** The entries that are known to be on disk. */
   #saved: Readonly<Record<string, Entry>>;
 
   /** A missing or damaged file leaves the ledger empty. The entries of the other witnesses then take its place. */
@@ -44,7 +43,6 @@ export class Ledger {
     return this.#entries;
   }
 
-  /** Records a request, and calls `done` once the record is on disk. */
   record(subject: Subject, request: Request, done: (verdict: Verdict) => void): void {
     const { host, isSelf, others, policy } = subject;
     const before = this.#entries[host] ?? emptyEntry;

@@ -10,7 +10,6 @@ const keySchema = z.string().regex(/^[0-9a-f]{64}$/);
 const timeSchema = z.int().min(0).max(8e15);
 const tagsSchema = z.string().max(64).array().max(keysMax);
 
-/** What a host says about its current boot. */
 export const claimSchema = z.object({
   /** The kernel's boot ID. */
   id: z.string().max(64),

@@ -6,7 +6,6 @@ import type { Ack, Alarm, Boot, Entry, Reboot } from './records.ts';
 const rebootsMax = 2;
 const keptPerKindMax = 4;
 
-/** The configuration that applies to one host. */
 export interface Policy {
   /** If false, every boot is accepted and nothing is withheld. */
   readonly isEnforced: boolean;
@@ -90,7 +89,6 @@ export function judge(
   return { entry: { boot, reboots, alarm }, problem };
 }
 
-/** Returns the boots that witnesses other than the host itself have accepted. */
 export function acceptedByOthers(reports: readonly Report[], ack: Ack): readonly Boot[] {
   return unretired(
     reports.map(({ isOwn, entry }) => (isOwn ? null : entry.boot)),

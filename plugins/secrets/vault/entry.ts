@@ -35,7 +35,6 @@ export function isAuthentic({ id, name, value, salt }: Entry): boolean {
   return createEntry(name, value, salt).id === id;
 }
 
-/** Returns the ID of the entry that a host needs in order to use a secret. */
 export function entryIdOf({ version, isPerHost }: SecretRef): string {
   return isPerHost === true ? version + hostSuffix : version;
 }
@@ -44,7 +43,6 @@ export function versionOf(id: string): string {
   return id.replace(hostSuffix, '');
 }
 
-/** Derives one host's value of a `perHost` secret. */
 export function entryForHost({ id, name, salt, value }: Entry, host: HostId): Entry {
   const own = lettersAndDigits(salt, host, Math.min(value.length, 1_024));
   return { id: id + hostSuffix, name, salt: new Uint8Array(), value: own };
@@ -56,7 +54,6 @@ export function lettersAndDigits(key: Uint8Array, purpose: string, length: numbe
   return Uint8Array.from(numbers, (number) => alphabet.charCodeAt(number % alphabet.length));
 }
 
-/** Splits a list into batches of about the given size. */
 export function inBatches<Item extends { readonly value: { readonly length: number } }>(
   items: readonly Item[],
   bytesMax: number,

@@ -15,7 +15,6 @@ export function secretsFor(node: NodeApi, host: HostId): readonly SecretRef[] {
   return [...secretsOfHost(committed.inputs, host), ...credentials.map(refTo)];
 }
 
-/** Returns the values that a host may receive, by entry ID. */
 export function entriesFor(node: NodeApi, host: HostId): ReadonlyMap<string, SecretRef> {
   const withValue = secretsFor(node, host).filter(({ version }) => version !== '');
   return new Map(withValue.map((secret) => [entryIdOf(secret), secret]));

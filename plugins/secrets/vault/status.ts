@@ -40,7 +40,6 @@ export interface HostStatus extends SecretsFact {
   readonly host: HostView;
 }
 
-/** Returns the status of each host in the environment that has published one. */
 export function hostStatuses(node: NodeApi): readonly HostStatus[] {
   const facts = node.facts(secretsTopic);
   const hosts = new Map(facts.length === 0 ? [] : envMembers(node).map((one) => [one.node, one]));
@@ -54,7 +53,6 @@ export function reasonCodeOf({ reason = '', reasonCode }: SecretsFact): string {
   return reasonCode ?? olderSecretsCode(reason);
 }
 
-/** Returns the hash by which hosts compare the versions that they have stored. */
 export function digestOf(versions: readonly string[]): string {
   return hash('sha256', versions.toSorted().join()).slice(0, 16);
 }

@@ -9,7 +9,6 @@ import type { StoragePorts } from './ports.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { StorageStatus } from './storage-status.ts';
 
-/** The error code for a primary whose directory is missing. */
 export const lostCode = 'STORAGE_LOST';
 /** Limits how often a directory may be recreated, because each time every other host quarantines another replica. */
 const recreationsPerHourMax = 5;
@@ -73,7 +72,6 @@ export class DirectoryIdentity {
     if (JSON.stringify(roots) !== JSON.stringify(before)) await this.#keep(roots);
   }
 
-  /** Records that the path is missing. */
   async miss(): Promise<void> {
     const before = this.#parts.status.state.roots;
     const roots = withoutRoot(before);

@@ -8,7 +8,6 @@ import { exists } from './files.ts';
 
 /** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {
-  /** The mount point. */
   readonly point: string;
   /** The file system's type, its UUID or source, and the mounted subtree. Parts that cannot be determined are empty. */
   readonly id: string;
@@ -40,7 +39,6 @@ export class Disks {
     this.#uuids = uuids;
   }
 
-  /** Reads the current mounts. */
   static async look(): Promise<Disks> {
     return new Disks(await mountsOf('self'), await uuidsByDevice());
   }

@@ -5,7 +5,6 @@ import { bootIdPath } from '../../../crdt/facts/boot-id.ts';
 import type { PathContents } from '../../storage-api.ts';
 import { orNull } from '../../shared/system-calls.ts';
 
-/** The maximum number of directory entries to examine individually. */
 const entriesMax = 1_000;
 
 export const diskFullCodes = ['ENOSPC', 'EDQUOT'];

@@ -39,10 +39,6 @@ import { jsonOrNull } from '../../../crdt/json.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { orNull } from '../../shared/system-calls.ts';
 
-/**
- * The information needed to decide whether it is an error that a primary's directory is missing, and to word that
- * error.
- */
 export interface Lost {
   readonly elsewhere: number;
   /** The name of the replicated storage, from `replicatedName`. */
@@ -425,7 +421,6 @@ export class Layout {
     this.#isNextProven = true;
   }
 
-  /** Records that the replica has been flushed to disk. */
   async writtenBack(state: StorageState): Promise<StorageState> {
     if (!(await isProven(state))) return state;
     const after: StorageState = { ...state, boot: null };

@@ -26,7 +26,6 @@ export interface Move {
   readonly link: string;
   readonly from: Layout;
   readonly to: Layout;
-  /** The disk of the new directory. */
   readonly disk: Disk;
 }
 

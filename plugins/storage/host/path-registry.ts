@@ -21,7 +21,6 @@ import { hasEntries } from './files.ts';
 import { versionOf } from './state.ts';
 import type { StoragePorts } from './ports.ts';
 
-/** A path and the storage that owns it on this host. */
 interface Owned {
   /** The path, with symbolic links resolved. */
   readonly path: string;
@@ -56,7 +55,6 @@ const pathsState = defineState({
   },
 });
 
-/** Quarantined data next to the path of a current or removed storage. */
 export interface OwnedQuarantinedData extends QuarantinedData {
   readonly of: Owned;
 }
@@ -71,7 +69,6 @@ const askAgainMs = 3_600_000;
 export class PathRegistry {
   readonly #file: string;
   #all: readonly PathRecord[];
-  /** The content that was last written to the file. */
   #written: string;
   /** When the other hosts were last asked about each leftover replica, by path. */
   readonly #askedMs = new Map<string, number>();

@@ -15,7 +15,6 @@ import { orNull } from '../../shared/system-calls.ts';
 const prefix = 'aside-';
 
 export interface QuarantinedData {
-  /** The name of the quarantined directory. */
   readonly name: string;
   readonly path: string;
   /** When the data was quarantined, by this host's wall clock. */
@@ -25,7 +24,6 @@ export interface QuarantinedData {
 export class Quarantine {
   readonly #work: string;
 
-  /** `work` is the directory that contains the quarantined data. */
   constructor(work: string) {
     this.#work = work;
   }

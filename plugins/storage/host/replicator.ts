@@ -9,13 +9,11 @@ import type { DirectoryIdentity } from './directory-identity.ts';
 import type { Active, StorageStatus } from './storage-status.ts';
 import type { CopyRequest } from './wire.ts';
 
-/** Dependencies shared by all storage on this host. */
 export interface HostParts {
   readonly context: PluginContext;
   readonly ports: StoragePorts;
   /** The path of the script that rsync uses as its remote shell to reach the other host. */
   readonly relay: string;
-  /** A directory for named pipes. */
   readonly pipes: string;
   readonly changes: Changes;
   /** Returns why this host cannot use snapshots for any storage, or null if it can. */
@@ -27,7 +25,6 @@ export interface StorageParts extends HostParts {
   readonly status: StorageStatus;
   /** Runs `work` with the storage's lock held. */
   readonly alone: <T>(work: () => Promise<T>) => Promise<T>;
-  /** Aborted when the storage is no longer managed. */
   readonly stopped: AbortSignal;
 }
 

@@ -373,7 +373,6 @@ function mountProblem(place: PathLocation): string | null {
   return `contains the mount point ${place.below}, so a replica cannot replace it`;
 }
 
-/** Returns the paths within a storage that containers mount. */
 export function partsOf(
   { path }: Pick<DesiredStorage, 'path'>,
   instances: DesiredView['instances'],

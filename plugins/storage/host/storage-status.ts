@@ -55,7 +55,6 @@ class StandbyProgress {
   }
 }
 
-/** The location of a storage's primary. */
 export type Active = NonNullable<DesiredStorage['active']>;
 
 /**
@@ -67,7 +66,6 @@ const lateMs = 1_500;
 /** The primary checks for writes this often. */
 export const pollIntervalMs = 1_000;
 
-/** Returns the minimum time between two versions of a storage. */
 export function intervalMsOf({ intervalMs }: Pick<DesiredStorage, 'intervalMs'>): number {
   return intervalMs ?? pollIntervalMs;
 }
@@ -136,12 +134,10 @@ export class StorageStatus {
       this.state = { ...this.state, since: reported };
   }
 
-  /** The newest version that any host is known to have. */
   get newest(): StorageVersion {
     return this.#known.newest;
   }
 
-  /** The size of the newest primary's data. */
   get newestBytes(): number {
     return this.#known.bytes;
   }
@@ -291,7 +287,6 @@ export class StorageStatus {
     return this.#known.isTakenOver(this.state, epoch);
   }
 
-  /** Returns the versions of the complete replicas that other hosts report. */
   standbyVersions(facts: ReturnType<StoragePorts['facts']>): readonly StandbyVersion[] {
     return facts.flatMap(({ host, fact }) => {
       const row = fact.storage.find(({ id }) => id === this.desired.id);

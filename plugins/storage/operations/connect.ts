@@ -95,7 +95,6 @@ function heldAgoMs({ leases, member }: HostContext, storage: ObjectId): number |
   return remainMs > 0 ? Math.max(0, resolveProfile(lease.profile).exclusionMs - remainMs) : null;
 }
 
-/** Connects a storage to the set of current copies that the guard keeps with its lease. */
 function copySetPorts(context: HostContext): Pick<StoragePorts, 'confirmCopies' | 'hasLastWrite'> {
   const [{ node }, guard] = [context.member, context.leases.link];
   const { signal } = new AbortController();

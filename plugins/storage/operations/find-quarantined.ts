@@ -61,7 +61,6 @@ function quarantinedNamed(node: NodeApi, given: QuarantineParams): Found[] {
     );
 }
 
-/** Returns the directory of quarantined data on its host. */
 export function directoryOf({ path, name }: ReportedQuarantine): string {
   return join(workDirectory(path), name);
 }

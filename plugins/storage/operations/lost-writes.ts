@@ -61,7 +61,6 @@ export function unconfirmedWrites(node: NodeApi, { name }: HostView): readonly s
     );
 }
 
-/** Returns the lost writes of all storage, by storage name. */
 export function allLostWrites(node: NodeApi): ReadonlyMap<string, LostWrites> {
   const found = new Map<string, LostWrites>();
   for (const storage of node.envView().storage.values()) {

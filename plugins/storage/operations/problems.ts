@@ -44,7 +44,6 @@ export function unverifiedProblems(node: NodeApi): readonly Symptom[] {
 
 const namedMax = 3;
 
-/** Reports storage with `dataDisk: recommended` that is not on a data disk. */
 export function dataDiskProblems(node: NodeApi): readonly Symptom[] {
   return [...node.envView().storage.values()].flatMap((storage) => {
     const { name, path, dataDisk } = storage;

@@ -29,7 +29,6 @@ const holdsMs: Readonly<Partial<Record<Obstacle, number>>> = { behind: 2_000, st
 /** Every move leaves the replicas unconfirmed for some seconds, and one that rejoins is enough. */
 const rejoinMs = 40_000;
 
-/** A replicated storage that has a primary, with the state of its replicas. */
 export interface StorageReplicas {
   readonly storage: string;
   readonly active: string;
@@ -39,7 +38,6 @@ export interface StorageReplicas {
   readonly isLeaving?: boolean;
   /** The progress of a long copy on the primary, such as a conversion to btrfs. */
   readonly progress?: string | undefined;
-  /** All hosts that have, or should have, a copy of this storage. */
   readonly hosts: readonly HostId[];
   /** The replicas (at least one). `why` explains why a replica is not in sync, and is empty if it is. */
   readonly others: readonly {
@@ -50,7 +48,6 @@ export interface StorageReplicas {
   }[];
 }
 
-/** Returns a problem for each storage that has no replica able to take over. */
 export function replicaProblems(copies: readonly StorageReplicas[]): readonly Symptom[] {
   return copies
     .filter(({ others }) => others.every(({ why }) => why !== ''))
@@ -81,7 +78,6 @@ function holdOf(others: StorageReplicas['others']): Pick<Symptom, 'holdMs'> {
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
 }
 
-/** Lists storage that is being converted to btrfs or is waiting for its first replica. */
 export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
   const kind = 'storage';
   return storageReplicas(node).flatMap(({ storage: name, active, progress, others }) => {

@@ -121,7 +121,6 @@ function planOf(
   ];
 }
 
-/** Runs the conversion on the primary and reports its progress. */
 async function convert(
   context: OperationContext,
   tools: HostTools,

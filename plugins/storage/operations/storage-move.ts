@@ -77,7 +77,6 @@ function assertMovable(node: NodeApi, storage: Storage): void {
   );
 }
 
-/** Returns the named host, or else the host that used the storage last. */
 function hostOf(node: NodeApi, storage: Storage, named: string | undefined): HostView {
   if (named !== undefined) return findHost(node, named);
   const reports = reportsOn(node, storage);

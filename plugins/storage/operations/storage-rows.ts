@@ -83,7 +83,6 @@ function withUse(hosts: readonly StorageCopyRow[]): readonly StorageCopyRow[] {
   });
 }
 
-/** Lists the host that uses an iSCSI volume, and the hosts of its copies. */
 function volumeHosts(world: LeaseWorld, name: string): readonly StorageCopyRow[] {
   const volume = volumeNamed(world.node, name);
   if (volume === undefined) return [];

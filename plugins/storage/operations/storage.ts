@@ -129,7 +129,6 @@ function beginPut(node: NodeApi, storage: Storage, host: HostView): LeafPut {
   return { object: storage.id, pointer: '/begin', value };
 }
 
-/** Describes what initialization does with the existing files on each host. */
 function initializationPlan(node: NodeApi, storage: Storage, host: HostView): readonly string[] {
   const { name, path, id } = storage;
   const reportOf = (one: HostView) =>

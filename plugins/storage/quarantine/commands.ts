@@ -108,7 +108,6 @@ export const quarantineCommands = section('leases', {
   }),
 });
 
-/** Formats the output of the commands that inspect quarantined data. */
 function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext): string {
   const [first] = rows;
   if (first === undefined) return 'no data is quarantined';

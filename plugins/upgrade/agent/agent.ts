@@ -45,7 +45,6 @@ export class UpgradeAgent {
   #turnSinceMs = 0;
   /** Set while this host has something to do. An idle host has no timer. */
   #isScheduled = false;
-  /** Aborts the current step. */
   #abort = new AbortController();
 
   constructor(context: HostContext, own: PluginContext) {
@@ -73,7 +72,6 @@ export class UpgradeAgent {
     await this.#file.remove();
   }
 
-  /** Schedules the next step, if there is one. */
   wake(): void {
     const { log } = this.#context;
     const pending = this.#pending();

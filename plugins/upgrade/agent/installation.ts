@@ -84,7 +84,6 @@ export class Installation {
     }
   }
 
-  /** Forgets the outcome of the last switch. */
   async clearFailure(): Promise<void> {
     await rm(join(this.#prefix, '.upgrade/failure'), { force: true });
   }

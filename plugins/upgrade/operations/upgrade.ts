@@ -118,7 +118,6 @@ async function waitUntilStarted(context: OperationContext): Promise<void> {
     });
 }
 
-/** Returns the named hosts, or all hosts of the environment if there are no names. */
 function selected(node: NodeApi, names: readonly string[] = []): readonly Member[] {
   const named = names.map((name) => findHost(node, name));
   return membersInOrder(node, null).filter(

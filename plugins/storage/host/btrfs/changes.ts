@@ -22,7 +22,6 @@ interface Scan {
 
 export class Changes {
   readonly #nowMs: () => number;
-  /** The latest scan of each file system. */
   readonly #scans = new Map<string, Scan>();
 
   constructor(nowMs: () => number) {

@@ -37,7 +37,6 @@ export function runScript(script: string, args: readonly string[]): Promise<stri
   return run(['sh', '-c', script, 'sh', ...args]);
 }
 
-/** Flushes the file system that contains `path` to disk. */
 export async function syncFileSystem(path: string, timeoutMs = commandTimeoutMs): Promise<void> {
   await run(['sync', '-f', path], { timeoutMs, env: plainEnv() });
 }

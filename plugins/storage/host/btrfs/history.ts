@@ -121,7 +121,6 @@ export class History {
     return kept;
   }
 
-  /** Deletes expired snapshots. */
   async prune(): Promise<void> {
     const kept = this.reasons();
     await this.remove(this.#all.filter(({ name }) => !kept.has(name)));

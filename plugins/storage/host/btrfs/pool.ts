@@ -97,7 +97,6 @@ export class Pool {
     return !(await exists(this.#image));
   }
 
-  /** Mounts the btrfs image file if it is not mounted yet. */
   async open(): Promise<void> {
     await this.#serialized(() => this.#mount());
   }

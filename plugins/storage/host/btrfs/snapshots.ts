@@ -33,7 +33,6 @@ export function isPermanent({ kind }: Snapshot): boolean {
   return kind === 'manual' || kind === 'before-rollback';
 }
 
-/** Returns the ID by which operators refer to a snapshot. */
 export function snapshotId({ name }: Snapshot): string {
   return name.split('_')[0] ?? name;
 }
@@ -43,7 +42,6 @@ export function snapshotId({ name }: Snapshot): string {
  * others.
  */
 export const recentCount = 3;
-/** How many `before-update` snapshots are kept. */
 const beforeUpdateCount = 5;
 const hourMs = 3_600_000;
 const namePattern =

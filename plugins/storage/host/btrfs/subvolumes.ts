@@ -163,7 +163,6 @@ export class Subvolumes {
     await deleteSubvolumes([this.#old]);
   }
 
-  /** Whether the live data is identical to a snapshot. */
   async isLiveSameAs(name: string | undefined): Promise<boolean> {
     if (name === undefined || !(await isSubvolume(this.filesOf(name)))) return false;
     await deleteSubvolumes([this.#probe]);

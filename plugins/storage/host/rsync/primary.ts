@@ -73,7 +73,6 @@ export class RsyncPrimary {
     return { fingerprint, isSettled, version: this.#status.state.version };
   }
 
-  /** Assigns and saves the next version. */
   async #count(fingerprint: string): Promise<number> {
     const { version } = this.#status.counted(fingerprint);
     await this.#layout.write(this.#status.state);

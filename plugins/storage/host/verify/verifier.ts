@@ -99,7 +99,6 @@ export class Verifier {
     return this.#scheduled !== null || this.#requests > 0;
   }
 
-  /** Starts a verification in the background if one is due. */
   startIfDue(): void {
     const { status, context, stopped } = this.#parts;
     if (this.isBusy || status.state.role !== 'copy') return;
