@@ -2,7 +2,7 @@
  * An access token is an operator whose private key is the token itself. A host turns it into an ordinary login, so
  * signing, the history and revocation work as they do for people. See ADR 50.
  */
-import type { ClusterId, SessionId } from '../../crdt/ids.ts';
+import { hex, type ClusterId, type SessionId } from '../../crdt/ids.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
@@ -10,7 +10,6 @@ import type { Clock } from '../ports.ts';
 import { createLogin, type Logins } from './login.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { parseToken } from './token-text.ts';
-import { hex } from '../../crdt/ids.ts';
 
 /** A login is replaced this long before it expires, so that it outlasts the command that it starts. */
 const renewMs = 4 * 3_600_000;
