@@ -18,7 +18,6 @@ export interface BundleManifest {
   readonly content: string;
 }
 
-/** Adds `lib/node` and `bundle.json` to the programs in `dir`. */
 export async function addRuntime(dir: string, version: string): Promise<BundleManifest> {
   const needed = sharedLibraries(process.config.variables);
   if (needed.length > 0) {

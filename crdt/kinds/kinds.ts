@@ -54,7 +54,6 @@ function pluginFields(kind: ExtensibleKind): readonly (readonly [string, PluginF
   return pluginSchemas.flatMap(({ fields }) => Object.entries<PluginField>(fields?.[kind] ?? {}));
 }
 
-/** Returns the names in files of the fields that plugins add to a kind. */
 export function pluginFieldNames(kind: ExtensibleKind): readonly string[] {
   return pluginFields(kind).map(([key, { inFile = key }]) => inFile);
 }

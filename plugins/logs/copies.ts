@@ -45,7 +45,6 @@ export function copyTargets(
     .filter((host, index) => index === 0 || ranked.indexOf(host) < copiesWanted);
 }
 
-/** The copy on one other host. */
 export class Copy {
   readonly #own: LogStore['own'];
   readonly #self: string;

@@ -83,7 +83,6 @@ export class Lease
   readonly moves: Moves;
   readonly renewal: Renewal;
   readonly copies: CurrentCopies;
-  /** The lease's desired state, or null if the lease is no longer needed. */
   desired: LeaseDesired | null = null;
   /**
    * True if a client acquired the lease directly (for a lock or job), outside the desired state. It is released when
@@ -205,7 +204,6 @@ export class Lease
     return this.contents.isGone;
   }
 
-  /** Whether the lease's cgroup still contains processes that are no longer allowed to run. */
   get isOusted(): boolean {
     return this.contents.isOusted;
   }

@@ -69,7 +69,6 @@ export function candidatesOf(
   return candidatesFor(found, inputs, dynamic);
 }
 
-/** Returns the hosts that may hold the given lease, best first. */
 export function candidatesFor(
   subject: LeaseSubject,
   inputs: PlanInputs,

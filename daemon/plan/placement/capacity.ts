@@ -11,7 +11,6 @@ export function usableMemory({ memoryBytes }: Pick<PlanHost, 'memoryBytes'>): nu
   return memoryBytes * (1 - memoryReserveShare);
 }
 
-/** Returns the number of instances of a service that has a total count. */
 export function plannedCount(
   { id, count, scale }: Service,
   { counts }: Pick<PlanInputs, 'counts'>,
