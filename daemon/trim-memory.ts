@@ -5,6 +5,7 @@
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import type { Timers } from '../plugins/timers.ts';
 import { flushCompileCache } from 'node:module';
+import { unlessFailing } from '../plugins/shared/system-calls.ts';
 
 const checkMs = 4_000;
 /** The heap is trimmed when it has grown by this factor. */
@@ -49,10 +50,6 @@ function oldGenerationBytes(): number {
 
 /** Returns false if the system refuses the address space, as it may when overcommitting is off. */
 function startCollection(): boolean {
-  try {
-    // The pages are never touched, so they take no memory.
-    return Buffer.allocUnsafeSlow(pressureBytes).length > 0;
-  } catch {
-    return false;
-  }
+  // The pages are never touched, so they take no memory.
+  return unlessFailing(() => Buffer.allocUnsafeSlow(pressureBytes).length > 0, false);
 }

@@ -1,5 +1,4 @@
 /** Runs one CLI command, from parsing its arguments to returning its exit code. */
-import { accessSync, constants } from 'node:fs';
 import { homedir } from 'node:os';
 import { asClusterError, ClusterError, errorTable, refuse } from '../errors.ts';
 import { parseArgs, type Parsed } from './args.ts';
@@ -15,6 +14,7 @@ import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
 import { withEnvInHints } from './env-hints.ts';
+import { isWritable } from '../../plugins/shared/system-calls.ts';
 
 /**
  * Runs the CLI and returns the exit code: 0 success, 1 failure, 2 usage error, 3 rejected, 4 not found, 5 timeout, 130
@@ -46,7 +46,7 @@ async function dispatch(
     return 0;
   }
   const socket = () =>
-    socketPath(terminal.env, { isRoot: process.getuid?.() === 0, home: homedir() }, isOpen);
+    socketPath(terminal.env, { isRoot: process.getuid?.() === 0, home: homedir() }, isWritable);
   if (argv[0] === '__complete') {
     const { complete } = await import('./complete.ts');
     return complete(argv.slice(1), terminal, connect(socket()));
@@ -213,13 +213,4 @@ function outputIn({ details }: ClusterError): string[] {
 function wantsJson(argv: readonly string[]): boolean {
   const end = argv.indexOf('--');
   return (end < 0 ? argv : argv.slice(0, end)).includes('--json');
-}
-
-function isOpen(socket: string): boolean {
-  try {
-    accessSync(socket, constants.W_OK);
-    return true;
-  } catch {
-    return false; // Ignore the error here. If the socket is used anyway, connecting to it reports the cause.
-  }
 }

@@ -3,6 +3,7 @@ import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import { ClusterError, reasonOf } from '../errors.ts';
 import { suggest } from './suggest.ts';
+import { unlessFailing } from '../../plugins/shared/system-calls.ts';
 
 const siblingFilesMax = 1_000;
 
@@ -21,10 +22,6 @@ function describeReadError(file: string, error: unknown): string {
 }
 
 function siblingFiles(directory: string): string[] {
-  try {
-    return readdirSync(directory).slice(0, siblingFilesMax);
-  } catch {
-    // The directory does not exist either, so there are no similar names to suggest.
-    return [];
-  }
+  // The directory does not exist either, so there are no similar names to suggest.
+  return unlessFailing(() => readdirSync(directory).slice(0, siblingFilesMax), []);
 }

@@ -10,6 +10,7 @@ import { readFileSync } from 'node:fs';
 import type { Log } from '../ports.ts';
 import { respondsToTcp } from './tcp-probe.ts';
 import { startProgram } from '../../plugins/shared/start-program.ts';
+import { unlessFailing } from '../../plugins/shared/system-calls.ts';
 
 const pollIntervalMs = 1_000;
 const timeoutSeconds = 1;
@@ -143,11 +144,7 @@ const completeEntry = 0x2;
 const fixedEntry = 0x4;
 
 function tableLines(read: () => string): readonly string[] {
-  try {
-    return read().split('\n').slice(1);
-  } catch {
-    // The kernel's routing or ARP table is unavailable, for example outside Linux. The gateway then counts as
-    // unreachable, so in a two-host cluster this host never takes over from the other.
-    return [];
-  }
+  // The kernel's routing or ARP table is unavailable, for example outside Linux. The gateway then counts as
+  // unreachable, so in a two-host cluster this host never takes over from the other.
+  return unlessFailing(() => read().split('\n').slice(1), []);
 }

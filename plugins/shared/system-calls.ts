@@ -1,5 +1,5 @@
 /** Helpers for system calls that are expected to fail at times, such as on a missing file or an exited process. */
-import { readFileSync } from 'node:fs';
+import { accessSync, constants, readFileSync } from 'node:fs';
 
 export function isCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Error && 'code' in error && codes.includes(String(error.code));
@@ -30,11 +30,20 @@ export function sendSignal(pid: number | null, name: NodeJS.Signals): void {
   if (pid !== null) unlessGone(() => process.kill(pid, name), true);
 }
 
+/** Returns `fallback` for any error. Only for reads whose failures all mean the same to the caller. */
+export function unlessFailing<T, U>(read: () => T, fallback: U): T | U {
+  try {
+    return read();
+  } catch {
+    return fallback;
+  }
+}
+
+export function isWritable(path: string): boolean {
+  return unlessFailing(() => accessSync(path, constants.W_OK), false) !== false;
+}
+
 /** Returns '' for any error, as files in /proc and /sys fail in many ways. Not for state that could be lost. */
 export function readTextOrEmpty(file: string | number): string {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    return '';
-  }
+  return unlessFailing(() => readFileSync(file, 'utf8'), '');
 }

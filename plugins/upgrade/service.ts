@@ -6,6 +6,7 @@ import { hostNames } from '../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
+import { unlessFailing } from '../shared/system-calls.ts';
 
 /** Later releases read this from disk, so it may only gain optional fields. */
 export const baselineShape = z.object({
@@ -58,12 +59,8 @@ export function healthReport(
 
 /** Compares the programs, because two builds can have the same version. */
 export function runsThisBuild(pid: number): boolean {
-  try {
-    return readlinkSync(`/proc/${pid}/exe`) === process.execPath;
-  } catch {
-    // The process has just exited, or belongs to another user.
-    return false;
-  }
+  // The process has just exited, or belongs to another user.
+  return unlessFailing(() => readlinkSync(`/proc/${pid}/exe`) === process.execPath, false);
 }
 
 /**

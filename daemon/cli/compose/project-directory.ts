@@ -20,6 +20,7 @@ import { reasonOf, invalid } from '../../errors.ts';
 import { Salting, type ProjectSalt } from '../../compose/salt.ts';
 import { archiveBytesMax, tarOf, type TarEntry } from '../../compose/tar.ts';
 import type { Confinement } from './confinement.ts';
+import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
 
 interface ProjectDirectory extends ProjectFiles {
   /**
@@ -65,12 +66,8 @@ export function projectDirectory(
     },
     text: (name) => readText(at(name), name),
     bytes: (name) => {
-      try {
-        return readFileSync(at(name));
-      } catch {
-        // Packing the file fails too, and reports the reason.
-        return null;
-      }
+      // Packing the file fails too, and reports the reason.
+      return unlessFailing(() => readFileSync(at(name)), null);
     },
     inside: (name) => {
       const below = path.relative(directory, name).replaceAll(path.sep, '/');

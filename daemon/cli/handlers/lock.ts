@@ -18,6 +18,7 @@ import { GuardConnection } from '../guard-connection.ts';
 import type { Run } from '../spec.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../clock.ts';
+import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
 
 const waitMsDefault = 30_000;
 /** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
@@ -362,12 +363,8 @@ function pidsIn(gateProcs: readonly string[]): number[] {
 }
 
 function read(file: string): string | null {
-  try {
-    return readFileSync(file, 'utf8');
-  } catch {
-    // The file may be gone, because the lease's cgroup is removed once its processes have been killed.
-    return null;
-  }
+  // The file may be gone, because the lease's cgroup is removed once its processes have been killed.
+  return unlessFailing(() => readFileSync(file, 'utf8'), null);
 }
 
 function killQuietly(pid: number): void {

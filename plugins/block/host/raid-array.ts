@@ -6,7 +6,7 @@ import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { runSlow } from '../../shared/run-slow.ts';
 import { iscsiPort } from '../schema.ts';
 import { headerBytes, scsiVendor } from './targets.ts';
-import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { readTextOrEmpty, unlessFailing } from '../../shared/system-calls.ts';
 
 export interface Portal {
   readonly address: string;
@@ -47,11 +47,7 @@ function attribute(...path: string[]): string {
 }
 
 function entries(...path: string[]): readonly string[] {
-  try {
-    return readdirSync(join(...path));
-  } catch {
-    return [];
-  }
+  return unlessFailing(() => readdirSync(join(...path)), []);
 }
 
 const runScript = (...words: readonly string[]): Promise<string> => runSlow('sh', '-c', ...words);

@@ -5,7 +5,6 @@
  * left to that program. A port that is forwarded to a service is reserved so that no other program can open it. If a
  * program opens it while the daemon is down, the service keeps the port, and the program is reported.
  */
-import { accessSync, constants } from 'node:fs';
 import type { ItemFailure } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
 import { addressOf, isOnLoopback, openKey } from './fixed-rules.ts';
@@ -17,6 +16,7 @@ import { runTool } from '../../shared/tools.ts';
 import { itemOf } from './usable-routes.ts';
 import { conflict, hasNetAdmin } from '../../shared/network-rules.ts';
 import type { FixedPort, PortForwarding } from '../../routes-api.ts';
+import { isWritable } from '../../shared/system-calls.ts';
 
 export interface PortContext {
   readonly hostName: string;
@@ -165,10 +165,5 @@ function bindingOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string)
 
 /** Whether interface sysctls are writable. In a container they are read-only. */
 function maySetInterfaces(): boolean {
-  try {
-    accessSync('/proc/sys/net/ipv4/conf/lo/route_localnet', constants.W_OK);
-    return true;
-  } catch {
-    return false;
-  }
+  return isWritable('/proc/sys/net/ipv4/conf/lo/route_localnet');
 }
