@@ -43,7 +43,6 @@ export interface Attempt {
   lasts: readonly LastOwner[];
   /** Previous holders that must be confirmed to be off, by running the fence command, before the workload may start. */
   unfenced: readonly HostId[];
-  isGranted: boolean;
   other: Owner | null;
   why: Reject['why'] | 'timeout';
   /** For each voter that rejected the attempt, the time until which it will keep rejecting. */

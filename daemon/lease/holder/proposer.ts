@@ -204,7 +204,6 @@ export class Proposer {
       epochSeen: 0,
       lasts: [],
       unfenced: purpose === 'acquire' ? [] : this.tenure.unfenced,
-      isGranted: false,
       other: null,
       why: 'timeout',
       waits: [],
