@@ -136,13 +136,9 @@ export class LeaseProbes {
 
   async #tryWrite(dir: string, nowMs: number, isKnown: boolean): Promise<boolean> {
     try {
-      const file = await open(join(dir, probeFile), 'w', 0o600);
-      try {
-        await file.write(`${Math.round(nowMs)}\n`);
-        await file.datasync();
-      } finally {
-        await file.close();
-      }
+      await using file = await open(join(dir, probeFile), 'w', 0o600);
+      await file.write(`${Math.round(nowMs)}\n`);
+      await file.datasync();
       return true;
     } catch (error) {
       // The run directory was deleted, and the guard will recreate it.

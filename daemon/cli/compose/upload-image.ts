@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createReadStream } from 'node:fs';
-import { mkdtemp, open, rm } from 'node:fs/promises';
+import { mkdtempDisposable, open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough, type Readable } from 'node:stream';
@@ -22,18 +22,12 @@ export async function uploadImage(run: Run, image: string): Promise<string> {
   const format = '--format={{.Id}}{{range .RootFS.Layers}} {{.}}{{end}}';
   const described = await docker(run, image, ['inspect', format, '--', image], text);
   const [id = '', ...layers] = described.trim().split(' ');
-  const directory = await mkdtemp(join(tmpdir(), 'trellis-image-'));
-  try {
-    const blobs = { put: uploader(run, image, join(directory, 'layer')), path: () => null };
-    const { signal } = new AbortController();
-    const options = { blobs, image, layers, signal, totalBytes: 0, onProgress: () => undefined };
-    const manifest = await docker(run, image, ['save', id], (output) =>
-      exportImage(output, options),
-    );
-    return (await blobs.put(encodeManifest(manifest))).hash;
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  await using directory = await mkdtempDisposable(join(tmpdir(), 'trellis-image-'));
+  const blobs = { put: uploader(run, image, join(directory.path, 'layer')), path: () => null };
+  const { signal } = new AbortController();
+  const options = { blobs, image, layers, signal, totalBytes: 0, onProgress: () => undefined };
+  const manifest = await docker(run, image, ['save', id], (output) => exportImage(output, options));
+  return (await blobs.put(encodeManifest(manifest))).hash;
 }
 
 /** A layer's hash is known only at its end, so each layer passes through `file`. */
