@@ -118,7 +118,6 @@ export function noFailoverReason({ hosts }: ClusterInfo, role: string | null): s
 
 interface NewProject {
   readonly name: string;
-  /** The volumes that the project's services mount. */
   readonly volumes: readonly ComposeVolume[];
   /** The project's role, or null if a new role will be created for all hosts. */
   readonly role: string | null;

@@ -14,7 +14,6 @@ type Permissions = Required<FilePermissions>;
 interface Checkout {
   readonly made: ComposeProject;
   readonly files: ProjectFiles;
-  /** The name of the Compose file. */
   readonly fileName: string;
 }
 
@@ -98,7 +97,6 @@ interface StoredFile {
   readonly target: string;
 }
 
-/** Lists the mounts of single files in the project's storage. */
 function storedFiles({ services = {} }: Desired): readonly StoredFile[] {
   return Object.values(services).flatMap((service) => {
     const { keeps = {}, carries = {} } = service as Record<string, Record<string, string>>;

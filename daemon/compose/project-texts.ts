@@ -32,7 +32,6 @@ export interface ProjectTexts {
   /** The env files that the variables were read from. */
   readonly envFiles: readonly ComposeText[];
   readonly warnings: readonly ComposeWarning[];
-  /** Syntax errors in the env files. */
   readonly errors: readonly FileError[];
 }
 
@@ -85,7 +84,6 @@ function fileIn(files: ProjectFiles, base: string, name: string): readonly Compo
   return text === null ? [] : [{ text, fileName: shownPath(path) }];
 }
 
-/** Returns the files in COMPOSE_FILE, relative to the search directory. */
 function filesNamed(variables: Variables, directory: string): readonly string[] {
   const separator = variables['COMPOSE_PATH_SEPARATOR'] || ':';
   const listed = (variables['COMPOSE_FILE'] ?? '').split(separator).map((name) => name.trim());

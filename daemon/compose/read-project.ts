@@ -280,7 +280,6 @@ class Reader {
     this.#file = file;
   }
 
-  /** Converts the Compose files to desired state. */
   made(as: ReadingAs, tried: Trial = {}): ReturnType<typeof readCompose> {
     const { first, more: others, base, variables, envFiles } = this.#texts;
     const secrets = this.secrets && {
@@ -567,7 +566,6 @@ export function unknownRole(preferred: string, roles: readonly string[]): Cluste
   return new ClusterError('CONFLICT', { reason, todo, roles });
 }
 
-/** Fetches the project as it was last applied. */
 async function appliedAs(client: ComposeClient, source: string): Promise<Desired> {
   const params = { ...envOf(client), source, format: 'json' } as const;
   return (await client.call('desired/export', params)) as Desired;

@@ -55,7 +55,6 @@ export function checkSharing(
   return [...new Set(lines)];
 }
 
-/** Returns the project's volumes that are mounted from its storage, keyed as in the storage. */
 function storedVolumes({ name: project, volumes, mounts }: ComposeProject) {
   return volumes
     .filter(({ name }) => mounts.some(({ kind, source }) => kind === 'volume' && source === name))
@@ -71,7 +70,6 @@ function remembersNames({ resources, level = 0 }: ProjectGround): boolean {
   return resources !== undefined && level >= volumeNamesLevel;
 }
 
-/** Returns the parameter with the explicit Docker names of the project's volumes, for the cluster to remember. */
 export function volumeNamesParam(made: ComposeProject, info: ProjectGround): Params {
   const named = storedVolumes(made).flatMap(({ key, name }) => (name ? `${key} ${name}` : []));
   return remembersNames(info) ? { volumeNames: named } : {};

@@ -10,7 +10,6 @@ export interface TarEntry {
   readonly path: string;
   /** The file's contents, or null for a directory or a symbolic link. */
   readonly bytes: Uint8Array | null;
-  /** The target of a symbolic link. */
   readonly link?: string;
   readonly rights?: FilePermissions;
 }

@@ -10,7 +10,6 @@ export function pluginChecks(): readonly Check[] {
   return operationHooks.flatMap(({ checks = [] }) => checks);
 }
 
-/** Returns the plugins' checks whose problems raise alerts. */
 export function alertChecks(): readonly Check[] {
   return pluginChecks().filter(({ severity }) => severity !== 'notice');
 }
@@ -20,7 +19,6 @@ export function problemsOf(check: Check, node: NodeApi, nowMs: number): readonly
   return check.find(node, nowMs).map((symptom) => ({ code, severity, objects: [], ...symptom }));
 }
 
-/** Returns the plugins' notes about a host, as a field of its row. */
 export function hostNotes(node: NodeApi, id: string, nowMs: number): Pick<HostRow, 'notes'> {
   const host = node.hosts().find((one) => one.id === id);
   if (host === undefined) return {};

@@ -23,7 +23,6 @@ export interface RunningInstance {
 
 export interface LoadHistoryOptions {
   readonly stateDir: string;
-  /** Returns the instances currently running on this host. */
   readonly running: () => readonly RunningInstance[];
   readonly clock: Clock;
   readonly log: Log;

@@ -46,7 +46,6 @@ export function unverifiedRepositoryHosts(
   return repositories.flatMap((one) => unverifiedHost(one) ?? []);
 }
 
-/** Returns the repositories that use a secret. */
 export function repositoriesUsing(
   repositories: Iterable<RepositorySpec>,
   secret: string,
@@ -69,7 +68,6 @@ export interface PasswordRequest {
   readonly repository: string;
   /** The password, or the version under which the vault has it. */
   readonly password: { readonly secretValue: string } | { readonly version: string };
-  /** Whether the password may be sent to a host. */
   readonly mayRead: (host: HostView) => boolean;
 }
 

@@ -8,7 +8,6 @@ export function formatValue(value: FieldRow['to']): string {
   return typeof value === 'string' && /^\S(.*\S)?$/.test(value) ? value : JSON.stringify(value);
 }
 
-/** Whether a row stands for the creation or removal of an object. */
 function isObjectRow({ path, from, to }: FieldRow): boolean {
   return path.split('/').length === 2 && (from === true || to === true);
 }

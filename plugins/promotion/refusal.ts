@@ -4,7 +4,6 @@ import type { Question } from './answers.ts';
 
 const namedMax = 100;
 
-/** Builds the error for a promotion that has open questions. */
 export function refusal(env: string, questions: readonly Question[]): ClusterError {
   const lines = withMore(
     questions.map(({ text, todo }) => `${text}; ${todo}`),

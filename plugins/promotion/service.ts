@@ -4,7 +4,6 @@ import { changeToJson } from './model/change.ts';
 import { blobsIn } from './model/fields.ts';
 import { ledgerOf } from './model/ledger.ts';
 
-/** Returns the published changes as JSON, in the form of `offerSchema`. */
 export function publishedFeed(node: NodeApi): readonly object[] {
   return ledgerOf(node.envView()).active.map(({ change, origin, authors, publishedMs }) => ({
     change: changeToJson(change),
@@ -14,7 +13,6 @@ export function publishedFeed(node: NodeApi): readonly object[] {
   }));
 }
 
-/** Returns the image manifests and files of the published changes. */
 export function publishedBlobs(node: NodeApi): ReadonlySet<string> {
   const { active } = ledgerOf(node.envView());
   return new Set(active.flatMap(({ change }) => [...blobsIn(change.fields).keys()]));

@@ -9,7 +9,6 @@ import type { DesiredFields } from '../reading.ts';
 /** Project-level state that is collected while the services are exported. */
 export interface ExportContext {
   readonly project: string;
-  /** Converts the cluster-wide name of a service to its name in the Compose file. */
   readonly keyOf: (name: string) => string;
   /** Top-level declarations by name. */
   readonly volumes: Map<string, DesiredFields | null>;

@@ -139,7 +139,6 @@ function portsIn({ ports, publish = {}, networkMode }: Service): DesiredFields {
   };
 }
 
-/** Exports the settings that are passed to the container engine unchanged. */
 function settingsIn(service: Service, { keyOf }: ExportContext): DesiredFields {
   const with_ = (mode: string | undefined): string | undefined =>
     mode?.startsWith('with:') === true ? `service:${keyOf(mode.slice('with:'.length))}` : mode;
@@ -203,7 +202,6 @@ function gpusOf(text: string): unknown {
   return [{ count: Number(text) }];
 }
 
-/** Exports the part of the update policy that Compose can express. */
 function updateIn({ update }: Service): DesiredFields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;

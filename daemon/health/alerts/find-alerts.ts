@@ -307,7 +307,6 @@ const noGuard: Symptom = {
   todo: startGuardAdvice,
 };
 
-/** Raises an alert for each local problem of this host. */
 function faultAlerts(seen: AlertSnapshot): Problem[] {
   const isGuardMissed = seen.status === null && seen.work.length > 0;
   return [...(seen.faults ?? []), ...(isGuardMissed ? [noGuard] : [])].map((fault) =>

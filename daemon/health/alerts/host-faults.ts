@@ -11,7 +11,6 @@ import type { Symptom } from '../problem.ts';
 import { listed } from '../../../crdt/listed.ts';
 
 export interface PluginStatus {
-  /** Failures from each plugin's most recent run. */
   readonly failures: readonly (ItemFailure & { readonly plugin: string })[];
   /** Plugins that have not started yet, each with the reason. */
   readonly disabled: ReadonlyMap<string, string>;

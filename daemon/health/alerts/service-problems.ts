@@ -37,7 +37,6 @@ export function serviceProblems(node: NodeApi, leases: LeaseApi | null): Service
   );
 }
 
-/** Returns the problems of all services that are not in their desired state, with their progress. */
 export function watchedServices(
   node: NodeApi,
   leases: LeaseApi | null,

@@ -55,7 +55,6 @@ export interface AlertSnapshot {
   readonly status: GuardStatus | null;
   readonly hosts: readonly AlertHost[];
   readonly work: readonly AlertWork[];
-  /** The problems that the plugins' checks found. */
   readonly checked: readonly Problem[];
   /** The feature level that the environment requires. */
   readonly needs: number;
@@ -66,7 +65,6 @@ export interface AlertSnapshot {
   readonly isBehind: boolean;
   /** Problems of the services that this host is responsible for reporting. */
   readonly problems?: readonly ServiceProblem[];
-  /** Problems of this host. */
   readonly faults?: readonly Symptom[];
   /** Names of hosts that were removed from the cluster but are still online. */
   readonly returned: readonly string[];

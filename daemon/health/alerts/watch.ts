@@ -43,9 +43,7 @@ export interface AlertWatchOptions {
   readonly node: NodeApi;
   readonly leases: LeaseApi;
   readonly clock: Clock;
-  /** The version of this daemon. */
   readonly version: string;
-  /** Returns the current problems of this host. */
   faults(): readonly Symptom[];
 }
 
@@ -95,7 +93,6 @@ export class AlertWatch {
     for (const stop of this.#stops.splice(0)) stop();
   }
 
-  /** Checks for alerts once. */
   look(): void {
     const { node, leases, clock, version } = this.#options;
     const wallMs = clock.wallMs();

@@ -48,7 +48,6 @@ export function alertFindings(seen: Situation, reported: ReadonlySet<string>): D
     });
 }
 
-/** Returns the misplaced instances of the service and host that an alert is about. */
 function instancesOf({ extra }: Situation, objects: readonly ObjectRef[]): readonly ObjectRef[] {
   const keys = objects.map(keyOf);
   const own = extra.filter(

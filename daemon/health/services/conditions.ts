@@ -138,7 +138,6 @@ function evaluate(seen: SeenInstance): Verdict {
 
 const waitCodes: readonly CauseCode[] = ['dependency', 'secret', 'rollout', 'lease', 'host'];
 
-/** Returns what the instance is waiting for, if its host reports that. */
 function awaitedBy(seen: SeenInstance): Pick<Verdict, 'code' | 'details'> {
   if (seen.progress !== undefined) return { code: 'image' };
   const reason = instanceReason(seen);

@@ -378,7 +378,6 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
 
 interface Seen {
   readonly isNewImage: boolean;
-  /** Whether the rollout is being rolled back. */
   readonly isBack: boolean;
   /** Whether the plan records the rollout as complete. */
   readonly isOver: boolean;
@@ -394,7 +393,6 @@ interface Seen {
   readonly rollbackFailedOn: readonly string[];
   /** Hosts whose instances have not been replaced since the rollout began. */
   readonly untouched: readonly string[];
-  /** Explains why the rollout is paused. */
   pauseReason(): Pause;
 }
 

@@ -25,7 +25,6 @@ export function stateOf(row: ServiceRow): ServiceState {
   return row.condition === 'starting' ? 'updating' : 'degraded';
 }
 
-/** Returns the status with a better explanation. */
 export function explained(status: ServiceStatus, changes: Partial<Evaluation>): ServiceStatus {
   const judged = { ...status.judged, ...changes };
   const { state: condition = status.row.condition } = changes;

@@ -28,7 +28,6 @@ export interface SeenInstance extends Pick<
 > {
   /** The desired image, which may differ from the one that is running. */
   readonly image: string;
-  /** Whether an operator stopped the service. */
   readonly isStopped: boolean;
   /** Whether the process is never restarted after it exits. */
   readonly isOnce?: boolean;

@@ -7,7 +7,6 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { LeafSource } from '../../../crdt/document/leaf-source.ts';
 import type { ConflictEntry } from '../../node-api.ts';
 
-/** One conflict as it is presented to users. */
 export interface OpenChoice {
   readonly entry: ConflictEntry;
   /** The conflicting fields behind this entry: a single field, or the minimum and maximum of an instance count. */

@@ -163,7 +163,6 @@ const fileFieldNames: Readonly<
   'update/drainMs': ['update/drain', formatDuration],
 };
 
-/** Converts a change to the field name and value format used in files. */
 export function inFileSyntax<Change extends ValueChange>(change: Change): Change {
   const { field, from, to } = change;
   const [name, format] = known(fileFieldNames, field) ?? [field];

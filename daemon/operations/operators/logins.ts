@@ -184,6 +184,5 @@ function rowsOfUnreachable(
 export interface TokenIssuer {
   /** Issues a bearer token that is valid for the lifetime of the session. */
   issue(session: EditSession): string;
-  /** Revokes every token of the session. */
   revoke(session: EditSession): void;
 }

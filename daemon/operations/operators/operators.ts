@@ -389,7 +389,6 @@ function operatorsNamed({ roster }: ClusterAccess, name: string): readonly Opera
   return roster.operators().filter((one) => one.name === name);
 }
 
-/** Finds the single active operator with this name. */
 export function operatorNamed(cluster: ClusterAccess, name: string): OperatorRecord {
   const [found, another] = operatorsNamed(cluster, name);
   if (another !== undefined)

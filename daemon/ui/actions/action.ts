@@ -90,7 +90,6 @@ export interface Notice {
   readonly text: string;
   /** The hash of the configuration change, which is needed to undo it. */
   readonly hash: string | null;
-  /** Set if the action failed. */
   readonly isProblem?: true;
 }
 

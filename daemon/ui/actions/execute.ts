@@ -57,7 +57,6 @@ export async function currentLabels({ ofChange }: Pick<Action, 'ofChange'>): Pro
   return change === undefined ? {} : ofChange.words(change);
 }
 
-/** Calls `act` with the ID of the plan that the user reviewed. */
 export async function applyReviewedPlan<Data>(
   plan: Pick<PlanAnswer, 'id'> | null,
   act: (more: Review) => Promise<Data>,

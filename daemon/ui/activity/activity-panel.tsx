@@ -58,7 +58,6 @@ export function ActivityRows(props: Loaded<ActivityPage> & { readonly filter?: A
 /** The maximum number of configuration changes whose values are fetched in one request. */
 const changesWithValuesMax = 500;
 
-/** Fetches the activity of all hosts from the API. */
 export async function fetchActivity(
   asked: ActivityQuery,
   signal: AbortSignal,

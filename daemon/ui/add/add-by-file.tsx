@@ -102,7 +102,6 @@ function Choose() {
 
 const filesShown = 50;
 
-/** Lists the additional files that are uploaded with a Compose file. */
 function ExtraFileList() {
   const files = beside.value;
   if (files.length === 0) return null;

@@ -182,7 +182,6 @@ function formNow(): Form {
   return { ...form, role: form.role.trim() || (rolesNow()[0] ?? firstRole) };
 }
 
-/** Returns the errors by field, from both local validation and the daemon's validation of the generated file. */
 function fieldErrors(form: Form, plan: FilePlan): FieldErrors {
   const reported = (plan.refusal.value?.errors ?? []).flatMap(({ path, message }) => {
     const field = fieldAt(path);

@@ -247,7 +247,6 @@ export function imageBaseName(image: string): string {
   return image.split('@')[0]?.split('/').at(-1)?.replace(/:.*$/, '') ?? '';
 }
 
-/** Converts a name into a valid project name. */
 export function plainName(name: string): string {
   return name
     .toLowerCase()

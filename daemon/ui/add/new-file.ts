@@ -59,7 +59,6 @@ export function forget(): void {
   notes.value = [];
 }
 
-/** Returns the paths of previously applied files that have this file name. */
 export function sourcesOf(fileName: string): readonly string[] {
   if (fileName === '') return [];
   const sources = store.services.all().map(({ source }) => source);

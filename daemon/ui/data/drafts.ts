@@ -35,7 +35,6 @@ export function draft(
   return made;
 }
 
-/** Resets all drafts whose names start with the given prefix. */
 export function discard(begin: string): void {
   for (const place of Object.keys(sessionStorage))
     if (place.startsWith(prefix + begin)) sessionStorage.removeItem(place);

@@ -66,7 +66,6 @@ export async function retryUntilSuccess<Data>(
   return null;
 }
 
-/** Waits for the given time, or until the signal is aborted. */
 export function sleep(ms: number, ended: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const timer = setTimeout(end, ms);

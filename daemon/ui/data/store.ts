@@ -54,7 +54,6 @@ export function openFindings(): readonly Finding[] {
   return store.findings.all().filter(({ acknowledged }) => acknowledged === null);
 }
 
-/** Returns the roles of all hosts, sorted by name. */
 export function rolesNow(): readonly string[] {
   return [...new Set(store.hosts.all().flatMap((host) => host.roles))].toSorted();
 }

@@ -19,7 +19,6 @@ export interface SearchResult {
   readonly opens:
     | { readonly path: readonly string[]; readonly query?: Readonly<Record<string, string>> }
     | Action;
-  /** Additional search keywords. */
   readonly also?: readonly string[];
   /** If set, the reason why the action is disabled. */
   readonly not?: string | undefined;

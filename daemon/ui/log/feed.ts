@@ -100,7 +100,6 @@ export class LogFeed {
   readonly unseen = signal(0);
   /** Whether the view scrolls automatically to show new rows. */
   readonly isFollowing = signal(true);
-  /** Whether an older or newer page is being loaded. */
   readonly isLoadingPage = signal(false);
 
   readonly #options: FeedOptions;

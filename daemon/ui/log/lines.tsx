@@ -99,7 +99,6 @@ function newLinesLabel(unseen: number, isPast: boolean): string {
   return isPast ? `More than ${lines}` : lines;
 }
 
-/** Returns the log row that contains a DOM event's target. */
 function rowAt(target: EventTarget | null, feed: LogFeed): LogRow | null {
   const line = target instanceof Element ? target.closest<HTMLElement>('.log-line') : null;
   const id = Number(line?.parentElement?.dataset['block']);

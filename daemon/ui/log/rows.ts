@@ -19,7 +19,6 @@ export function byTime(a: LogRow, b: LogRow): number {
   return a.at < b.at ? -1 : a.at > b.at ? 1 : 0;
 }
 
-/** Whether two rows are duplicates of each other. */
 function areSame(a: LogRow, b: LogRow): boolean {
   if (a === b) return true;
   if (a.at !== b.at || a.instance !== b.instance || a.host !== b.host) return false;
@@ -27,7 +26,6 @@ function areSame(a: LogRow, b: LogRow): boolean {
   return a.text === b.text && a.stream === b.stream;
 }
 
-/** Sorts rows by time and removes duplicates. */
 export function inOrder(rows: readonly LogRow[]): readonly LogRow[] {
   const sorted = rows.toSorted(byTime);
   const kept: LogRow[] = [];

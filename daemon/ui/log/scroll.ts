@@ -65,7 +65,6 @@ function pxBelow(element: Element, line: Element): number {
   return line.getBoundingClientRect().top - element.getBoundingClientRect().top;
 }
 
-/** Returns the topmost visible line and its offset. */
 function firstSeen(element: Element): SeenLine | null {
   const isSeen = (one: Element): boolean =>
     one.getBoundingClientRect().bottom > element.getBoundingClientRect().top;

@@ -10,7 +10,6 @@ import { openDialog } from './open-dialog.ts';
 interface ButtonProps extends Omit<ButtonHTMLAttributes, 'title'> {
   /** If set, the button is disabled and shows this reason as a tooltip. */
   readonly not?: string | undefined;
-  /** The dialog that the button opens. */
   readonly opens?: VNode;
 }
 
@@ -41,12 +40,10 @@ export function ActionButton({ of, children = of.word, ...rest }: ButtonProps & 
   );
 }
 
-/** A button for admins that opens the confirmation dialog of an action. */
 export function AdminAction(action: Action & { readonly word: string }) {
   return <AdminButton label={action.word} onClick={() => confirmAction(action)} />;
 }
 
-/** A button that expands and collapses something. */
 export function ExpandButton({ isOpen, ...rest }: ButtonProps & { isOpen: Signal<boolean> }) {
   const toggle = (): void => void (isOpen.value = !isOpen.value);
   return <Button {...rest} aria-expanded={isOpen.value} onClick={toggle} />;

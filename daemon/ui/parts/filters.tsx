@@ -60,7 +60,6 @@ export function choicesOf(
   return [...new Set(values)].toSorted().map((value) => [value, labelOf(value)]);
 }
 
-/** Returns the rows whose terms match the text in the page's `Filter`. */
 export function filtered<Item>(
   rows: readonly Item[] | null,
   termsOf: (row: Item) => readonly string[],

@@ -39,7 +39,6 @@ export function capitalizeMessage(text: string): string {
   return isName ? text : capitalize(text);
 }
 
-/** Capitalizes a message and adds a final period. */
 export function sentence(text: string): string {
   return `${capitalizeMessage(text)}.`;
 }

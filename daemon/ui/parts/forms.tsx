@@ -119,7 +119,6 @@ export function Check({ word, isOn, onChange }: CheckProps) {
   );
 }
 
-/** A checkbox that keeps its state in a signal. */
 export function Switch({ word, isOn }: { word: ComponentChildren; isOn: Signal<boolean> }) {
   return <Check word={word} isOn={isOn.value} onChange={(next) => (isOn.value = next)} />;
 }

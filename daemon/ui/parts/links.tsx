@@ -3,7 +3,6 @@ import { at, route } from '../route.ts';
 import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 
-/** A comma-separated list of links to services. */
 export function ServiceLinks({ names }: { readonly names: readonly string[] }) {
   return (
     <>
@@ -29,12 +28,10 @@ export function useLinkTarget(name: string | undefined) {
   return { ref: element, tabIndex: isMeant ? -1 : undefined };
 }
 
-/** A link that looks like a button. */
 export function ButtonLink(props: { readonly href: string; readonly children: ComponentChildren }) {
   return <a class="button" {...props} />;
 }
 
-/** The link that names a row of a table. */
 export function NameLink(props: { readonly href: string; readonly children: string }) {
   return <a class="name" {...props} />;
 }

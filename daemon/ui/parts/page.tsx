@@ -168,7 +168,6 @@ interface ListTableProps<Item> extends Omit<DataTableProps, 'children'> {
   readonly rows: readonly Item[] | undefined;
   /** The fields that identify a row. */
   readonly by: NoInfer<keyof Item | (keyof Item)[]>;
-  /** Returns the cells of a row. */
   readonly children: (row: Item) => RowProps['cells'];
 }
 

@@ -23,7 +23,6 @@ const overrideText = 'This environment requires approval. Opening a shell raises
 
 interface ShellProps {
   readonly service: string;
-  /** The names of the running instances. */
   readonly instances: readonly string[];
   /** The instance to connect to, or null to let the host choose one. */
   readonly instance: string | null;

@@ -29,7 +29,6 @@ export function StatusIcon({ tone, word }: { readonly tone: Tone; readonly word?
   );
 }
 
-/** A status badge, which combines a color, an icon and a label. */
 export function Badge({ tone, label }: { readonly tone: Tone; readonly label: string }) {
   return (
     <span class={`badge tone-${tone}`}>
@@ -39,7 +38,6 @@ export function Badge({ tone, label }: { readonly tone: Tone; readonly label: st
   );
 }
 
-/** The status badge of a service or instance. */
 export function WorkBadge({ condition }: { readonly condition: string }) {
   return <Badge tone={toneOfWork(condition)} label={statusLabel(condition)} />;
 }
@@ -84,7 +82,6 @@ interface WarningProps {
   readonly children: ComponentChildren;
 }
 
-/** A warning with a status icon and an optional button that resolves it. */
 export function Warning({ tone = 'warn', word = 'Warning', role, button, children }: WarningProps) {
   return (
     <p class="warning" role={role}>
@@ -131,12 +128,10 @@ interface ListProps {
   readonly hasCode?: boolean;
 }
 
-/** Shows one paragraph for each text. */
 export function Paragraphs({ texts, hasCode, ...rest }: ListProps & { readonly class?: string }) {
   return texts?.map((text) => <p {...rest}>{hasCode ? <MessageText text={text} /> : text}</p>);
 }
 
-/** Shows one warning for each text. */
 export function Warnings({ texts, hasCode, ...rest }: ListProps & Omit<WarningProps, 'children'>) {
   return texts?.map((text) => (
     <Warning {...rest}>{hasCode ? <MessageText text={text} /> : text}</Warning>

@@ -3,7 +3,6 @@ import type { ChangeAnswer, ChangedSlot } from '../../operations/services/rollou
 import { capitalize } from '../parts/format.ts';
 import type { Tone } from '../parts/tone.ts';
 
-/** Returns the heading of the rollout section. */
 export function progressTitle(change: ChangeAnswer): string {
   const { state, from, to, slots } = change;
   const named = nameOf(change);
@@ -87,7 +86,6 @@ export function slotTone({ state }: Pick<ChangedSlot, 'state'>): Tone {
   return slotTones[state] ?? 'unknown';
 }
 
-/** Badge labels for the state of one instance in a rollout. */
 const slotLabels: Readonly<Record<ChangedSlot['state'], string>> = {
   there: 'Updated',
   replacing: 'Updating',
@@ -96,7 +94,6 @@ const slotLabels: Readonly<Record<ChangedSlot['state'], string>> = {
   missing: 'Not ready',
 };
 
-/** Returns the badge label for one instance in a rollout. */
 export function slotLabel(
   { state }: Pick<ChangedSlot, 'state'>,
   rollout: Pick<ChangeAnswer, 'state'>,

@@ -192,7 +192,6 @@ function FirstSteps() {
 
 const activityShown = 7;
 
-/** The overview's list of recent events and configuration changes. */
 function RecentActivity() {
   const { answer, problem } = useEdits(activityShown);
   const reported = recentActivity(store.events.all(), answer.value ?? [], activityShown);

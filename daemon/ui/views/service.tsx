@@ -153,7 +153,6 @@ function internalAddress({ address, ports }: Details): string {
   return numbers.length === 0 ? address : `${address}:${numbers.join(', ')}`;
 }
 
-/** The table of a service's instances, with their hosts and status. */
 function Instances({ service }: { readonly service: string }) {
   const rows = store.instances
     .all()

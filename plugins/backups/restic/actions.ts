@@ -17,7 +17,6 @@ import {
 import { failure, problemOf } from './errors.ts';
 import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 
-/** The cluster and environment that make a backup. */
 export interface Origin {
   readonly clusterId: string;
   readonly env: string;

@@ -8,7 +8,6 @@ import { hostKeyError, locationError, parseLocation } from './location.ts';
 export interface Repository extends Named {
   /** The location in restic's syntax. */
   readonly url: string;
-  /** The name of the secret with the password. */
   readonly passwordSecret: string;
   /** The name of the secret with the S3 credentials or the SSH private key. */
   readonly credentialsSecret?: string;

@@ -13,7 +13,6 @@ const fileSchema = z.strictObject({
   includes: z.array(z.strictObject(body)).max(includesMax).default([]),
 });
 
-/** Formats a change together with the changes that it includes. */
 export function formatChangeFile(
   change: Change,
   included: readonly Change[],

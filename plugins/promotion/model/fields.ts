@@ -86,7 +86,6 @@ export const snapshotOf = memoized((view: EnvView): Snapshot => {
   return snapshot;
 });
 
-/** Returns the fields that a change from one snapshot to the other consists of. */
 export function difference(before: Snapshot, after: Snapshot): Fields {
   const fields = new Map<string, Transition>();
   const add = (path: string): void =>
@@ -163,7 +162,6 @@ function blobsOfField(path: string, value: LeafValue): readonly unknown[] {
   return (variants ?? []).map(({ blob }) => blob);
 }
 
-/** Returns the values that an environment sets itself. */
 export function ownValues(view: EnvView): ReadonlyMap<string, string> {
   const values = new Map<string, string>();
   for (const { name, own } of view.values.values())

@@ -34,7 +34,6 @@ export function objectPath(kind: ObjectKind, name: string): string {
   return sectionInFile(kind) + pointerOf(name);
 }
 
-/** Returns the path of the object or image that a field belongs to. */
 export function ownerOf(path: string): string {
   const end = path.indexOf('/', path.indexOf('/') + 1);
   return end < 0 || path.startsWith(imagePrefix) ? path : path.slice(0, end);

@@ -98,7 +98,6 @@ function pathsOf(node: NodeApi, offers: readonly Offer[], word: string): readonl
   });
 }
 
-/** Returns the objects and images that the given services use. */
 function usedBy(node: NodeApi, owners: ReadonlySet<string>): readonly string[] {
   const planned = node.committedPlan()?.inputs.services ?? [];
   return planned

@@ -116,7 +116,6 @@ export function stateFinder(node: NodeApi): (fields: Fields) => ChangeState {
   };
 }
 
-/** Returns the state of each change that an environment has, by its ID. */
 export function statesIn(
   node: NodeApi,
   stateOf = stateFinder(node),

@@ -70,7 +70,6 @@ function Waiting({ list }: { readonly list: ChangeList }) {
   );
 }
 
-/** Returns what can be done with a change in this environment. */
 function requestFor(
   { env, previous }: ChangeList,
   { id, name, type, origin, states }: ListedChange,

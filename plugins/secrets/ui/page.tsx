@@ -114,7 +114,6 @@ function Status({ row: { version, waitingHosts, storedOn } }: { readonly row: Se
   return withNote(<Badge tone="warn" label="Waiting" />, `Not yet on ${firstOf(waitingHosts)}`);
 }
 
-/** Returns the actions that apply to a secret, each with the label of its button. */
 function actionsFor(row: SecretRow): readonly (readonly [string, Action])[] {
   const { name, generate, previous, source, usedBy } = row;
   const action = <Name extends Operation>(

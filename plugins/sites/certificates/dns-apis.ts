@@ -22,7 +22,6 @@ type Call = (method: string, path: string, body?: object) => Promise<unknown>;
 
 interface Api {
   readonly url: string;
-  /** Returns the path of the zone with exactly this name. */
   findZone(call: Call, name: string): Promise<string | undefined>;
   change(call: Call, zone: string, change: RecordChange, relativeName: string): Promise<void>;
 }

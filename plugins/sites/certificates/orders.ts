@@ -61,7 +61,6 @@ const retryAfterMsMax = 14 * 86_400_000;
 
 export class Orders {
   readonly #parts: Parts;
-  /** The latest order attempt for each certificate ID. */
   readonly #attempts: Map<string, OrderAttempt>;
   readonly #dueSinceMs = new Map<string, number>();
   /**

@@ -47,7 +47,6 @@ export function needsOf(inputs: PlanInputs | undefined): ReadonlyMap<string, Nee
   return inputs === undefined ? new Map() : computeNeeds(inputs);
 }
 
-/** Returns the load balancers that order certificates. */
 export function orderingHosts(inputs: PlanInputs | undefined): ReadonlySet<HostId> {
   const needs = [...needsOf(inputs).values()];
   return new Set(needs.flatMap(({ id, hosts }) => (isOrdered(id) ? hosts : [])));

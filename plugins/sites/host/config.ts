@@ -9,7 +9,6 @@ import { relaySections } from './relay.ts';
 import { listenPorts } from '../schema/resolve.ts';
 import { authGlobalLines, authSections, usesAuth } from './forward-auth.ts';
 
-/** The properties of the host that affect the haproxy configuration. */
 export interface HostProperties {
   /** The path of haproxy's command socket. */
   readonly socket: string;
@@ -72,7 +71,6 @@ export function renderConfig(input: ConfigInput, description: string | null): st
   return `${[...(shared === null ? [] : [shared.text]), note, ...own.map((lines) => lines.join('\n'))].join('\n\n')}\n`;
 }
 
-/** Returns the sorted ports that the sites listen on. */
 export function listenedPorts(sites: readonly DesiredSite[]): readonly number[] {
   const ports = sites.flatMap(({ name, tls }) => listenPorts({ place: placeOfSite(name), tls }));
   return [...new Set(ports)].toSorted((a, b) => a - b);

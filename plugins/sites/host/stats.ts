@@ -95,7 +95,6 @@ interface Streak {
 
 interface Sample {
   readonly pid: number;
-  /** The statistics rows of all backends. */
   readonly rows: readonly StatRow[];
   /** Pools without a healthy host, which are reported separately. */
   readonly empty: readonly string[];

@@ -60,7 +60,6 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
   return { certificates, list, maps, first: byDomain.get(address ?? '') ?? null };
 }
 
-/** Returns the contents of the TLS files, by file name. */
 export function secureFiles({ certificates, list, maps }: TlsFiles): Record<string, string> {
   const text = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
   return {

@@ -15,7 +15,6 @@ import type { CertificateRow } from './site-answers.ts';
 
 const beingOrdered = 'the certificate is being ordered';
 
-/** Returns the row of each certificate, by certificate ID. */
 export function certificateRows(
   node: NodeOfSites,
   nowMs: number,

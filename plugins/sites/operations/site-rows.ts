@@ -38,7 +38,6 @@ export interface SiteStatus {
   readonly row: SiteRow;
 }
 
-/** Returns the status of every site, sorted by name. */
 export function siteStatuses(node: NodeApi, nowMs: number): readonly SiteStatus[] {
   const committed = node.committedPlan();
   const sites = committed === null ? [] : resolveSites(committed.inputs);

@@ -145,12 +145,10 @@ export function portOfSite(
     : `service ${service.name} has no TCP port ${site.port}; its ports are ${has}`;
 }
 
-/** Returns the domains of a site that need a certificate. */
 export function domainsOf({ place, site }: ResolvedSite): readonly string[] {
   return place.kind === 'tcp' ? [] : [place.domain, ...(site.aliases ?? [])];
 }
 
-/** Returns the ports that load balancers listen on for a site. */
 export function listenPorts(site: Pick<ResolvedSite, 'place' | 'tls'>): readonly number[] {
   if (site.place.kind === 'tcp') return [site.place.port];
   return site.tls === 'off' ? [80] : [80, 443];
