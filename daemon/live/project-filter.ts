@@ -49,7 +49,9 @@ export class ProjectFilter {
 
   /** A finding that also concerns another project would name it. */
   #isOwnFinding(view: EnvView, { objects }: Finding): boolean {
-    const named = objects.filter(({ kind }) => kind !== 'host');
+    const named = objects.filter(({ kind }) =>
+      ['project', 'service', 'storage', 'site'].includes(kind),
+    );
     return named.length > 0 && named.every(({ kind, name }) => this.#owns(view, kind, name));
   }
 

@@ -67,7 +67,7 @@ async function currentObstacles(
   );
   if (survival?.survives !== true) return survival?.obstacles ?? null;
   const subjects = world.subjects.filter(({ storage }) => storage === project);
-  const [{ holder = null, candidates = [] } = {}] = leaseRows({ ...world, subjects });
+  const { holder = null, candidates = [] } = leaseRows({ ...world, subjects })[0] ?? {};
   const notReady = subjects
     .flatMap((one) => passedOverOf(world, one))
     .map(({ host }) => hostName(world, host));

@@ -150,10 +150,10 @@ function FirstSteps() {
   const steps = [
     {
       isDone: store.services.all().length > 0,
-      word: 'Add a service',
-      path: ['services', 'new'],
+      word: 'Deploy a project',
+      path: ['projects'],
       command: 'trellis apply -f compose.yaml',
-      why: 'from an image or an existing Compose file',
+      why: 'from a Compose file, a Git repository or an image',
     },
     {
       isDone: hosts.length > 1,

@@ -85,7 +85,8 @@ interface ScheduleProps extends ProjectProps {
 
 const periods = ['last', 'hourly', 'daily', 'weekly', 'monthly', 'yearly'] as const;
 
-export function ScheduleForm({ project, name, storage, repositories }: ScheduleProps) {
+export function ScheduleForm(props: ScheduleProps) {
+  const { storage, repositories } = props;
   const old = storage.backup;
   const repository = useSignal(old?.repository ?? repositories[0] ?? '');
   const schedule = useSignal(old === undefined ? '0 3 * * *' : (old.schedule ?? defaultSchedule));
@@ -115,26 +116,7 @@ export function ScheduleForm({ project, name, storage, repositories }: ScheduleP
           timeZone: optional(timeZone),
           keep,
         };
-  const fileOf = (own: object): string =>
-    JSON.stringify({ apiVersion: 'trellis/v1', storage: { [name]: own } });
-  const action: Action = {
-    title: `Schedule the backups of ${name}`,
-    call: 'desired/apply',
-    params: {
-      source: project,
-      fileName: 'the schedule',
-      was: fileOf(storage),
-      text: fileOf({ ...storage, backup }),
-    },
-    about: [
-      backup
-        ? `Backups go to ${backup.repository}. After each one, older backups that no rule keeps are deleted.`
-        : 'No more backups are made. The existing ones stay.',
-      `If you deploy this project from a file or from Git, ${backup ? `add \`backup: ${JSON.stringify(backup)}\` to` : 'remove `backup` from'} its \`x-trellis\` section.`,
-    ],
-    word: 'Save',
-    done: `Saved the backup schedule of ${name}`,
-  };
+  const action = scheduleAction(props, backup);
   return (
     <ActionForm action={action} isWide>
       <SelectField
@@ -159,4 +141,30 @@ export function ScheduleForm({ project, name, storage, repositories }: ScheduleP
       </div>
     </ActionForm>
   );
+}
+
+function scheduleAction(
+  { project, name, storage }: ScheduleProps,
+  backup: Pick<BackupSettings, 'repository'> | undefined,
+): Action {
+  const fileOf = (own: object): string =>
+    JSON.stringify({ apiVersion: 'trellis/v1', storage: { [name]: own } });
+  return {
+    title: `Schedule the backups of ${name}`,
+    call: 'desired/apply',
+    params: {
+      source: project,
+      fileName: 'the schedule',
+      was: fileOf(storage),
+      text: fileOf({ ...storage, backup }),
+    },
+    about: [
+      backup
+        ? `Backups go to ${backup.repository}. After each one, older backups that no rule keeps are deleted.`
+        : 'No more backups are made. The existing ones stay.',
+      `If you deploy this project from a file or from Git, ${backup ? `add \`backup: ${JSON.stringify(backup)}\` to` : 'remove `backup` from'} its \`x-trellis\` section.`,
+    ],
+    word: 'Save',
+    done: `Saved the backup schedule of ${name}`,
+  };
 }

@@ -20,7 +20,7 @@ test('passes on only the rows of the own projects', () => {
     conflicts: { blog: {} },
     instances: { own: { service: 'shop-web' }, other: { service: 'blog-web' } },
     findings: {
-      own: about('site shop.test', 'host h1'),
+      own: about('site shop.test', 'host h1', 'alert 7f3a'),
       shared: about('service shop-web', 'service blog-web'),
       host: about('host h1'),
     },
