@@ -7,7 +7,7 @@ import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../cr
 import type { LeafSource } from '../crdt/document/leaf-source.ts';
 import type { Edit, LeafPut, LeafReader, LeafValue } from '../crdt/document/leaves.ts';
 import type { EnvView, HostView, Liveness } from '../crdt/model.ts';
-import type { Placement, Plan, PlanInputs, PlanPointer } from '../crdt/plan.ts';
+import type { Placement, Plan, PlanInputs, Planned, PlanPointer } from '../crdt/plan.ts';
 import type { LeaseName } from './lease/model.ts';
 import type { Grants, Holder } from './plan/leases/leases.ts';
 import type { Damage } from './ports.ts';
@@ -44,15 +44,13 @@ export interface ConflictEntry {
   }[];
 }
 
-export interface ChangeBy {
+export interface ChangeBy extends EditBy {
   readonly doc: DocName;
   readonly object: LeafPut['object'];
   readonly pointer: string;
   readonly now: LeafValue;
   /** The value that the field had before the matching edits changed it, or null if it had none. */
   readonly before: LeafValue;
-  readonly session: SessionId;
-  readonly atWallMs: number;
 }
 
 export interface EditBy {
@@ -61,15 +59,13 @@ export interface EditBy {
 }
 
 /** An edit in a document's history, as its author signed it. */
-export interface PastEdit {
+export interface PastEdit extends EditBy {
   readonly doc: DocName;
   readonly hash: Hash;
-  readonly session: SessionId;
   /** The edit's sequence number. Each login session numbers its edits to a document, starting at 1. */
   readonly seq: number;
   readonly opCount: number;
   readonly message: string;
-  readonly atWallMs: number;
   readonly approval?: ApprovalMark;
 }
 
@@ -149,11 +145,9 @@ export interface EditSession {
   readonly expiresAtWallMs: number;
 }
 
-export interface CommittedPlan {
+export interface CommittedPlan extends Planned {
   readonly pointer: PlanPointer;
   readonly pointerHash: Hash;
-  readonly plan: Plan;
-  readonly inputs: PlanInputs;
   /**
    * Whether this host follows the deployment plan. False if no operator signed the plan and this host computes a
    * different one from the same inputs.

@@ -6,20 +6,19 @@ import type { Container } from '../crdt/document/document.ts';
 import type { ClusterId, HostId, NodeId, SessionId } from '../crdt/ids.ts';
 import { knownLevel } from '../crdt/levels.ts';
 import { AccessProblems, bypassKind } from './health/alerts/access-problems.ts';
-import type { Config } from './config.ts';
 import { Exclusions } from './member/exclusion.ts';
 import { Membership, type StatusChange } from './membership/membership.ts';
 import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
 import { type DataFile, type VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
-import type { KeyPair, Damage } from './ports.ts';
+import type { Damage } from './ports.ts';
 import type { RosterOutcome } from './replication/access/roster.ts';
 import { isInSync } from './replication/replication-progress.ts';
 import { EventLog } from './replication/event-log.ts';
 import { KnownHosts } from './replication/known-hosts.ts';
 import { Replica } from './replication/replica.ts';
-import type { Change, Ports, SessionSigner } from './replication/replica-options.ts';
+import type { Change, ReplicaOptions } from './replication/replica-options.ts';
 import { decodeMessage, encodeMessage } from './replication/wire.ts';
 import { zoneOffset } from './time-zones.ts';
 import { TickScheduler } from './tick-scheduler.ts';
@@ -32,19 +31,14 @@ import { idleScale } from './idle-scale.ts';
 import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
 import { heartbeatTopic } from './replication/facts.ts';
 
-export interface NodeOptions {
-  readonly clusterId: ClusterId;
+export interface NodeOptions extends Pick<
+  ReplicaOptions,
+  'clusterId' | 'keys' | 'ports' | 'config' | 'signer'
+> {
   readonly self: NodeApi['self'];
-  readonly keys: KeyPair;
   /** A number that identifies this run of the daemon. It must be higher than that of any earlier run. */
   readonly incarnation: number;
-  readonly ports: Ports;
-  readonly config: Config;
-  readonly signer: SessionSigner;
-  /**
-   * The highest feature level (version of the configuration features) that this host supports. Defaults to the level of
-   * this release.
-   */
+  /** Defaults to the level of this release. */
   readonly level?: number;
   /**
    * Whether the default gateway is reachable. Checked when a host in an environment of at most two hosts loses contact

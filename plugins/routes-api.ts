@@ -1,5 +1,5 @@
 /** The routes and names in a host's desired state. */
-import type { PortReach } from '../crdt/objects.ts';
+import type { PortReach, ServicePort } from '../crdt/objects.ts';
 
 export interface ServiceRoute {
   readonly service: string;
@@ -19,12 +19,9 @@ export interface ServiceRoute {
   readonly otherPorts?: Required<Pick<RoutePort, 'local' | 'remote' | 'inbound' | 'isExclusive'>>;
 }
 
-export interface RoutePort {
-  readonly name: string;
-  readonly protocol: 'tcp' | 'udp';
+export interface RoutePort extends Pick<ServicePort, 'name' | 'protocol' | 'container'> {
   /** The cluster-wide port number, from 20000 to 29999. */
   readonly number: number;
-  readonly container: number;
   /** Container port overrides by container address, for containers that were created before the service's port changed. */
   readonly inside?: Readonly<Record<string, number>>;
   /** The sorted container addresses of local instances that may currently receive traffic. */

@@ -26,15 +26,12 @@ import {
   type CommandOptions,
   type CommandResult,
 } from './run-command.ts';
-import { gatesOf, removeCgroup, thawCgroup } from './run-record.ts';
+import { gatesOf, removeCgroup, thawCgroup, type HostRecord } from './run-record.ts';
 
 export const repoDir = resolve(import.meta.dirname, '../..');
 const nodeDir = dirname(process.execPath);
 
-export interface LocalHostOptions {
-  readonly index: number;
-  readonly name: string;
-  readonly ip: string;
+export interface LocalHostOptions extends Pick<HostRecord, 'index' | 'name' | 'ip'> {
   /**
    * The directory that stores the simulated host's data. It contains the overlay file system's `upper` and `work`
    * directories, plus `docker` and `logs`.

@@ -1,12 +1,9 @@
-import type { Place } from '../file/file-tree.ts';
+import type { FileError, Place } from '../file/file-tree.ts';
 
 /** A warning about a setting that is accepted but does not behave exactly as written. */
-export interface ComposeWarning {
+export interface ComposeWarning extends Pick<FileError, 'line' | 'path' | 'message'> {
   /** The file that the warning refers to. Omitted for the first Compose file. */
   readonly file?: string;
-  readonly line: number;
-  readonly path: string;
-  readonly message: string;
   /** The unset variable that this is about, or null if its name may be part of a password. */
   readonly unset?: string | null;
 }

@@ -30,9 +30,7 @@ const leavesMax = 10_000;
  */
 const pickedMax = 20_000;
 
-interface Resolution {
-  readonly by: Hash;
-  readonly op: string;
+interface Resolution extends Pick {
   readonly over: readonly string[];
 }
 

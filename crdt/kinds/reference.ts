@@ -16,11 +16,9 @@ export interface KindReference {
   readonly fields: readonly FieldReference[];
 }
 
-export interface FieldReference {
+export interface FieldReference extends KindReference {
   /** The field's full path, such as 'services.ports.host'. */
   readonly path: string;
-  readonly name: string;
-  readonly about: string;
   /** A description of the field's type and limits. */
   readonly type: string;
   readonly isRequired: boolean;
@@ -34,7 +32,6 @@ export interface FieldReference {
   readonly change: 'nothing' | 'restart' | null;
   /** Whether the field is a list, in which case `fields` describes each item. */
   readonly isList: boolean;
-  readonly fields: readonly FieldReference[];
 }
 
 export function fileReference(): readonly KindReference[] {

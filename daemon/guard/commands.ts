@@ -5,18 +5,13 @@
  */
 import type { GuardCommand, GuardNotice, GuardReply, LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { Log } from '../ports.ts';
 import type { Clients } from './clients.ts';
-import type { CoreRunner } from './core-runner.ts';
-import type { Fencing } from './fencing.ts';
-import { isGateName, type LeaseTable } from './lease-table.ts';
+import type { CoreRunner, CoreRunnerParts } from './core-runner.ts';
+import { isGateName } from './lease-table.ts';
 import type { AutoPark } from './auto-park.ts';
 
-export interface CommandParts {
-  readonly log: Log;
+export interface CommandParts extends Pick<CoreRunnerParts, 'log' | 'table' | 'fencing'> {
   readonly clients: Clients;
-  readonly table: LeaseTable;
-  readonly fencing: Fencing;
   readonly run: CoreRunner;
   readonly stoppedWork: AutoPark;
   readonly leases: () => readonly LeaseStatus[];

@@ -6,25 +6,19 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from '../lease/core-api.ts';
 import type { GuardDesired, GuardStatus } from '../lease/guard-api.ts';
-import type { Log } from '../ports.ts';
 import type { Clocks } from './clocks.ts';
-import type { Effects } from './effects.ts';
+import type { EffectParts, Effects } from './effects.ts';
 import type { Fencing } from './fencing.ts';
 import { HistoryFile, type HistorySource } from './history-file.ts';
-import type { LeaseTable } from './lease-table.ts';
 import type { Continuity } from './memory/continuity.ts';
-import type { DurableLog } from './memory/durable-state.ts';
 import { EventLoop, type Core } from './event-loop.ts';
 
-export interface CoreRunnerParts {
-  readonly log: Log;
+export interface CoreRunnerParts extends Pick<EffectParts, 'log' | 'table' | 'durable'> {
   readonly clocks: Clocks;
   readonly makeCore: (start: CoreStart) => Core;
   readonly stateDir: string;
   /** True if no guard has run since the kernel booted. */
   readonly isFreshBoot: boolean;
-  readonly table: LeaseTable;
-  readonly durable: DurableLog;
   readonly continuity: Continuity;
   readonly fencing: Fencing;
   readonly effects: Effects;

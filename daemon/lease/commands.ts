@@ -8,7 +8,7 @@ import { handoverInProgress, type GuardCommand, type GuardReply } from './guard-
 import { leaseLimits, type Instant, type LeaseName } from './model.ts';
 import { clockMarginMs, clockRateError } from './profiles.ts';
 import type { Shared } from './shared.ts';
-import type { EventContext } from './event-context.ts';
+import type { EventContext, PendingCommand } from './event-context.ts';
 
 export interface CommandParts {
   readonly shared: Shared;
@@ -32,10 +32,8 @@ interface Group {
   fault: GuardReply | null;
 }
 
-interface Forcing {
-  readonly id: number;
+interface Forcing extends PendingCommand {
   readonly generation: number;
-  readonly untilMs: number;
 }
 
 /** How long a `force-voters` command may take once the wait for old leases to expire is over. */

@@ -20,7 +20,7 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { CopySet } from './copy-set.ts';
 import type { GuardCommand, GuardDesired, GuardReply, GuardNotice } from './guard-api.ts';
 import type { ChosenConfig, Epoch, LeaseName, Owner, ProfileName } from './model.ts';
-import type { Message } from './wire/messages.ts';
+import type { ConfigRef, Message } from './wire/messages.ts';
 import type { HistoryEntry } from './history.ts';
 
 /** The maximum interval between checks for lease expiry while an exclusive workload is running. */
@@ -155,10 +155,7 @@ export type DurableRecord =
  * Identifies the newest voter configuration that a host has used, and the longest lease duration that it has granted
  * under any configuration.
  */
-export interface LinkMark {
-  readonly env: string;
-  readonly generation: number;
-  readonly n: number;
+export interface LinkMark extends ConfigRef {
   readonly ttlMsMax: number;
 }
 

@@ -1,8 +1,8 @@
 /** Builds the guard's status report: the voters, which of them were recently reachable, and the state of every lease. */
 import type { HostId } from '../../crdt/ids.ts';
-import type { GuardStatus, LeaseStatus } from './guard-api.ts';
+import type { GuardStatus } from './guard-api.ts';
 import { responseKinds, type Message } from './wire/messages.ts';
-import { majorityOf, type ChosenConfig, type Instant } from './model.ts';
+import { majorityOf, type Instant } from './model.ts';
 
 /** A voter counts as unreachable after this long without a message from it. */
 const unreachableAfterMs = 8_000;
@@ -49,16 +49,13 @@ export class ContactTracker {
   }
 }
 
-export interface CoreView {
-  readonly env: string;
-  readonly self: HostId;
-  readonly session: string;
-  readonly chosen: ChosenConfig | null;
+export interface CoreView extends Pick<
+  GuardStatus,
+  'env' | 'self' | 'session' | 'chosen' | 'hasForgotten' | 'leases'
+> {
   /** The monotonic time until which the local voter abstains. May be in the past. */
   readonly silentUntilMs: number;
-  readonly hasForgotten: boolean;
   readonly heard: ContactTracker;
-  readonly leases: readonly LeaseStatus[];
   readonly counters: GuardStatus['counters'];
   readonly now: Instant;
 }

@@ -2,15 +2,12 @@
  * The input for the map: the hosts, services and storage as one host sees them. Names are unique per kind and
  * environment.
  */
-import type { HostState } from '../operations/hosts/host-answers.ts';
-import type { WorkState } from '../operations/services/service-answers.ts';
+import type { HostRow } from '../operations/hosts/host-answers.ts';
+import type { ServiceRow } from '../operations/services/service-answers.ts';
 
-export interface KnownHost {
-  readonly name: string;
-  readonly state: HostState;
+export interface KnownHost extends Pick<HostRow, 'name' | 'state' | 'roles'> {
   /** When the host went offline, in ISO 8601 format. Null if it is online or has never been seen. */
   readonly silentSince: string | null;
-  readonly roles: readonly string[];
   readonly address: string | null;
   readonly meta: Readonly<Record<string, string>>;
 }
@@ -25,12 +22,10 @@ export interface KnownLease {
   readonly next: readonly string[];
 }
 
-export interface KnownService {
-  readonly name: string;
-  readonly role: string;
-  readonly condition: WorkState;
-  readonly desired: number;
-  readonly running: number;
+export interface KnownService extends Pick<
+  ServiceRow,
+  'name' | 'role' | 'condition' | 'desired' | 'running'
+> {
   /** The hosts on which an instance is running or starting. */
   readonly on: readonly string[];
   /** The maximum number of hosts that should have an instance. */

@@ -1,5 +1,5 @@
 /** The drawing primitives shared by the SVG and PDF renderers. */
-import { widthOnScreen } from './helvetica.ts';
+import { widthOnScreen, type Font } from './helvetica.ts';
 import type { Color } from './palette.ts';
 
 /** A path made of the commands that SVG and PDF share: M, L, C and Z, each followed by its coordinates. */
@@ -14,13 +14,11 @@ export interface PathShape {
   readonly isDashed?: boolean;
 }
 
-export interface TextShape {
+export interface TextShape extends Font {
   readonly kind: 'text';
   readonly x: number;
   /** The vertical position of the first line's baseline. */
   readonly y: number;
-  readonly size: number;
-  readonly isBold: boolean;
   readonly colour: Color;
   /** The lines of text, from top to bottom. Searching and copying in a viewer treat them as one continuous text. */
   readonly lines: readonly string[];

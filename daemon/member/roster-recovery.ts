@@ -5,31 +5,28 @@
  * key.
  */
 import { decode } from '../../crdt/codec.ts';
-import { hex, type ClusterId, type NodeId } from '../../crdt/ids.ts';
+import { hex, type NodeId } from '../../crdt/ids.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
-import type { Config } from '../config.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
-import type { Clock, Log, Random } from '../ports.ts';
+import type { Clock } from '../ports.ts';
 import { Roster } from '../replication/access/roster.ts';
 import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
-import { PeerNetwork } from '../net/peer-network.ts';
+import { PeerNetwork, type NetworkOptions } from '../net/peer-network.ts';
 import { readFact } from '../../crdt/facts/topic.ts';
 
-export interface RosterRecoveryOptions {
-  readonly clusterId: ClusterId;
+export interface RosterRecoveryOptions extends Pick<
+  NetworkOptions,
+  'clusterId' | 'listen' | 'config' | 'random' | 'log'
+> {
   readonly store: Store;
-  readonly listen: readonly string[];
   /** The peer addresses that this host received when it joined. More recent addresses are read from disk. */
   readonly hints: readonly PeerHint[];
-  readonly config: Config;
   readonly clock: Clock;
-  readonly random: Random;
-  readonly log: Log;
 }
 
 const responseMsMax = 60_000;

@@ -13,11 +13,8 @@ import type { Rumor } from './messages.ts';
 import { RumorQueue } from './rumors.ts';
 import { confirmed, deadlineMs, suspicionScale } from './suspicion.ts';
 
-export interface StatusChange {
-  readonly node: NodeId;
+export interface StatusChange extends Pick<Rumor, 'node' | 'status' | 'incarnation'> {
   readonly was: Liveness;
-  readonly status: Liveness;
-  readonly incarnation: number;
   /** Whether nothing was known about the member since this daemon started. */
   readonly isFirst: boolean;
 }

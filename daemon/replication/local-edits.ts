@@ -10,30 +10,24 @@ import type { SignedBytes } from '../../crdt/records.ts';
 import { asClusterError, ClusterError } from '../errors.ts';
 import type { DocName, EditReceipt, EditSession } from '../node-api.ts';
 import type { Entry } from './chain-entry.ts';
-import type { Documents } from './documents.ts';
 import type { Journal } from './journal.ts';
 import { diskFull, checkEditSize, rosterFull } from './write-errors.ts';
 import { changeOf, type ReplicaOptions } from './replica-options.ts';
 import { withRunTimestamps } from './run-timestamps.ts';
-import type { Roster } from './access/roster.ts';
 import type { Snapshots } from './snapshots.ts';
-import type { Sync } from './sync.ts';
+import type { Sync, SyncOptions } from './sync.ts';
 import { privilegesOfPuts } from '../../crdt/privileges/edits.ts';
 import { isDeclaredSetting } from '../../crdt/privileges/settings.ts';
 import { activeProjects, isAdminSession, mayWrite } from './access/permissions.ts';
 import { pickPointer } from '../../crdt/document/conflicts.ts';
 import type { Random } from '../ports.ts';
-import type { Plans } from './plans/plans.ts';
 import { checkPutsLevel, levelOfEnv } from './level-checks.ts';
 import { rulesIn } from '../../crdt/privileges/host-paths.ts';
 import { ProjectScope } from '../../crdt/privileges/project-scope.ts';
 import type { LeafSource } from '../../crdt/document/leaf-source.ts';
 
-export interface LocalWriteParts {
+export interface LocalWriteParts extends Pick<SyncOptions, 'plans' | 'roster' | 'documents'> {
   readonly options: ReplicaOptions;
-  readonly plans: Plans;
-  readonly roster: Roster;
-  readonly documents: Documents;
   readonly journal: Journal;
   readonly snapshots: Snapshots;
   readonly sync: Sync;

@@ -1,6 +1,5 @@
-import type { PluginContext } from '../api.ts';
 import type { DockerConfig } from './config.ts';
-import type { Engine } from './engine/engine.ts';
+import type { EngineParts } from './engine/engine.ts';
 import type { PreviousIdentity } from './containers/previous-identity.ts';
 import type { Gates } from './exclusive/gates.ts';
 import type { HostsFiles } from './network/hosts-files.ts';
@@ -15,9 +14,7 @@ import type { Volumes } from './volumes/volumes.ts';
 import type { PortForwarding } from '../routes-api.ts';
 
 /** The parts that `plugin.ts` creates for the reconciler and the observer. Each class picks those that it needs. */
-export interface BaseParts {
-  readonly engine: Engine;
-  readonly context: PluginContext;
+export interface BaseParts extends EngineParts {
   readonly config: DockerConfig;
   readonly network: Network;
   readonly previousIdentity: PreviousIdentity;

@@ -50,10 +50,7 @@ export interface Announcement {
   readonly instances: readonly string[];
 }
 
-export interface LogEntry {
-  readonly host: string;
-  readonly instance: string;
-  readonly stream: 'stdout' | 'stderr';
+export interface LogEntry extends Pick<OutputChunk, 'host' | 'instance' | 'stream'> {
   readonly line: string;
 }
 

@@ -1,8 +1,7 @@
 /** The interface between the code that changes the set of voters and the lease state machine that runs it. */
-import type { HostId } from '../../../crdt/ids.ts';
 import type { Random } from '../../ports.ts';
 import type { NamedCopySet } from '../copy-set.ts';
-import type { CoreEffect, DurableRecord } from '../core-api.ts';
+import type { CoreEffect, CoreStart } from '../core-api.ts';
 import type { ChosenConfig, Epoch, Instant, LeaseFloor } from '../model.ts';
 import type {
   ChainAccept,
@@ -78,10 +77,7 @@ export interface ChainPorts {
   adopted(adoption: Adoption, now: Instant): readonly CoreEffect[];
 }
 
-export interface ChainOptions {
-  readonly self: HostId;
-  readonly env: string;
-  readonly durable: readonly DurableRecord[];
+export interface ChainOptions extends Pick<CoreStart, 'self' | 'env' | 'durable'> {
   readonly random: Random;
   /**
    * Whether `start` creates the first voter configuration, with this host as the only voter, if none is known. Calling

@@ -7,7 +7,7 @@ import { ClusterError } from '../../errors.ts';
 import type { DocName, NodeApi, EditSession } from '../../node-api.ts';
 import type { SignedBytes } from '../../../crdt/records.ts';
 import type { SessionKeyring, Logins } from '../../trust/login.ts';
-import type { RestoredOperators } from '../../trust/authority.ts';
+import type { ClusterOptions, RestoredOperators } from '../../trust/authority.ts';
 import type { PluginKey } from '../../../plugins/api.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
 import { sessionOf } from '../member-access.ts';
@@ -76,16 +76,14 @@ export interface ClusterAccess extends Pick<
   logout(operator: string | null): Promise<readonly string[]>;
 }
 
-export interface InitRequest {
-  readonly name: string;
-  readonly env: string;
-  readonly operator: string;
+export interface InitRequest extends Pick<
+  ClusterOptions,
+  'name' | 'env' | 'operator' | 'roles' | 'meta'
+> {
   /** The operator's passphrase, or null to generate one. */
   readonly passphrase: string | null;
   /** The host's name, or null to use the system hostname converted to a DNS label. */
   readonly hostName: string | null;
-  readonly roles: readonly string[];
-  readonly meta: Readonly<Record<string, string>>;
   /**
    * The file to write the recovery key to (mode 0600, must not exist). If null, the key is returned once in the
    * response.

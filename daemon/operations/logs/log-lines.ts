@@ -7,6 +7,7 @@ import type {
   ContainerRuntime,
   InstanceRun,
   OutputLine,
+  OutputSpan,
 } from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { parseTime } from '../time-param.ts';
@@ -50,9 +51,7 @@ export function assertFollowable({ follow, before, attempt = 0 }: LineOptions): 
 }
 
 /** A time range of exact timestamps, in which null means unbounded. */
-interface Span {
-  readonly after: string | null;
-  readonly before: string | null;
+interface Span extends OutputSpan {
   /** When the requested run of the container exited. The exit is reported along with its output. */
   readonly endedAt: string | null;
 }

@@ -7,7 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds, hasOwnEffect } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import type { Placement, Plan, PlanInputs, PlanStep, Planned } from '../../../crdt/plan.ts';
+import type { Placement, Plan, PlanInputs, Planned, PlanStep } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { ClusterError } from '../../errors.ts';
 import type { CommittedPlan, DocName, NodeApi } from '../../node-api.ts';
@@ -55,9 +55,7 @@ import {
 
 const planIdChars = 12;
 
-export interface Proposal {
-  readonly inputs: PlanInputs;
-  readonly plan: Plan;
+export interface Proposal extends Planned {
   readonly answer: PlanAnswer;
   /** Whether committing the plan would change anything: the placements, or the specs of the placed services. */
   readonly isNews: boolean;

@@ -8,17 +8,14 @@ import { areEquivalent } from '../../../crdt/kinds/object.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
-import { editAndPlan } from '../planning/planning.ts';
+import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { portWarnings } from './port-warnings.ts';
 import { waitForServices, watchMsDefault } from './waiting.ts';
 import { changeIsMade } from '../wire.ts';
 
-export interface Change {
-  readonly env?: string | undefined;
+export interface Change extends Pick<EditOptions, 'env' | 'seenPlan' | 'wait'> {
   readonly noPlan: boolean;
   readonly dryRun: boolean;
-  readonly seenPlan?: string | undefined;
-  readonly wait: boolean;
   readonly timeoutMs: number | undefined;
   readonly watchMs?: number | undefined;
   readonly now?: boolean;

@@ -111,10 +111,8 @@ function sumOf(
   return { cpu, memory };
 }
 
-export interface ReservedCapacity {
+export interface ReservedCapacity extends Amount {
   readonly usable: Amount;
-  readonly cpu: number;
-  readonly memory: number;
 }
 
 export function fitsIn(

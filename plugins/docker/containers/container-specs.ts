@@ -2,15 +2,10 @@
  * Remembers the configurations that containers were created from. After a service changes, its old containers keep
  * serving for a while with their original ports, health check and revision.
  */
-import type { HealthCheck, ServicePort } from '../../../crdt/objects.ts';
 import type { DesiredInstance } from '../../api.ts';
 import { label, type Labels } from '../labels.ts';
 
-export interface ContainerSpec {
-  readonly revision?: string;
-  readonly ports: readonly ServicePort[];
-  readonly health?: HealthCheck;
-}
+export type ContainerSpec = Pick<DesiredInstance, 'revision' | 'ports' | 'health'>;
 
 /** How many configurations are remembered per instance: the running one, the one being rolled out, and the previous one. */
 const keptMax = 3;

@@ -4,30 +4,26 @@
  */
 import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../schema/settings.ts';
-import type { ClusterId, HostId } from '../../../crdt/ids.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import type { ClusterId } from '../../../crdt/ids.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { isRoutable } from '../../../daemon/sdk/plan.ts';
-import type { Listener, RenderContext } from '../../../daemon/plan/plan-hooks.ts';
+import type { RenderContext } from '../../../daemon/plan/plan-hooks.ts';
 import type { DesiredTunnel } from '../../api.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 
-export interface FirewallInputs {
+export interface FirewallInputs extends Pick<RenderContext, 'self' | 'hosts' | 'listeners'> {
   readonly clusterId: ClusterId;
-  readonly self: HostId;
   readonly advertise: string;
   readonly settings: FirewallSettings;
   readonly inputs: PlanInputs;
   /** Each service's index into the list of service IP addresses; see `EnvView`. */
   readonly addresses: ReadonlyMap<string, number> | undefined;
-  readonly hosts: readonly HostView[];
   /** Instances that are running, planned or about to start. May contain duplicates. */
   readonly instances: readonly Pick<Placement, 'serviceName' | 'slot' | 'host'>[];
   readonly tunnel?: DesiredTunnel | undefined;
   /** The services that are reachable on undeclared ports. */
   readonly otherPorts?: readonly { readonly service: string; readonly address: string }[];
-  readonly listeners: readonly Listener[];
   readonly facts: RenderContext['facts'];
 }
 

@@ -4,7 +4,7 @@
  */
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { DesiredView, ItemFailure, PluginContext } from '../../api.ts';
+import type { DesiredView, PluginContext } from '../../api.ts';
 import { bridgeNameOf } from '../../shared/bridge.ts';
 import { inboundOf } from './balance.ts';
 import {
@@ -15,7 +15,7 @@ import {
   internalNetworks,
   bridgesWithoutRules,
 } from './engine-rules.ts';
-import type { FixedPorts } from './fixed-ports.ts';
+import type { FixedPorts, PortCheck } from './fixed-ports.ts';
 import { isOnLoopback, openKey, openPortsOf } from './fixed-rules.ts';
 import { bridgesOf, hasAddress, routeLines, type Interface } from './host-network.ts';
 import { applyRules, purgeRules, readTables, type Tables } from './iptables.ts';
@@ -27,7 +27,7 @@ import {
   restoreScriptName,
 } from './restore-script.ts';
 import { refreshNameServers } from './name-servers.ts';
-import type { Bridge, OpenPort, RuleInputs } from './rule-inputs.ts';
+import type { Bridge, RuleInputs } from './rule-inputs.ts';
 import { chainsOf, renderRules, type Chains, restoreText } from './rules.ts';
 import {
   isChosen,
@@ -49,10 +49,8 @@ export interface Found {
   readonly taken: ReadonlySet<string>;
 }
 
-export interface Forwarded {
+export interface Forwarded extends PortCheck {
   readonly changes: readonly string[];
-  readonly failures: readonly ItemFailure[];
-  readonly open: readonly OpenPort[];
 }
 
 /** Returns the bridges of the networks that this host's services share, or null if they are not known yet. */
