@@ -50,7 +50,8 @@ it('the URL that a host prints logs in only once, and its token is not kept', as
 });
 
 it('a service created with four form fields runs, and its page opens', async () => {
-  await page.getByRole('link', { name: 'Add a service' }).click();
+  for (const name of ['Deploy a project', 'New project', 'From an image'])
+    await page.getByRole('link', { name }).click();
   await page.getByLabel('Name', { exact: true }).fill('site');
   await page.getByLabel('Image', { exact: true }).fill('demo/site:1');
   await page.getByLabel('Port', { exact: true }).fill('8080:80');

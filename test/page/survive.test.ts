@@ -101,8 +101,8 @@ test('clears all form input on logout, including the copy in memory', async () =
   await page.getByRole('textbox', { name: 'Operator' }).fill('anna');
   await page.getByLabel('Passphrase').fill(passphrase);
   await page.getByRole('button', { name: 'Log in' }).click();
-  await page.getByRole('link', { name: 'Add service' }).first().click();
-  await page.getByRole('link', { name: 'From a file' }).click();
+  await page.getByRole('link', { name: 'Projects' }).click();
+  await page.getByRole('link', { name: 'New project' }).click();
   expect(await editorText(file)).toBe('');
 });
 
