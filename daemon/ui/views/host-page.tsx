@@ -33,7 +33,7 @@ import type { HostNote } from '../../operations/hosts/host-answers.ts';
 import type { Params } from '../client/api.ts';
 import { NameLink } from '../parts/links.tsx';
 
-export function HostPage({ name }: { readonly name: string }) {
+export default function HostPage({ name }: { readonly name: string }) {
   useInstancesOf({ host: name });
   const host = store.hosts.all().find((one) => one.name === name);
   if (host === undefined)

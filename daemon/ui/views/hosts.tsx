@@ -3,12 +3,12 @@ import { store } from '../data/store.ts';
 import { Filter, filtered } from '../parts/filters.tsx';
 import { statusLabel } from '../parts/tone.ts';
 import { route, at } from '../route.ts';
-import { HostPage } from './host-page.tsx';
 import { byHealth, HostTable } from './host-table.tsx';
 import { lazy } from '../parts/lazy.tsx';
 import { ButtonLink } from '../parts/links.tsx';
 import { PageHead } from '../parts/page.tsx';
 
+const HostPage = lazy(() => import('./host-page.tsx'));
 const InviteHost = lazy(() => import('./invite-host.tsx'));
 
 export function Hosts() {

@@ -23,7 +23,7 @@ import { PageHead, Table, withNote } from '../parts/page.tsx';
 import { projectOf, projectName } from '../services/list-order.ts';
 import { useSites } from '../projects/summary.tsx';
 
-export function Service({ name }: { readonly name: string }) {
+export default function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
   const details = useDetails(name, row).value;
   useInstancesOf({ service: name });

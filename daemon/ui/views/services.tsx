@@ -21,12 +21,12 @@ import {
 } from '../services/filter.ts';
 import { arrange, keepOrder, projectName, projectOf } from '../services/list-order.ts';
 import { ServiceGroup } from '../services/service-group.tsx';
-import { Service } from './service.tsx';
 import { serviceTotals } from '../../health/services/health-classes.ts';
 import { Button } from '../parts/buttons.tsx';
 import { ButtonLink } from '../parts/links.tsx';
 import { PageHead } from '../parts/page.tsx';
 
+const Service = lazy(() => import('./service.tsx'));
 const ServiceNew = lazy(() => import('./service-new.tsx'));
 const ServiceEdit = lazy(() => import('./service-edit.tsx'));
 
