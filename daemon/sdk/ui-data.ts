@@ -12,11 +12,11 @@ export {
   usePolled,
   useRequest,
 } from '../ui/data/requests.ts';
-export { namesOf, rolesNow, store } from '../ui/data/store.ts';
+export { cluster, namesOf, rolesNow, store } from '../ui/data/store.ts';
 export { stripAnsi } from '../ui/log/ansi.ts';
 export { dayOf, formatTime } from '../ui/log/times.ts';
 export { at, go, route, setQuery } from '../ui/route.ts';
 export type { ProjectProps } from '../ui/plugin-page.ts';
 export { isStorageOf, servicesIn, useSites } from '../ui/projects/summary.tsx';
 export { databasePorts } from '../ui/services/open-ports.ts';
-export { selectedEnv } from '../ui/data/environment.ts';
+export { selectedEnv, selectEnv } from '../ui/data/environment.ts';

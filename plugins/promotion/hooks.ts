@@ -71,10 +71,10 @@ function localVariablePuts(
   given: ApplyValues,
 ): readonly LeafPut[] {
   const found = given.localVariables;
-  // An edited export has only literal values, and does not show where they came from.
-  if (found === undefined || given.was !== undefined) return [];
+  if (found === undefined) return [];
   return file.services.flatMap(({ name, env }) => {
-    if (env === undefined && view.services.has(name)) return [];
+    // An edited export has only literal values, and does not show where those of an existing service came from.
+    if ((env === undefined || given.was !== undefined) && view.services.has(name)) return [];
     // A removed variable stays listed, because a rollback can bring it back.
     const removed = localVariables(view, name).filter((one) => !Object.hasOwn(env ?? {}, one));
     const own = Object.hasOwn(found, name) ? found[name]! : [];

@@ -1,6 +1,13 @@
 /** The Promotion view: what the previous environment has that this one lacks, and the state of every change. */
 import { Button, Dialog, OperatorButton } from '../../../daemon/sdk/ui-actions.ts';
-import { useAnswer, usePolled } from '../../../daemon/sdk/ui-data.ts';
+import {
+  useAnswer,
+  usePolled,
+  cluster,
+  selectedEnv,
+  selectEnv,
+  at,
+} from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
   Card,
@@ -40,9 +47,38 @@ export default function Promotion() {
           </OperatorButton>
         )}
       </PageHead>
+      {list !== null && <NextEnvironment {...list} />}
       {list !== null && <Waiting list={list} />}
       {list !== null && list.changes.length > 0 && <Changes list={list} />}
     </>
+  );
+}
+
+/** A promotion runs in its target, so this leads there. */
+function NextEnvironment({ env, environments }: ChangeList) {
+  const next = environments[environments.indexOf(env) + 1];
+  const position = cluster()?.environments?.indexOf(next ?? '') ?? -1;
+  if (next === undefined)
+    return (
+      selectedEnv && (
+        <p class="muted">An operator of the next environment can promote these change sets.</p>
+      )
+    );
+  if (position < 0)
+    return (
+      <p>
+        To promote to {next}, open this page on a host of {next}.
+      </p>
+    );
+  return (
+    <p>
+      <Button
+        class="main"
+        onClick={() => selectEnv(position === 0 ? null : next, at(['promotion']))}
+      >
+        Review the promotion to {next}
+      </Button>
+    </p>
   );
 }
 
@@ -53,6 +89,7 @@ function Waiting({ list }: { readonly list: ChangeList }) {
     previous === null ? null : { dryRun: true },
     revision,
   );
+  if (previous === null && (cluster()?.environments?.length ?? 0) > 1) return null;
   if (previous === null)
     return (
       <p class="muted">

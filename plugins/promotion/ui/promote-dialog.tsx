@@ -66,10 +66,11 @@ export function PromoteDialog({ env, ...request }: Request & { readonly env: str
   const word = questions.length === 0 ? title : 'Show plan';
   return (
     <FormDialog title={title} word={word} isWide disabled={isBlocked} onSubmit={submit}>
-      {answer !== undefined && <Preview answer={answer} />}
+      {questions.length > 0 && <p>Enter what {env} needs first:</p>}
       {questions.map((question) => (
         <QuestionField key={question.subject} question={question} />
       ))}
+      {answer !== undefined && <Preview answer={answer} />}
       <Problem text={problem.value} />
     </FormDialog>
   );

@@ -225,11 +225,20 @@ describe('the form for variables', () => {
   });
 });
 
-test('a service that is added in the editor belongs to the project', async () => {
+test('a service that is added in the editor belongs to the project, and its values are promoted', async () => {
   const chain = await promoted();
   const was = 'apiVersion: trellis/v1\n';
-  const text = `${was}services: { shop-cache: { role: web, image: 'demo/cache:1' } }`;
-  await chain.call('desired/apply', { env: 'staging', source: 'shop', was, text, noPush: true });
+  const text = `${was}services: { shop-cache: { role: web, image: 'demo/cache:1', env: { A: b } } }`;
+  await chain.call('desired/apply', {
+    env: 'staging',
+    source: 'shop',
+    was,
+    text,
+    noPush: true,
+    localVariables: {},
+  });
+  await chain.promote();
+  expect(envOf(chain, 'shop-cache')).toEqual({ A: 'b' });
   expect(chain.view('staging').services.get('shop-cache')?.source).toBe('shop');
 });
 
