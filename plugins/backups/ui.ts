@@ -6,5 +6,5 @@ export default definePage({
   group: 'Data',
   about: 'Repositories, schedules and restore',
   load: () => import('./ui/page.tsx'),
-  inProject: { data: () => import('./ui/project.tsx') },
+  inProject: { overview: () => import('./ui/summary.tsx'), data: () => import('./ui/project.tsx') },
 });

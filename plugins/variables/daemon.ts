@@ -8,10 +8,11 @@ import { definePlugin } from '../../daemon/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';
+import { firstOf } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
 import { invalid } from '../../daemon/errors.ts';
 import { variablesPointer } from '../../crdt/file/project-origin.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -72,8 +73,11 @@ export default definePlugin({
         };
         const file = await parse(context, node, params);
         const was = await parseOriginalText(context, node, params);
+        const names = firstOf([...new Set(variables.map(({ name }) => name))]);
+        const message = `project ${shortSource(given.source)}: change ${names}`.slice(0, 400);
+        const beforeWrite = (edit: Edit): Promise<Edit> => Promise.resolve({ ...edit, message });
         // A newer image with the same tag on this host must not be deployed along with a variable.
-        return await applyParsed(context, params, { file, was, hasImages: true });
+        return await applyParsed(context, params, { file, was, hasImages: true, beforeWrite });
       },
     }),
   ],

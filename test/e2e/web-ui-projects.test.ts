@@ -183,7 +183,9 @@ test('changes variables, explains a crash, and goes back two versions', long, as
 
 test('stores a new password as a secret, and keeps other input across a reload', long, async () => {
   await tab('Variables');
-  await fill('Value of SENDER', 'test');
+  await press('Paste .env');
+  await fill('NAME=value lines', '# Mail\r\nexport SENDER="test"\r\n');
+  await confirm('Add to the form');
   await page.reload();
   await press('Add variable');
   await fill('Name of the new variable', 'API_TOKEN');
@@ -219,8 +221,9 @@ test('schedules a backup and restores it', long, async () => {
 });
 
 test('promotes it without the values of staging', long, async () => {
-  await switchTo('prod');
-  await navigate(page, 'Projects', 'Promotion');
+  await page.getByLabel('Actions for project shop').click();
+  await press('Promote');
+  await press('Review the promotion to prod');
   await press('Promote from staging');
   const answers = {
     SENDER: 'prod',
@@ -236,6 +239,7 @@ test('promotes it without the values of staging', long, async () => {
   await confirm('Promote to prod');
   await serves(prod, 'Hello from prod');
   await tab('Summary');
+  await page.getByText('The data has no backup schedule').waitFor();
   await page.getByText('Survives the loss of a host').waitFor({ timeout: 180_000 });
 });
 
@@ -298,12 +302,16 @@ test('a limited operator sees and changes only their project', long, async () =>
   expect(texts.has('/ui/projects/shop/edit')).toBe(true);
   expect([...texts].join()).not.toContain('blog');
   await switchTo('staging', own);
+  await tab('Compose file', own);
+  await own.getByText('GREETING: Hello').waitFor();
   await setVariable('GREETING', 'Hi', own);
   await serves(staging, 'Hi from test');
   await tab('Compose file', own);
   await own.getByText('GREETING: Hi').click();
   await own.keyboard.press('End');
   await own.keyboard.type(' there');
+  await own.reload();
+  await own.getByText('This is your draft').waitFor();
   await press('Show plan', own);
   await press(/^Apply/, own);
   await serves(staging, 'Hi there from test');
@@ -316,6 +324,7 @@ test('an operator of another environment is told so, and can switch to it', long
   expect(await own.locator('nav a').allInnerTexts()).toEqual(['Settings']);
   await press('Switch to staging', own);
   await tab('Summary', own);
+  expect((await visitAll(own)).get('/ui/operators')).toContain('lena');
   await own.context().close();
 });
 

@@ -25,6 +25,7 @@ import { cluster } from '../data/store.ts';
 import { Field, submitting } from '../parts/forms.tsx';
 import { ActionButton, Button } from '../parts/buttons.tsx';
 import { useAbortable, useLifetime } from '../data/requests.ts';
+import { Diff } from '../parts/diff.tsx';
 
 export function ActionDialog() {
   const action = current.value;
@@ -78,6 +79,7 @@ function Confirmation({ action }: { readonly action: Action }) {
     <Dialog title={labeled.title + place} isWide onClose={problem.value ? backToForm : close}>
       <form ref={form} onSubmit={submitting(make)}>
         <Paragraphs texts={action.about} hasCode />
+        <Diff of={preview.value?.diff} />
         {preview.value !== null && <Preview action={labeled} answer={preview.value} />}
         {preview.value === null && !isUnseen && <p class="muted">Computing the plan…</p>}
         <Problem text={problem.value?.message ?? null} />
@@ -158,7 +160,14 @@ async function attempt(work: () => Promise<void>, problem: Signal<Failure | null
     if (error instanceof ApiError && error.code === 'APPROVAL_NEEDED') {
       notice.value = { text: "Saved. The change awaits a second operator's approval.", hash: null };
       current.value = null;
-    } else if (error instanceof ApiError) problem.value = error;
+    } else if (error instanceof ApiError) problem.value = failureOf(error);
     else if (!(error instanceof DOMException && error.name === 'AbortError')) throw error;
   }
+}
+
+/** A form may send a generated file, whose name and line numbers would mean nothing to the user. */
+function failureOf(error: ApiError): Failure {
+  const errors = error.details['errors'] as readonly Failure[] | undefined;
+  if (error.code !== 'FILE_INVALID' || !errors?.length) return error;
+  return { message: errors.map(({ message }) => message).join('; ') };
 }

@@ -8,6 +8,7 @@ import type { ChangeAnswer } from '../../operations/services/rollout-answers.ts'
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import type { Operation, Answer } from '../data/api.ts';
 import type { Params } from '../client/api.ts';
+import type { ObjectDiff } from '../../../crdt/compose/export/definition.ts';
 
 /** An action that calls one of the given operations. An operation without a dry run requires `hasNoPlan`. */
 export type Action<Name extends Operation = Operation> = {
@@ -68,6 +69,7 @@ export interface ActionAnswer extends Partial<Pick<PlanAnswer, 'steps'>> {
   readonly planned?: PlanAnswer | null;
   readonly plan?: readonly string[] | PlanAnswer | null;
   readonly warnings?: readonly string[];
+  readonly diff?: readonly ObjectDiff[];
 }
 
 /** The action whose confirmation dialog is open, or null. */

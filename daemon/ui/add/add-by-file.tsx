@@ -59,7 +59,11 @@ export function AddByFile() {
           placeholder={example}
         />
         <ExtraFileList />
-        {isComposeText(text.value) ? <ComposeChoices refusal={refusal} /> : <SourceChoice />}
+        {text.value === '' || isComposeText(text.value) ? (
+          <ComposeChoices refusal={refusal} />
+        ) : (
+          <SourceChoice />
+        )}
       </section>
       <PlanPart
         plan={plan}

@@ -43,17 +43,23 @@ export function DesiredStateEditor(props: DesiredStateEditorProps) {
   );
 }
 
+/** The text that each editor was last opened with. */
+const unedited = new Map<string, string>();
+
 function Editor(props: DesiredStateEditorProps & { readonly was: string }) {
   const { name, label, fileName, was, bring, next, onPasted, children } = props;
   const begin = `edit ${label}.`;
-  const { text, isOlder } = useMemo(() => {
+  const { text, isOlder, isRestored } = useMemo(() => {
+    // A draft that was never edited must not bring an older configuration back.
+    if (unedited.get(begin) === draft(`${begin}text`, was, withoutSecrets).peek()) discard(begin);
+    unedited.set(begin, was);
     const typed = draft(`${begin}text`, was, withoutSecrets);
     const of = draft(`${begin}of`, '', withoutSecrets);
     typed.value = restoreSecrets(typed.peek(), was);
     const kept = withoutSecrets(was);
     const isOther = of.peek() !== '' && of.peek() !== kept;
     of.value = kept;
-    return { text: typed, isOlder: isOther && typed.peek() !== was };
+    return { text: typed, isOlder: isOther, isRestored: typed.peek() !== was };
   }, []);
   const plan = useMemo(() => new FilePlan(), []);
   const look = (more?: ApplyOptions): void =>
@@ -62,9 +68,11 @@ function Editor(props: DesiredStateEditorProps & { readonly was: string }) {
     <form class="add" onSubmit={submitting(look)}>
       <section class="card file">
         {children}
-        {isOlder && (
+        {isRestored && text.value !== was && (
           <Warning button={{ word: 'Discard my changes', act: () => (text.value = was) }}>
-            Someone else changed {name} after you started editing. The plan shows the differences.
+            This is your draft, which is not deployed.
+            {isOlder &&
+              ` Someone else changed ${name} after you started editing. The plan shows the differences.`}
           </Warning>
         )}
         <FileText

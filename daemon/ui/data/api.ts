@@ -54,8 +54,9 @@ export async function call<Name extends Operation, Given>(
 ): Promise<Answer<Name>> {
   const { onOpen, signal } = hooks;
   const [group, command] = name.split('/');
-  // Logins belong to the whole cluster.
-  const scope = selectedEnv === null || group === 'operator' ? {} : { env: selectedEnv };
+  // Operators belong to the whole cluster, but listing them needs a permission in one environment.
+  const isGlobal = group === 'operator' && command !== 'ls' && command !== 'logins';
+  const scope = selectedEnv === null || isGlobal ? {} : { env: selectedEnv };
   const onCall = (id: string): void =>
     onOpen?.((body) => post(`calls/${id}/input`, body, { signal }));
   const scoped = { ...scope, ...params };

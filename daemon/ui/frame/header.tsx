@@ -5,7 +5,7 @@ import { session } from '../data/session.ts';
 import { cluster } from '../data/store.ts';
 import { Icon } from '../parts/icon.tsx';
 import { Menu } from '../parts/menu.tsx';
-import { at } from '../route.ts';
+import { at, route } from '../route.ts';
 import { otherEnvironments } from './environments.ts';
 import { isOpen } from './palette.tsx';
 import { selectedEnv, selectEnv } from '../data/environment.ts';
@@ -45,7 +45,10 @@ function Environments() {
     // Switching back must not depend on the stream, which fails if the selected environment is forbidden or removed.
     ...[null, ...earlier]
       .filter((env) => env !== selectedEnv)
-      .map((env) => ({ word: env ?? home, act: () => selectEnv(env, at([])) })),
+      .map((env) => ({
+        word: env ?? home,
+        act: () => selectEnv(env, at(route.peek().path.slice(0, 1))),
+      })),
     ...[...(known === undefined ? [] : otherEnvironments(known))]
       .filter(([name]) => !here.includes(name))
       .map(([name, { host, address }]) => ({

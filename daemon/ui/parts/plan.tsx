@@ -30,7 +30,7 @@ export function Plan({ plan, effects = [] }: PlanProps & { readonly effects?: re
         <p>No instances will be started, stopped or moved.</p>
       )}
       {steps.length > 0 && Boolean(summary) && <p>{sentence(summary)}</p>}
-      <Warnings texts={warnings.map(capitalizeMessage)} />
+      <Warnings texts={warnings.map(capitalizeMessage)} hasCode />
       <Changed plan={plan} />
       {unplaceable.map(({ service, slot, perHost }) => (
         <Warning key={`${service}-${slot}`} tone="bad" word="Cannot be placed">

@@ -21,8 +21,8 @@ export default function ComposeFile({ project: name }: ProjectProps) {
       next={at(['projects', name])}
     >
       <p class="muted">
-        This is the current configuration of {name} with its variables substituted. The original
-        Compose file is not updated, so make the same change there.
+        This file is generated from the configuration of {name}, so variables are substituted and
+        comments are not kept. If you deploy from your own file, make the same edit there.
       </p>
     </DesiredStateEditor>
   );

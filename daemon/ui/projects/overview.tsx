@@ -14,7 +14,7 @@ export function ProjectOverview(summary: Summary) {
     <>
       {findings.length > 0 && (
         <Card title="Needs attention">
-          <DataTable label="Findings" columns={findingColumns} class="findings">
+          <DataTable label="Findings" columns={findingColumns} class="findings in-full">
             {findings.map((finding) => (
               <FindingRow key={finding.id} finding={finding} />
             ))}

@@ -52,7 +52,7 @@ export function ProjectPage({ project }: ProjectProps) {
       <PageHead under="Projects" title={projectName(project)}>
         <ProjectBadge {...summary} />
         <Address {...summary} />
-        <div class="buttons">{isDeployed && <ProjectMenu source={project} word="Actions" />}</div>
+        <div>{isDeployed && <ProjectMenu source={project} word="Actions" />}</div>
       </PageHead>
       {isDeployed ? (
         <>

@@ -19,6 +19,7 @@ import { count } from '../../../crdt/listed.ts';
 import { projectName } from '../services/list-order.ts';
 import { missingPermission } from '../data/permissions.ts';
 import { useRef } from 'preact/hooks';
+import { PasteDialog } from './paste-dialog.tsx';
 
 type Saved = Answer<'project/variables'>[number];
 
@@ -82,20 +83,13 @@ export default function Variables({ project }: ProjectProps) {
     <form class="form-wide" onSubmit={submitting(review)}>
       <Problem text={problem.value} />
       {servicesIn(project).map(({ name: service }) => {
-        const add = (): void =>
-          change({ id: String(Math.random()), service, name: '', value: '', origin: 'file' });
+        const own = rows.filter((one) => one.service === service);
+        const buttons = <AddButtons service={service} rows={own} onChange={change} />;
         return (
-          <Card
-            key={service}
-            title={service}
-            class="about"
-            beside={<OperatorButton onClick={add}>Add variable</OperatorButton>}
-          >
-            {rows
-              .filter((one) => one.service === service)
-              .map((one) => (
-                <VariableRow key={one.id} entry={one} old={saved.get(one.id)} onChange={change} />
-              ))}
+          <Card key={service} title={service} class="about" beside={buttons}>
+            {own.map((one) => (
+              <VariableRow key={one.id} entry={one} old={saved.get(one.id)} onChange={change} />
+            ))}
           </Card>
         );
       })}
@@ -107,6 +101,28 @@ export default function Variables({ project }: ProjectProps) {
         </OperatorButton>
       </div>
     </form>
+  );
+}
+
+interface AddButtonsProps {
+  readonly service: string;
+  readonly rows: readonly Entry[];
+  readonly onChange: (entry: Entry) => void;
+}
+
+function AddButtons({ service, rows, onChange }: AddButtonsProps) {
+  const set = (name: string, value: string, origin: Entry['origin'] = 'local'): void => {
+    const added = { id: String(Math.random()), service, name, value, origin };
+    const known = rows.find((one) => one.name === name && name !== '');
+    onChange(
+      known ? { ...known, value } : { ...added, origin: looksSecret(added) ? 'secret' : origin },
+    );
+  };
+  return (
+    <div class="buttons">
+      <OperatorButton opens={<PasteDialog onVariable={set} />}>Paste .env…</OperatorButton>
+      <OperatorButton onClick={() => set('', '', 'file')}>Add variable</OperatorButton>
+    </div>
   );
 }
 
@@ -166,7 +182,7 @@ function VariableRow({ entry, old, onChange }: VariableRowProps) {
   };
   const hint = old?.origin === 'secret' ? 'Unchanged' : ' ';
   return (
-    <fieldset class="variable" disabled={isLocked}>
+    <fieldset class={isSameValue(old, entry) ? 'variable' : 'variable unsaved'} disabled={isLocked}>
       {old === undefined ? (
         <input
           aria-label="Name of the new variable"

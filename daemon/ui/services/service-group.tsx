@@ -2,8 +2,8 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { LiveService } from '../../live/topics.ts';
-import { missingPermission } from '../data/permissions.ts';
-import { store } from '../data/store.ts';
+import { missingPermission, hasPermission } from '../data/permissions.ts';
+import { store, cluster } from '../data/store.ts';
 import { Badge, WorkBadge, StatusIcon, Reason } from '../parts/status.tsx';
 import { DataTable, Row, Card } from '../parts/page.tsx';
 import { Marks } from '../parts/marks.tsx';
@@ -131,6 +131,9 @@ export function ProjectMenu({
       entries={[
         ...(isCompose
           ? [{ word: 'Edit', not, act: () => go(at(['projects', source, 'edit'])) }]
+          : []),
+        ...(cluster()?.environments && hasPermission('viewer')
+          ? [{ word: 'Promote…', act: () => go(at(['promotion'])) }]
           : []),
         menuEntry('Restart all', 'restart'),
         menuEntry('Stop all', 'stop'),

@@ -35,8 +35,11 @@ afterAll(() => {
 
 test('sends the selected environment, except for logins', async () => {
   await call('host/ls', {});
-  await call('operator/ls', {});
-  expect(Object.fromEntries(sent)).toEqual({ 'host/ls': { env: 'staging' }, 'operator/ls': {} });
+  await call('operator/whoami', {});
+  expect(Object.fromEntries(sent)).toEqual({
+    'host/ls': { env: 'staging' },
+    'operator/whoami': {},
+  });
 });
 
 test('a bidirectional call has the environment in its parameters, and not in its input', async () => {
