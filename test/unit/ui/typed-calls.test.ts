@@ -1,4 +1,5 @@
 /** Tests that the web UI's calls match the command definitions. The type checker verifies each expected error. */
+import { registerHooks } from 'node:module';
 import { afterAll, beforeEach, expect, expectTypeOf, test } from 'vitest';
 import type { Action } from '../../../daemon/ui/actions/action.ts';
 import type { SendInput } from '../../../daemon/ui/data/api.ts';
@@ -11,8 +12,16 @@ for (const name of ['sessionStorage', 'localStorage'])
   Object.defineProperty(globalThis, name, { value: new FakeStorage(), configurable: true });
 Object.defineProperty(globalThis, 'location', { value: { pathname: '/ui/' }, configurable: true });
 sessionStorage.setItem('trellis.environment', 'staging');
+// Other test files in this process load the same modules without an environment, so this one needs its own copies.
+const copies = registerHooks({
+  resolve: (specifier, context, next) => {
+    const found = next(specifier, context);
+    return found.url.includes('/daemon/ui/') ? { ...found, url: `${found.url}?staging` } : found;
+  },
+});
 const { call } = await import('../../../daemon/ui/data/api.ts');
 const { sourceOf } = await import('../../../daemon/ui/log/source.ts');
+copies.deregister();
 
 const sent = new Map<string, unknown>();
 
