@@ -302,6 +302,8 @@ test('a limited operator sees and changes only their project', long, async () =>
   expect(texts.has('/ui/projects/shop/edit')).toBe(true);
   expect([...texts].join()).not.toContain('blog');
   await switchTo('staging', own);
+  // The editor renders only the lines that are in view.
+  await own.setViewportSize({ width: 1280, height: 1600 });
   await tab('Compose file', own);
   await own.getByText('GREETING: Hello').waitFor();
   await setVariable('GREETING', 'Hi', own);

@@ -61,7 +61,7 @@ test('stores a password that is added in the editor as a secret, and remembers w
   const text =
     'name: blog\nservices:\n  db: { image: demo/db:1, environment: { PASSWORD: zq-one } }\n';
   await page.getByLabel('File', { exact: true }).fill(text);
-  await page.getByText('Options: project').click();
+  await page.getByText('Options: role').click();
   await page.getByRole('textbox', { name: 'Keep readable' }).fill('PASSWORD');
   await page.getByRole('button', { name: 'Show plan' }).click();
   await page.getByRole('button', { name: /^Apply/ }).click();

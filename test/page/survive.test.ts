@@ -73,7 +73,7 @@ test('preserves form input across an expired session and a reload', async () => 
     await page.getByLabel(/^Start empty/).isChecked(),
   ];
   await page.getByLabel('File', { exact: true }).fill(text);
-  await page.getByText('Options: project, role, initial host').click();
+  await page.getByText('Options: role, initial host').click();
   await page.getByRole('textbox', { name: 'Project' }).fill('library');
   await page.getByLabel(/^Start empty/).check();
   const typed = [text, 'library', true];
@@ -87,7 +87,7 @@ test('preserves form input across an expired session and a reload', async () => 
   await page.getByText('Session ended').waitFor({ state: 'detached' });
   expect(await isTyped()).toEqual(typed);
   await page.reload();
-  await page.getByText('Options: project, role, initial host').click();
+  await page.getByText('Options: role, initial host').click();
   expect(await isTyped()).toEqual(typed);
 });
 

@@ -46,7 +46,7 @@ function imageCells(row: OutdatedRow) {
   return {
     Project: project,
     Image: <code>{image}</code>,
-    Status: (
+    Details: (
       <>
         {describeNews(row) || (error === null && <Badge tone="ok" label="Up to date" />)}
         {error !== null && <Reason text={error} />}
