@@ -223,6 +223,8 @@ export class Bus {
     const { caller, node } = context;
     const needed = requiredPermission(access, caller.via);
     if (node === null || needed === 'nothing' || projectRule === undefined) return context;
+    // A wall display has no permissions, and may call only the live stream.
+    if (caller.display !== undefined) return context;
     const projects = this.#projectsOf(caller, node.env);
     // An operator who is also a viewer of everything must get their own project's text, which is hidden from viewers.
     const isOwn = projects.includes(valueAt(params, ['source']) as string);

@@ -31,7 +31,7 @@ test('shows who wrote a pending change, and lets only another operator approve i
   const pending = page.getByRole('region', { name: 'Awaiting approval' });
   await rowOf(pending, 'service site image: demo/site:1 -> demo/site:2').getByText('ben').waitFor();
   await pending.getByRole('button', { name: 'Approve' }).click();
-  await page.getByText('No pending changes or conflicts.').waitFor();
+  await page.getByText('No pending steps or conflicts.').waitFor();
   expect(deployed()).toBe('demo/site:2');
 });
 
@@ -43,7 +43,7 @@ test('withdraws a pending change', async () => {
   const dialog = page.getByRole('dialog');
   await dialog.getByText('demo/site:3 ->').waitFor();
   await dialog.getByRole('button', { name: 'Withdraw' }).click();
-  await page.getByText('No pending changes or conflicts.').waitFor();
+  await page.getByText('No pending steps or conflicts.').waitFor();
   expect(world.host(0).node.envView().services.get('site')?.image).toBe(deployed());
 });
 

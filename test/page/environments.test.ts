@@ -60,10 +60,7 @@ test('an operator without permission in staging is told so, and can switch back'
   const { page, go } = await pageOf(browser, { world, base }, { operator: 'pat' });
   await go('');
   await switchTo(page, 'staging');
-  await page
-    .getByText(/not allowed to .* in environment staging/)
-    .first()
-    .waitFor();
+  await page.getByText('You do not have permission to see this page in staging').first().waitFor();
   await switchTo(page, "This host's environment");
   await page.getByRole('link', { name: 'shop / prod' }).waitFor();
 });
