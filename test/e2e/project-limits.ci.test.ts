@@ -126,7 +126,8 @@ volumes: { data: }`,
       { values: true },
       {},
     ];
-    for (const name of limitedCommands)
+    // The live stream never ends, and has its own test.
+    for (const name of limitedCommands.filter((one) => one !== 'cluster/live'))
       for (const params of attempts) {
         // Without a name, this rolls back the token's own last rollout.
         if (name === 'service/rollback' && !('service' in params)) continue;
@@ -137,6 +138,15 @@ volumes: { data: }`,
       }
     expect((await call('project/ground', { project: 'shop' })).body).not.toContain('blog');
     expect(await cluster.ask(0, 'history/ls')).toEqual(before);
+  });
+
+  test('gets only its project from the live stream', async () => {
+    const first = await job(
+      `curl -skN https://10.44.0.1:8443/api/v1/cluster/live -H "authorization: Bearer $TRELLIS_TOKEN" \\
+        -H 'accept: application/x-ndjson' -H 'content-type: application/json' -d '{"service":"blog-web"}' | grep -m 1 isWhole`,
+    );
+    expect(first).toContain('shop-app');
+    expect(first).not.toContain('blog');
   });
 
   test('does not deploy what another operator has only saved', async () => {

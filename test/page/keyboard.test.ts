@@ -119,7 +119,7 @@ describe.each([
     await keyboard.press('g', 'c');
     await keyboard.use(/^Apply \d+ steps?$/);
     await keyboard.page
-      .getByRole('heading', { name: 'Pending changes' })
+      .getByRole('heading', { name: 'Pending steps' })
       .waitFor({ state: 'detached' });
     await keyboard.use(/^Use demo\/api:1/);
     await keyboard.agree(/^Use demo\/api:1/);
