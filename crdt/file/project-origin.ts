@@ -5,6 +5,7 @@
  */
 import type { HostId } from '../ids.ts';
 import type { LeafValue } from '../document/leaves.ts';
+import type { EnvView } from '../model.ts';
 
 export interface ProjectOrigin {
   readonly host: HostId;
@@ -43,4 +44,13 @@ export function namesIn(value: LeafValue): readonly string[] {
 /** The setting that lists the variables of a service whose values came from `.env`, `env_file` or the shell. */
 export function variablesPointer(service: string): string {
   return `/changes/variables/${service}`;
+}
+
+/** Returns the names of a service's variables whose values came from `.env`, `env_file` or the shell. */
+export function localVariables(view: EnvView, service: string): readonly string[] {
+  const names = view.promotion?.get(variablesPointer(service));
+  if (Array.isArray(names)) return names.map(String);
+  // Earlier releases did not record this, so any variable of their projects may be local.
+  const { source = '', env = {} } = view.services.get(service) ?? {};
+  return view.storage.get(source)?.source === source ? Object.keys(env) : [];
 }

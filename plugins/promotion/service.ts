@@ -17,5 +17,3 @@ export function publishedBlobs(node: NodeApi): ReadonlySet<string> {
   const { active } = ledgerOf(node.envView());
   return new Set(active.flatMap(({ change }) => [...blobsIn(change.fields).keys()]));
 }
-
-export { localVariables } from './model/fields.ts';

@@ -1,7 +1,6 @@
 /** Lists and changes the variables of a project. */
 import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
-import { localVariables } from '../promotion/service.ts';
 import { applyParsed, parse, parseOriginalText } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
@@ -14,7 +13,7 @@ import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
 import { invalid } from '../../daemon/errors.ts';
-import { variablesPointer } from '../../crdt/file/project-origin.ts';
+import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
 import { objectInFile } from '../../crdt/kinds/object.ts';

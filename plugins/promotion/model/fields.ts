@@ -2,7 +2,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
-import { variablesPointer } from '../../../crdt/file/project-origin.ts';
+import { localVariables } from '../../../crdt/file/project-origin.ts';
 import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, SpecOf } from '../../../crdt/kinds/kinds.ts';
 import { objectToLeaves } from '../../../crdt/kinds/object.ts';
@@ -55,15 +55,6 @@ function flatten(
   ]);
   flattened.set(object, entries);
   return entries;
-}
-
-/** Returns the names of a service's variables whose values came from `.env`, `env_file` or the shell. */
-export function localVariables(view: EnvView, service: string): readonly string[] {
-  const names = view.promotion?.get(variablesPointer(service));
-  if (Array.isArray(names)) return names.map(String);
-  // Earlier releases did not record this, so any variable of their projects may be local.
-  const { source = '', env = {} } = view.services.get(service) ?? {};
-  return view.storage.get(source)?.source === source ? Object.keys(env) : [];
 }
 
 /** Returns all fields that files can set, and the images that services use. */

@@ -2,7 +2,7 @@
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
-import { variablesPointer } from '../../../crdt/file/project-origin.ts';
+import { variablesPointer, localVariables } from '../../../crdt/file/project-origin.ts';
 import { secretsInTexts, valuesIn } from '../../../crdt/file/templates.ts';
 import { effectiveValue } from '../../../crdt/files/model.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
@@ -16,7 +16,7 @@ import {
 } from '../../../crdt/kinds/object.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
-import { isLocal, localVariables, specOf, type Fields } from '../model/fields.ts';
+import { isLocal, specOf, type Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf, placeOf } from '../model/paths.ts';
 import { hasPassword } from '../../../crdt/compose/secrets/guess.ts';
 

@@ -13,9 +13,9 @@ import type {
 } from '../../../daemon/operations/history/history-answers.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
-import { localVariables } from '../../../plugins/promotion/model/fields.ts';
 import { Chained } from '../../page/chained.ts';
 import { cli } from '../promotion/fixture.ts';
+import { localVariables } from '../../../crdt/file/project-origin.ts';
 
 let chain: Chained;
 let dir: string;
