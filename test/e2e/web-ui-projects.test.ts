@@ -171,6 +171,7 @@ test('changes variables, explains a crash, and goes back two versions', long, as
   await tab('Summary');
   await page.getByText('WORKERS must be a number, not many').first().waitFor({ timeout: 120_000 });
   await tab('Versions');
+  await page.getByText('The current version of shop-web failed').waitFor();
   await page
     .getByRole('table', { name: 'Versions' })
     .getByRole('row')
@@ -320,11 +321,9 @@ test('a limited operator sees and changes only their project', long, async () =>
   await own.context().close();
 });
 
-test('an operator of another environment is told so, and can switch to it', long, async () => {
+test('an operator of another environment starts there, and can open every page', long, async () => {
   const own = await invite('sam', 'operator', 'staging');
-  await own.getByText('You do not have permission to see this page in prod').waitFor();
-  expect(await own.locator('nav a').allInnerTexts()).toEqual(['Settings']);
-  await press('Switch to staging', own);
+  await own.getByRole('link', { name: '/ staging' }).waitFor();
   await tab('Summary', own);
   expect((await visitAll(own)).get('/ui/operators')).toContain('lena');
   await own.context().close();

@@ -61,6 +61,7 @@ test('an operator without permission in staging is told so, and can switch back'
   await go('');
   await switchTo(page, 'staging');
   await page.getByText('You do not have permission to see this page in staging').first().waitFor();
+  expect(await page.locator('nav a').allInnerTexts()).toEqual(['Settings']);
   await switchTo(page, "This host's environment");
   await page.getByRole('link', { name: 'shop / prod' }).waitFor();
 });

@@ -72,7 +72,7 @@ function Editor(props: DesiredStateEditorProps & { readonly was: string }) {
           <Warning button={{ word: 'Discard my changes', act: () => (text.value = was) }}>
             This is your draft, which is not deployed.
             {isOlder &&
-              ` Someone else changed ${name} after you started editing. The plan shows the differences.`}
+              ` ${name} was changed after you started editing. The plan shows the differences.`}
           </Warning>
         )}
         <FileText

@@ -7,7 +7,7 @@ import { retryUntilSuccess } from './requests.ts';
 import { call } from './api.ts';
 import { session } from './session.ts';
 import type { WhoAnswer } from '../../operations/cluster/cluster-answers.ts';
-import { selectedEnv } from './environment.ts';
+import { selectedEnv, selectEnv } from './environment.ts';
 import { route } from '../route.ts';
 import { store } from './store.ts';
 
@@ -32,7 +32,11 @@ effect(() => {
 async function loadPermissions(signal: AbortSignal): Promise<void> {
   const ask = () => call('operator/whoami', {}, { signal });
   const own = await retryUntilSuccess(ask, signal, (text) => (identityProblem.value = text));
-  if (!signal.aborted) [identity.value, identityProblem.value] = [own, null];
+  // An operator of one other environment starts there.
+  const [only, ...others] = new Set(own?.rights?.map(({ env }) => env));
+  if (selectedEnv === null && only && only !== own?.env && others.length === 0)
+    selectEnv(only, location.pathname + location.search);
+  else if (!signal.aborted) [identity.value, identityProblem.value] = [own, null];
 }
 
 /** The previous release does not report permissions, so that no control is disabled. */

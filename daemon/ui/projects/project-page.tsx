@@ -14,6 +14,7 @@ import { useMemo } from 'preact/hooks';
 import { useInstancesOf } from '../data/live.ts';
 import { UsageGraphs } from '../parts/load.tsx';
 import { ServiceLog } from '../views/service-log.tsx';
+import { Warning } from '../parts/status.tsx';
 
 const titles: Readonly<Record<ProjectTab, string>> = {
   overview: 'Summary',
@@ -61,6 +62,7 @@ export function ProjectPage({ project }: ProjectProps) {
             links={tabs.map(([id, title]) => [urlOf(id), title])}
             current={urlOf(tab)}
           />
+          {['variables', 'versions', 'edit'].includes(tab) && <FailedVersions {...summary} />}
           {tab === 'overview' && <ProjectOverview {...summary} />}
           {(tab === 'logs' || tab === 'usage') && <OfService tab={tab} {...summary} />}
           {sections.map(
@@ -75,6 +77,16 @@ export function ProjectPage({ project }: ProjectProps) {
       )}
     </>
   );
+}
+
+/** After an automatic rollback, the configuration is not what runs. */
+function FailedVersions({ services }: Summary) {
+  const failed = services.filter(({ change }) => change?.state === 'back');
+  return failed.map(({ name }) => (
+    <Warning key={name}>
+      The current version of {name} failed, so the previous one is running.
+    </Warning>
+  ));
 }
 
 /** Shows the log or the usage of one service, starting with one that has a problem. */

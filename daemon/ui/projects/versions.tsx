@@ -6,8 +6,7 @@ import { Clock } from '../parts/age.tsx';
 import { ActionButton, Button, ExpandButton } from '../parts/buttons.tsx';
 import { Diff } from '../parts/diff.tsx';
 import { Card, Table, withNote } from '../parts/page.tsx';
-import { Problem, Warnings } from '../parts/status.tsx';
-import { servicesIn } from './summary.tsx';
+import { Problem } from '../parts/status.tsx';
 
 const pollIntervalMs = 15_000;
 
@@ -18,15 +17,9 @@ export default function Versions({ project }: { readonly project: string }) {
     { project, max: max.value },
     pollIntervalMs,
   );
-  const failed = servicesIn(project).filter(({ change }) => change?.state === 'back');
   return (
     <Card title="Versions">
       <Problem text={problem} />
-      <Warnings
-        texts={failed.map(
-          ({ name }) => `The current version of ${name} failed, so the previous one is running.`,
-        )}
-      />
       {data === null && problem === null && <p class="muted">Loading…</p>}
       <Table label="Versions" rows={data} by="version" empty="No versions">
         {({ version, at, operator, commit, message, isCurrent }, isOpen) => ({
