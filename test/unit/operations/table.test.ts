@@ -56,6 +56,7 @@ const internal = new Set([
   'operator/redeem',
   'project/adoptable',
   'project/ground',
+  'project/set-variables',
   'repository/add-key',
   'repository/test-password',
   'secret/compare',
