@@ -32,12 +32,12 @@ export function ProjectOverview(summary: Summary) {
   );
 }
 
-export function Failover({ name, sites }: Summary) {
+export function Failover({ name, sites, findings }: Summary) {
   const { data, problem } = usePolled(
     'project/show',
     { project: name },
     10_000,
-    String(cluster()?.hostsSeen),
+    `${cluster()?.hostsSeen} ${findings.length}`,
   );
   if (problem !== null || !data?.obstacles || sites === null) return <Problem text={problem} />;
   const obstacles = [
