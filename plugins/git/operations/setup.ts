@@ -103,7 +103,7 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
   const services = [...node.envView().services.values()].filter((one) => one.source === project);
   for (const privilege of newPrivileges({ services }, []))
     context.progress(
-      `${warningMark}${privilege}, and whoever can push to the repository now controls it`,
+      `${warningMark}${privilege}, and anyone who can push to the repository now controls it`,
     );
   const row =
     needsKey || given.noWait
