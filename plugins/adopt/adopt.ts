@@ -28,7 +28,7 @@ import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { shellQuote } from '../../crdt/text.ts';
 import { isApprovalOn, viewAfter } from '../../daemon/sdk/edits.ts';
 import { requireProgram } from '../shared/installation.ts';
-import { putBack, setAside, storedPaths } from './earlier-data.ts';
+import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
 
 type ApplyParams = Parameters<typeof apply>[1];
 
@@ -143,7 +143,7 @@ async function planOf(
       10,
     )} under Trellis`,
     ...Object.entries(files.sites).map(describeSite),
-    ...(await storedPaths(request.project)).aside.map(
+    ...(await storedPaths(request.project)).abandoned.map(
       (path) => `move ${path} to the quarantined data, which \`trellis storage ls\` lists`,
     ),
     ...(files.hints === null ? [] : [`write ${files.hints[0]}`]),
@@ -242,7 +242,7 @@ async function switchOver(
     fill: async (target, signal) => {
       await copyInUse(context, { sources, target, signal }, stop);
       assertUnshared(await inspectContainers(), sources);
-      await putBack(entry.project);
+      await restoreAbandoned(entry.project);
     },
     beforeSwap: () => undefined,
   });
@@ -344,10 +344,10 @@ async function moveBack(
   const removal = { ...defaults, source: project, text: 'apiVersion: trellis/v1\n' };
   await apply(detached(context), { ...removal, ...(hasRun && { wait: true, watchMs: 0 }) });
   await journal.settle(project);
-  const aside = await setAside(project, context.clock.wallMs());
+  const abandoned = await abandonData(project, context.clock.wallMs());
   await journal.save(project, null);
   return [
     `${entry.name} is with Docker Compose, and its volumes are unchanged`,
-    ...(aside !== null ? [`anything that it wrote under Trellis is only in ${aside}`] : []),
+    ...(abandoned !== null ? [`anything that it wrote under Trellis is only in ${abandoned}`] : []),
   ];
 }

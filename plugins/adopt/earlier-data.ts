@@ -6,33 +6,33 @@ import { projectsDir } from '../../crdt/compose/project-name.ts';
 
 const prefix = 'abandoned-';
 
-/** Lists the paths at the top of a project's storage: those that a project would use, and those that are set aside. */
+/** Lists the paths at the top of a project's storage: those that a project would use, and those that were abandoned. */
 export async function storedPaths(
   project: string,
-): Promise<Record<'current' | 'aside', readonly string[]>> {
+): Promise<Record<'current' | 'abandoned', readonly string[]>> {
   const directory = join(projectsDir, project);
   const names = (await orNull(readdir(directory))) ?? [];
-  const paths = (isAside: boolean): string[] =>
+  const paths = (isAbandoned: boolean): string[] =>
     names
-      .filter((name) => name.startsWith(prefix) === isAside)
+      .filter((name) => name.startsWith(prefix) === isAbandoned)
       .map((name) => join(directory, name));
-  return { current: paths(false), aside: paths(true) };
+  return { current: paths(false), abandoned: paths(true) };
 }
 
 /** Returns the directory that has the data now, or null if there was none. */
-export async function setAside(project: string, nowMs: number): Promise<string | null> {
+export async function abandonData(project: string, nowMs: number): Promise<string | null> {
   const { current } = await storedPaths(project);
   if (current.length === 0) return null;
-  const aside = join(projectsDir, project, prefix + Math.floor(nowMs / 1_000));
-  await mkdir(aside, { mode: 0o700 });
-  for (const path of current) await rename(path, join(aside, basename(path)));
-  return aside;
+  const abandoned = join(projectsDir, project, prefix + Math.floor(nowMs / 1_000));
+  await mkdir(abandoned, { mode: 0o700 });
+  for (const path of current) await rename(path, join(abandoned, basename(path)));
+  return abandoned;
 }
 
-/** Reverses `setAside` just before the data is quarantined, so that `trellis storage restore` gives a usable project. */
-export async function putBack(project: string): Promise<void> {
-  const { current, aside } = await storedPaths(project);
-  const latest = aside.toSorted().at(-1);
+/** Reverses `abandonData` just before the data is quarantined, so that `trellis storage restore` gives a usable project. */
+export async function restoreAbandoned(project: string): Promise<void> {
+  const { current, abandoned } = await storedPaths(project);
+  const latest = abandoned.toSorted().at(-1);
   if (latest === undefined || current.length > 0) return;
   for (const name of await readdir(latest))
     await rename(join(latest, name), join(projectsDir, project, name));
