@@ -27,10 +27,17 @@ const dayMs = 86_400_000;
 const checkMsMin = 2_000;
 const weightMax = 256;
 const alpn = 'alpn h2,http/1.1';
+/**
+ * Connecting includes the TLS handshake, which a busy daemon delays. After a reload, one failed check selects another
+ * host and so ends all logins. For a check, haproxy also limits this timeout to `inter`.
+ */
+const apiConnectTimeout = 'timeout connect 8s';
+const apiPace = 'inter 8s fastinter 500ms downinter 1s fall 2 rise 1';
 /** See `plan/api-pool.ts`. Requests queue here before they reach the API's limit of connections per address. */
 const apiLines = [
   'no option allbackups',
   'timeout queue 60s',
+  apiConnectTimeout,
   `default-server ssl verify required ca-file ${certificatePath(files.clusterCa)} maxconn 48 pool-max-conn 8`,
 ];
 
@@ -38,11 +45,13 @@ export function checkerLines(pool: DesiredPool): string[] {
   const { key, number, isExclusive, check, candidates } = pool;
   // A host counts as down only after two consecutive failed checks, so that one lost packet does not close all
   // connections to a database.
-  const pace = isExclusive
+  const servicePace = isExclusive
     ? 'inter 500ms fastinter 100ms fall 2 rise 1'
     : 'inter 2s fastinter 500ms fall 3 rise 1';
+  const pace = key === apiService ? apiPace : servicePace;
   return [
     `backend ${checkerOf(key)} from trellis`,
+    ...(key === apiService ? [apiConnectTimeout] : []),
     ...(check === null ? [] : checkLines(check, number)),
     ...candidates.map(
       (one) => `server ${serverOf(one)} ${serverAddress(one, number)} check ${pace}`,

@@ -21,7 +21,7 @@ import type { Files } from '../../../plugins/sites/host/generations.ts';
 import { buildTlsFiles } from '../../../plugins/sites/host/tls-files.ts';
 import { eventually } from '../../await.ts';
 
-export type Routes = Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'>;
+export type Routes = Pick<DesiredBalancer, 'sites' | 'pools' | 'trust'> & { caPem?: string };
 
 export const thumbprint = 'thumb-print_0';
 
@@ -52,6 +52,7 @@ export function filesOf(balancer: Routes, dir: string, adopted: string | null = 
       release: 206,
       hasIpv6: true,
       user: null,
+      caPem: balancer.caPem,
       taken: new Set<number>(),
     },
     program: '',
