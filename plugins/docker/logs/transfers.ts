@@ -15,6 +15,12 @@ import { waitForDrain } from './sessions.ts';
 /** The bit for a directory in the file modes of the engine's API. */
 const directoryMode = 2 ** 31;
 
+interface PathStat {
+  readonly mode: number;
+  /** The engine resolves it completely. Empty unless the path is a symbolic link. */
+  readonly linkTarget?: string;
+}
+
 export async function transfer(
   engine: Engine,
   containerId: string,
@@ -70,12 +76,24 @@ function sessionOf(
 /** The engine would use the directory that the mount hides, and report success. */
 async function refuseTmpfs(engine: Engine, container: Container, path: string): Promise<void> {
   const { HostConfig } = await engine.call("list a container's mounts", () => container.inspect());
-  const hidden = ['/dev', '/proc', '/sys', ...Object.keys(HostConfig.Tmpfs ?? {})];
-  if (hidden.some((one) => `${path}/`.startsWith(`${posix.resolve(one)}/`)))
+  const [real, ...mounts] = await Promise.all(
+    [path, ...Object.keys(HostConfig.Tmpfs ?? {})].map((one) =>
+      realPath(engine, container, posix.resolve('/', one)),
+    ),
+  );
+  if (['/dev', '/proc', '/sys', ...mounts].some((one) => `${real}/`.startsWith(`${one}/`)))
     throw hostError(
       `${path} is in memory, where the engine cannot copy files`,
       'use `trellis exec` with `cat` or `tar`',
     );
+}
+
+/** Resolves the symbolic links in an absolute path, which need not exist. */
+async function realPath(engine: Engine, container: Container, path: string): Promise<string> {
+  if (path === '/') return path;
+  const parent = await realPath(engine, container, posix.dirname(path));
+  const entry = posix.join(parent, posix.basename(path));
+  return (await lstatOf(engine, container, entry))?.linkTarget || entry;
 }
 
 function missing(path: string): Error {
@@ -90,7 +108,16 @@ async function statOf(
   engine: Engine,
   container: Container,
   path: string,
-): Promise<{ readonly mode: number } | null> {
+): Promise<PathStat | null> {
+  const found = await lstatOf(engine, container, path);
+  return found?.linkTarget ? await lstatOf(engine, container, found.linkTarget) : found;
+}
+
+async function lstatOf(
+  engine: Engine,
+  container: Container,
+  path: string,
+): Promise<PathStat | null> {
   const response = await unlessMissing(
     engine.call(
       `look up ${path}`,
@@ -102,11 +129,7 @@ async function statOf(
     String(response.resume().headers['x-docker-container-path-stat']),
     'base64',
   );
-  const { mode, linkTarget } = JSON.parse(header.toString()) as {
-    mode: number;
-    linkTarget?: string;
-  };
-  return linkTarget && linkTarget !== path ? await statOf(engine, container, linkTarget) : { mode };
+  return JSON.parse(header.toString()) as PathStat;
 }
 
 /** Unpacks an archive into a directory for the container's user. `name` replaces the name of its top entry. */
