@@ -39,12 +39,22 @@ export function releasedCommits(): readonly string[] {
  * Builds the bundle of a commit with that commit's own build script, and leaves it unpacked in the empty directory
  * `dir`.
  */
-export async function layOutCommit(commit: string, dir: string, version: string): Promise<void> {
+export function layOutCommit(commit: string, dir: string, version: string): Promise<void> {
+  return buildCommit(commit, `layOut('${dir}', '${version}')`);
+}
+
+/** Like `layOutCommit`, but writes an archive, and returns its path. */
+export async function bundleCommit(commit: string, dir: string, version: string): Promise<string> {
+  await buildCommit(commit, `buildBundle('${dir}', '${version}')`);
+  return `${dir}/trellis-${version}-linux-${process.arch}.tar.gz`;
+}
+
+async function buildCommit(commit: string, call: string): Promise<void> {
   const work = mkdtempSync(path.join(tmpdir(), 'trellis-commit-'));
   try {
     await run('sh', ['-c', `git archive ${commit} | tar -x -C ${work}`], root);
     symlinkSync(path.join(root, 'node_modules'), path.join(work, 'node_modules'));
-    const script = `const { layOut } = await import('${work}/bootstrap/build.ts'); await layOut('${dir}', '${version}');`;
+    const script = `const build = await import('${work}/bootstrap/build.ts'); await build.${call};`;
     await run(process.execPath, ['--input-type=module', '-e', script], work);
   } finally {
     rmSync(work, { recursive: true, force: true });

@@ -25,29 +25,38 @@ export interface GuideCommand {
 }
 
 export interface GuideBlock {
+  readonly language: string;
   readonly text: string;
   readonly commands: readonly GuideCommand[];
   /** The options from the comment before the block, with their arguments. An option without an argument has ''. */
   readonly options: ReadonlyMap<string, string>;
 }
 
-const blockPattern = /^(?: *<!-- test: (.*) -->\n)?( *)```.*\n([\s\S]*?)^ *```$/gm;
+const blockPattern = /^(?: *<!-- test: (.*) -->\n)?( *)```(.*)\n([\s\S]*?)^ *```$/gm;
 const optionPattern = /^(wait|exit|any host|join|role|save|power off|covered by)(?: (.+))?$/;
 
-/** Returns all code blocks of a guide. Throws if a block would be neither run nor marked, or has an unknown option. */
+/** Returns the code blocks of a guide that shows its output. Throws if a block would be neither run nor marked. */
 export function readGuide(name: string): GuideBlock[] {
-  const markdown = readFileSync(path.join(repoDir, 'daemon/docs/guides', `${name}.md`), 'utf8');
-  return [...markdown.matchAll(blockPattern)].map(([, comment, indent = '', body = '']) => {
-    const text = body.replaceAll(new RegExp(`^${indent}`, 'gm'), '');
-    const options = new Map(comment?.split(', ').map(parseOption));
-    const commands = text.split(/^(?=h\d\$ )/m).flatMap((part) => {
-      const [, host, line = '', output = ''] = /^(h\d)\$ (.*)\n([\s\S]*)/.exec(part) ?? [];
-      return host === undefined ? [] : [{ host, line, output }];
-    });
+  const blocks = readBlocks(name);
+  for (const { text, commands, options } of blocks)
     if (commands.length === 0 && !options.has('save') && !options.has('covered by'))
       throw new Error(`${name}.md has a block without a command:\n${text}`);
-    return { text, commands, options };
-  });
+  return blocks;
+}
+
+export function readBlocks(name: string): GuideBlock[] {
+  const markdown = readFileSync(path.join(repoDir, 'daemon/docs/guides', `${name}.md`), 'utf8');
+  return [...markdown.matchAll(blockPattern)].map(
+    ([, comment, indent = '', language = '', body = '']) => {
+      const text = body.replaceAll(new RegExp(`^${indent}`, 'gm'), '');
+      const options = new Map(comment?.split(', ').map(parseOption));
+      const commands = text.split(/^(?=h\d\$ )/m).flatMap((part) => {
+        const [, host, line = '', output = ''] = /^(h\d)\$ (.*)\n([\s\S]*)/.exec(part) ?? [];
+        return host === undefined ? [] : [{ host, line, output }];
+      });
+      return { language, text, commands, options };
+    },
+  );
 }
 
 function parseOption(text: string): [string, string] {

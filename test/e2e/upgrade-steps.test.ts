@@ -1,0 +1,74 @@
+/** Follows the changelog's steps for upgrading from the last release, on three installed hosts with a busy PostgreSQL. */
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { buildBundle } from '../../bootstrap/build.ts';
+import { addOtherRuntime } from '../../bootstrap/other-architecture.ts';
+import { version } from '../../daemon/version.ts';
+import { BankProject } from '../testbed/bank-project.ts';
+import { bundleCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
+import { GuideShell } from '../testbed/guide-shell.ts';
+import { SystemdCluster } from '../testbed/systemd-cluster.ts';
+import { WriteLoad } from '../testbed/write-load.ts';
+
+const dir = mkdtempSync('/var/tmp/trellis-releases-');
+let cluster: SystemdCluster;
+let bank: BankProject;
+let load: WriteLoad;
+let entry = 0;
+
+const primary = async () => (await cluster.holders('storage bank'))[0]!.index;
+
+beforeAll(async () => {
+  const bundle = await bundleCommit(releasedCommits().at(-1)!, dir, '0.2.0');
+  const { file } = await buildBundle(dir, version, addOtherRuntime);
+  cluster = await SystemdCluster.install({ hosts: 3, bundle });
+  await cluster.waitVoters(3);
+  bank = new BankProject(cluster, () => cluster.host(entry).ip);
+  await bank.deploy();
+  copyFileSync(file, `${cluster.host(0).rootPath}/root/bank/${path.basename(file)}`);
+  await cluster.host(0).mustExec('ln -s bank /root/shop');
+  load = new WriteLoad(bank);
+}, 20 * 60_000);
+
+afterAll(async () => {
+  const stopped = load?.stop();
+  await cluster?.destroy();
+  await stopped;
+  bank?.disconnect();
+  rmSync(dir, { recursive: true, force: true });
+});
+
+test(
+  'the database keeps running, loses no row, and still fails over',
+  { timeout: 900_000 },
+  async () => {
+    const steps = new GuideShell('../../../CHANGELOG', cluster.host(0));
+    const startTime = () =>
+      cluster
+        .host(0)
+        .mustExec("trellis exec bank-db -- psql -U bank -Atc 'SELECT pg_postmaster_start_time()'");
+    steps.values['--all'] = '--all --observe 10s';
+    await steps.through('--redundancy', { until: /./ });
+    const [started, beforeMs] = [await startTime(), Date.now()];
+
+    await steps.through('upgrade status');
+    expect((await cluster.hosts(0)).map((host) => host.version)).toEqual([
+      version,
+      version,
+      version,
+    ]);
+    await steps.through('trellis plan');
+    await load.waitForWrites(20);
+    console.log(`longest pause of writes: ${load.longestGapMs(beforeMs)} ms`);
+    expect(await load.takeLost(await primary())).toEqual([]);
+    expect(await startTime()).toBe(started);
+
+    await steps.type('trellis status --redundancy', { until: /./ });
+    const victim = await primary();
+    entry = (victim + 1) % 3;
+    await cluster.host(victim).powerCut();
+    await load.waitForWrites(20);
+    await bank.checkIntegrity();
+  },
+);
