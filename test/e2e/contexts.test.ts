@@ -3,7 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { domain, publishApi } from '../testbed/api-site.ts';
-import { unpackSshd } from '../testbed/backup-targets.ts';
+import { allowSsh } from '../testbed/ssh-server.ts';
 import { TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
 
@@ -21,20 +21,13 @@ const shell = async (script: string) => {
 };
 
 beforeAll(async () => {
-  const sshd = await unpackSshd();
   cluster = await TestCluster.create({ hosts: 2, roles: [['lb'], []] });
   laptop = await cluster.bed.grow({ engine: true });
   await webImage(laptop, 'demo/base:1', 'base');
-  await laptop.mustExec(`mkdir -p /root/.ssh /root/shop/conf; ln -sf /bin/false /usr/bin/tar
-    ssh-keygen -q -t ed25519 -N '' -f /root/.ssh/test
-    printf 'IdentityFile /root/.ssh/test\\nStrictHostKeyChecking accept-new\\n' >/root/.ssh/config`);
-  for (const one of [host(0), host(1)]) {
-    one.writeFile('/etc/keys', laptop.readFile('/root/.ssh/test.pub'));
+  await laptop.mustExec('mkdir -p /root/shop/conf; ln -sf /bin/false /usr/bin/tar');
+  await allowSsh(laptop, [host(0), host(1)]);
+  for (const one of [host(0), host(1)])
     one.writeFile('/root/.bashrc', 'echo Welcome; echo >>/run/ssh-logins\n');
-    await one.mustExec(`mkdir -p /run/sshd; id sshd || useradd --system sshd; usermod -p '*' root
-      ssh-keygen -q -t ed25519 -N '' -f /etc/host-key
-      LD_LIBRARY_PATH=${sshd}/lib ${sshd}/usr/sbin/sshd -f /dev/null -h /etc/host-key -o AuthorizedKeysFile=/etc/keys`);
-  }
   await host(0).mustExec('mkdir /srv/media; echo host >/srv/media/name');
   laptop.writeFile('/root/pass', `${cluster.passphrase}\n`, 0o600);
   laptop.writeFile(

@@ -1,12 +1,11 @@
-/** Runs the file from the guide "Run your own load balancer" with Debian's nginx. */
-import { readFileSync } from 'node:fs';
+/** Runs the guide "Run your own load balancer" with Debian's nginx. */
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually } from '../await.ts';
+import { GuideShell } from '../testbed/guide-shell.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { webImage } from '../testbed/image.ts';
 import { nginxImage } from '../testbed/nginx-image.ts';
 
-const guide: URL = new URL('../../daemon/docs/guides/own-load-balancer.md', import.meta.url);
 let cluster: TestCluster;
 
 const onHost = (script: string): Promise<string> => cluster.bed.host(0).mustExec(script);
@@ -43,21 +42,20 @@ test(
   'nginx follows the instances of a service without a restart',
   { timeout: 400_000 },
   async () => {
-    const file = /```yaml\n(.*?)```/s.exec(readFileSync(guide, 'utf8'))![1]!;
-    await cluster.mustApply(
-      0,
-      file.replace('listen 80;', 'listen 80; add_header upstream $upstream_addr;'),
-    );
+    const guide = new GuideShell('own-load-balancer', cluster.bed.host(0));
+    guide.values['listen 80;'] = 'listen 80; add_header upstream $upstream_addr;';
+    guide.save('proxy.yaml', guide.block('apiVersion'));
+    await guide.through('apply');
     await balancesOver(1);
     const startedAt = (): Promise<string> =>
       onHost(
         'docker inspect -f {{.State.StartedAt}} $(docker ps -q --filter label=trellis.service=proxy)',
       );
     const before = await startedAt();
-    for (const count of [2, 1]) {
-      await cluster.json(0, ['service', 'scale', 'shop', String(count)]);
-      await balancesOver(count);
-    }
+    await guide.through('scale shop 2');
+    await balancesOver(2);
+    await guide.type('trellis service scale shop 1');
+    await balancesOver(1);
     expect(await startedAt()).toBe(before);
   },
 );

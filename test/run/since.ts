@@ -45,14 +45,14 @@ export function testsSince(
   const references = referencesByFile(sources);
   const product = changed.filter(isProduct);
   const affected = affectedFeatures(product, references, features);
-  const documented = changed.map(testOfDocument);
   const common = reachedFrom(commonHelper, references, isTestCode);
 
   const isAffected = (test: string): boolean => {
     const reached = reachedFrom(test, references, isE2e(test) ? isTestCode : () => true);
     if (alwaysAffected.test(test) || changed.some((file) => reached.has(file))) return true;
     if (!isE2e(test)) return false;
-    if (documented.includes(test) || (product.length > 0 && levelOf(test) !== 'full')) return true;
+    if (changed.some((file) => runsDocument(test, sources.get(test) ?? '', file))) return true;
+    if (product.length > 0 && levelOf(test) !== 'full') return true;
     const code = [...reached.difference(common)].map((file) =>
       withoutComments(sources.get(file) ?? ''),
     );
@@ -61,10 +61,11 @@ export function testsSince(
   return tests.filter(isAffected);
 }
 
-/** Returns the end-to-end test that runs the commands in a document. */
-function testOfDocument(file: string): string | null {
-  if (file === 'README.md') return 'test/e2e/quick/readme-tour.test.ts';
-  return file.startsWith('daemon/docs/guides/') ? 'test/e2e/guides.test.ts' : null;
+/** Whether an end-to-end test, given with its source, runs the commands in a document. */
+export function runsDocument(test: string, source: string, file: string): boolean {
+  if (file === 'README.md') return test === 'test/e2e/quick/readme-tour.test.ts';
+  const guide = /^daemon\/docs\/guides\/(.+)\.md$/.exec(file)?.[1];
+  return guide !== undefined && source.includes('/testbed/guide') && source.includes(`'${guide}'`);
 }
 
 /** Returns the features that contain one of the files, and the plugins that import one directly. */

@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { errorDocsFile, renderErrorDocs } from '../../../bootstrap/error-docs.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import packageJson from '../../../package.json' with { type: 'json' };
+import { runsDocument } from '../../run/since.ts';
 import { filesOf, root } from './repository.ts';
 
 const documents = filesOf('**/*.md');
@@ -150,4 +151,15 @@ test('ADRs are numbered consecutively and each has a status', () => {
     expect(text, name).toMatch(/^# ADR /);
     expect(text, name).toMatch(/^Status: /m);
   }
+});
+
+test('an end-to-end test runs every guide that needs no special hardware', () => {
+  const tests = filesOf('test/e2e/*.test.ts').map((file) => [file, read(file)] as const);
+  const untested = filesOf('daemon/docs/guides/*.md').filter(
+    (guide) => !tests.some(([file, source]) => runsDocument(file, source, guide)),
+  );
+  expect(untested.map((file) => path.basename(file))).toEqual([
+    'bare-metal.md',
+    'block-storage.md',
+  ]);
 });

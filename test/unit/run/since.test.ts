@@ -96,7 +96,12 @@ describe('a changed file selects', () => {
   test('the guides test when a guide changes', () => {
     const guides = 'test/e2e/guides.test.ts';
     const changed = ['daemon/docs/guides/first-cluster.md'];
-    expect(testsSince(changed, new Map([[guides, '']]), table)).toEqual([guides]);
+    const reading = (name: string) => `import '../testbed/guide.ts'; readGuide('${name}');`;
+    const tests = new Map([
+      [guides, reading('first-cluster')],
+      ['test/e2e/disaster.test.ts', reading('recover-from-a-disaster')],
+    ]);
+    expect(testsSince(changed, tests, table)).toEqual([guides]);
   });
 
   test('the tests that scan every file in any case', () => {
