@@ -2,7 +2,7 @@
 import { levelOf } from './levels.ts';
 import type { Mode, Options } from './options.ts';
 
-/** What a job runs besides Vitest: nothing that has deadlines, a cluster or a browser, or emulated machines. */
+/** What a job runs besides Vitest: nothing that has deadlines, a cluster, engine or browser, or emulated machines. */
 export type Load = 'light' | 'heavy' | 'guests';
 
 export interface Job {
@@ -23,13 +23,13 @@ const batchFilesMax = 125;
 
 /** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
 const assumedSeconds = {
-  'e2e/quick': 95,
+  'e2e/quick': 130,
   e2e: 200,
   model: 60,
   page: 40,
   conformance: 30,
-  sim: 10,
-  property: 5,
+  sim: 7,
+  property: 3,
 };
 
 function projectOf(file: string): string {
@@ -40,7 +40,7 @@ function projectOf(file: string): string {
 
 function loadOf(file: string): Load {
   if (file.includes('.guest.')) return 'guests';
-  return /^test\/(e2e|page)\//.test(file) ? 'heavy' : 'light';
+  return /^test\/(e2e|page|conformance\/docker)\//.test(file) ? 'heavy' : 'light';
 }
 
 /**
