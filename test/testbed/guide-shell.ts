@@ -105,7 +105,7 @@ export class GuideShell {
       throw new Error(output);
     };
     return await eventually(watch, {
-      withinMs: 150_000,
+      withinMs: 120_000,
       everyMs: 50,
       what: `the end of ${command}`,
     });

@@ -10,7 +10,7 @@ import { backendOf, certificateFile, certificatePath, files } from './labels.ts'
 export interface TlsFiles {
   /** The key and chain of each certificate, by file name. */
   readonly certificates: ReadonlyMap<string, string>;
-  /** The lines of the crt-list, each with a certificate file and one domain. */
+  /** The lines of the crt-list, each with a certificate file, one domain and its exclusions. */
   readonly list: readonly string[];
   /** The entries of each map file, by file name. */
   readonly maps: ReadonlyMap<string, ReadonlyMap<string, string>>;
@@ -32,6 +32,7 @@ export interface CertificateSource {
 export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSource): TlsFiles {
   const certificates = new Map<string, string>();
   const byDomain = new Map<string, string>();
+  const uploaded = new Set<string>();
   const secure = new Map<string, string>();
   const challenges = new Map<string, string>();
   for (const { name, tls, aliases } of sites) {
@@ -45,14 +46,23 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
       if (pem === null) continue;
       certificates.set(file, pem);
       byDomain.set(domain, file);
+      if (tls !== 'acme' && !domain.startsWith('*')) uploaded.add(domain);
       if (domain === place.domain) secure.set(backendOf(name), 'yes');
     }
   }
   const addresses = [...byDomain.keys()].filter(isAddressName);
   const address = addresses.find((one) => held.isHere(one)) ?? addresses[0];
+  // haproxy prefers a wildcard with an ECDSA key to an exact match with an RSA key, unless the wildcard excludes it.
+  const byWildcard = Map.groupBy(uploaded, (domain) => domain.replace(/^[^.]+/, '*'));
+  const exclusions = (wildcard: string, file: string): string[] =>
+    (byWildcard.get(wildcard) ?? [])
+      .filter((domain) => byDomain.get(domain) !== file)
+      .map((domain) => `!${domain}`);
   const list = [...byDomain]
     .toSorted(([a], [b]) => Number(b === address) - Number(a === address))
-    .map(([domain, file]) => `${certificatePath(file)} ${domain}`);
+    .map(([domain, file]) =>
+      [certificatePath(file), domain, ...exclusions(domain, file)].join(' '),
+    );
   const maps = new Map([
     [files.secure, secure],
     [files.challenges, challenges],
