@@ -6,6 +6,7 @@ import type { HostAction } from './steps.ts';
 export const commandMsMax = 150_000;
 /** A file here keeps the storage plugin from starting, because it needs a directory. */
 export const brokenPluginPath = '/var/lib/trellis/plugins/storage/bin';
+export const socketPath = '/run/trellis/trellis.sock';
 export const membershipPath = '/var/lib/trellis/cluster.json';
 
 export interface CommandResult {
@@ -32,13 +33,24 @@ export interface Disk {
 }
 
 export interface Cluster {
-  /** Whether `jump` and the extras of a setup work. Real test hosts share the clock of their machine. */
+  /** Whether `jump` and the simulated extras work. Real test hosts share the clock of their machine. */
   readonly canJump: boolean;
   nowMs(): number;
   /** The hosts' wall clock, if it is not that of this machine. */
   wallMs?(): number;
   wait(delayMs: number): Promise<void>;
-  trellis(host: string, args: readonly string[], input?: string): Promise<CommandResult>;
+  trellis(
+    host: string,
+    args: readonly string[],
+    input?: string,
+    token?: string,
+  ): Promise<CommandResult>;
+  /** Calls an operation that has no command, on the host's socket. */
+  call(host: string, operation: string, params: object, token?: string): Promise<CommandResult>;
+  /** Runs a shell script. Only real hosts can do that. */
+  shell?(host: string, script: string): Promise<CommandResult>;
+  /** Moves the tag of the projects' image to a new build. It needs the extra `registry`. */
+  publishImage(): Promise<void>;
   writeFile(host: string, path: string, text: string): void;
   act(host: string, action: HostAction): Promise<void>;
   /** Cuts these hosts off from the others, but not from the client. An empty list heals the network. */

@@ -1,8 +1,8 @@
 /** The commands that the explorer generates. `exemptions.ts` lists the other commands that change something. */
-import { gitArgs, releases, repositoryArgs } from './extras.ts';
-import { composePath } from './projects.ts';
+import { gitArgs, releases, repositoryArgs, tokenArgs } from './extras.ts';
+import { composePath, dataPath, logName } from './projects.ts';
 import { rentedHost, role, type Extra } from './setup.ts';
-import type { CommandStep } from './steps.ts';
+import type { CommandStep, Step } from './steps.ts';
 
 /** Randomly chosen values for a command's arguments. */
 export interface Choices {
@@ -13,6 +13,7 @@ export interface Choices {
   readonly offHost: string | undefined;
   /** Quarantined data as 'STORAGE DATA --host HOST', if there is any. */
   readonly quarantined: string | undefined;
+  readonly hasSnapshots: boolean;
   readonly pick: <T>(...values: readonly T[]) => T;
 }
 
@@ -21,6 +22,10 @@ export interface GeneratedCommand {
   readonly weight: number;
   /** Whether the command acts on the host where it is typed. */
   readonly isLocal?: true;
+  /** Whether the command is typed on the project's primary. */
+  readonly isOnPrimary?: true;
+  /** A step without which the command would have nothing to do. */
+  readonly before?: Step;
   /** Returns the arguments, or undefined if the command does not apply now. */
   args(choices: Choices): string | undefined;
 }
@@ -31,6 +36,8 @@ const ofSecret = ({ project }: Choices): string => `${project}.password`;
 const ofHost = ({ host }: Choices): string => host;
 const ofRole = ({ host }: Choices): string => `${role} --host ${host}`;
 const ofQuarantined = ({ quarantined }: Choices): string | undefined => quarantined;
+const ofUpdate = ({ project, hasSnapshots }: Choices): string =>
+  hasSnapshots ? project : `${project} --no-snapshot`;
 
 export type Group = Readonly<Record<string, GeneratedCommand>>;
 
@@ -145,6 +152,37 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'git rm': { weight: 1, args: () => 'shop' },
     'token rm': { weight: 1, args: () => 'git-prod-shop' },
   },
+  token: {
+    apply: {
+      weight: 4,
+      args: ({ pick }) =>
+        `-f ${composePath({ name: 'shop' })} -f /root/shop/build-${pick(1, 2)}.yaml --no-push --keep-secrets ${pick('', '--overwrite')} WITH-TOKEN`,
+    },
+    'project set-variables': {
+      weight: 4,
+      args: ({ project, pick }) =>
+        `${project} MODE=${pick('one', 'two', '')} ${pick('file', 'local', 'secret')} ${pick('', '', 'WITH-TOKEN')}`,
+    },
+    'project rollback': otherCommands['project rollback']!,
+    'token create': { weight: 1, args: () => `${tokenArgs} --expires 1h` },
+    'token rm': { weight: 2, args: () => 'ci' },
+  },
+  registry: {
+    'image update': { weight: 4, before: { kind: 'publish image' }, args: ofUpdate },
+    'image auto-update': { weight: 2, before: { kind: 'publish image' }, args: ofUpdate },
+    'project rollback': otherCommands['project rollback']!,
+  },
+  adopted: {
+    eject: { weight: 1, isOnPrimary: true, args: ({ project }) => `${project} EXPORT` },
+    cp: {
+      weight: 1,
+      args: ({ project, pick }) =>
+        pick(
+          `${project}-db:${dataPath}/${logName} EXPORT`,
+          `${composePath({ name: project })} ${project}-db:${dataPath}`,
+        ),
+    },
+  },
   iscsi: {
     'pool add': { weight: 1, args: ({ host }) => `${host} --size 6Gi` },
     'pool rm': { weight: 4, args: ({ host }) => `${host} --timeout 30s` },
@@ -172,6 +210,7 @@ const opposites: readonly (readonly [RegExp, string])[] = [
   [/^host remove (\S+) --drain/, 'host undrain $1'],
   [/^host set (\S+) witness=true/, 'host set $1 witness=false'],
   [/^(project|service) stop (\S+)/, '$1 start $2'],
+  [/^eject (\S+)/, 'project start $1'],
   [/^lease freeze (\S+)/, 'lease unfreeze $1'],
   [/^down (\S+)/, 'apply -f /root/$1/compose.yaml --no-push'],
 ];

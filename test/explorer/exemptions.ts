@@ -2,6 +2,7 @@
 
 export const exemptions: readonly (readonly [reason: string, commands: readonly string[]])[] = [
   ['The setup and the step `join` run it', ['init', 'invite', 'join', 'login', 'env create']],
+  ['The setup of the extra `adopted` runs it while the client writes', ['adopt']],
   [
     'It changes logins, permissions or approvals, and neither placement nor data',
     [
@@ -11,7 +12,6 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'display *',
       'operator *',
       'totp *',
-      'token create',
       'project grant',
       'project revoke',
       'link *',
@@ -44,7 +44,8 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     [
       'config *',
       'file *',
-      'image *',
+      'image push',
+      'image rm',
       'conflicts pick',
       'import',
       'promote',
@@ -60,10 +61,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     'It stores a random value as `secret put` does, and no project has a generated secret',
     ['secret renew'],
   ],
-  [
-    'It needs Docker Compose, or the files and ports of real containers',
-    ['adopt', 'eject', 'cp', 'forward'],
-  ],
+  ['It only opens a connection, and runs until it is interrupted', ['forward']],
   ['It starts a scratch project on a copy of quarantined data', ['storage clone']],
   ['It compares files with real programs, and nothing here damages a replica', ['storage verify']],
   [

@@ -1,12 +1,21 @@
 /** Runs one sequence on a cluster and checks it. Read this file first. */
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
+import { adopt } from './adoption.ts';
 import type { Cluster, CommandResult } from './cluster.ts';
 import { act, isolate, powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
-import { hostsOf, isOnVolume, rentedHost, type Setup } from './setup.ts';
+import {
+  hostsOf,
+  isAdopted,
+  isOnVolume,
+  realExtras,
+  rentedHost,
+  simulatedExtras,
+  type Setup,
+} from './setup.ts';
 import { Violation } from './state.ts';
 import {
   formatSequence,
@@ -80,9 +89,17 @@ export function formatFailure(name: string, { violation, sequence }: Exploration
 /** Creates the cluster, and waits until every project has its first write on all of its hosts. */
 export async function deploy(run: Run): Promise<void> {
   const { operator, state } = run;
-  if (state.setup.extras.length > 0 && !state.canJump)
-    throw new Violation('Setup', `only simulated hosts have ${state.setup.extras.join(' and ')}`);
+  const unavailable = state.canJump ? realExtras : simulatedExtras;
+  const missing = unavailable.find((one) => state.setup.extras.includes(one));
+  if (missing !== undefined)
+    throw new Violation(
+      'Setup',
+      `only ${state.canJump ? 'real' : 'simulated'} hosts have the extra ${missing}`,
+    );
+  if (state.setup.extras.includes('registry')) await run.cluster.publishImage();
   await operator.createCluster();
+  for (const client of run.clients)
+    if (isAdopted(state.setup, client.project)) await adopt(run, client);
   for (const client of run.clients) {
     const { name } = client.project;
     await operator.until(`${name} accepts a write`, () => client.probe(true));
@@ -119,6 +136,11 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
     return true;
   }
   if (step.kind === 'check status') return await checkStatus(run).then(() => true);
+  if (step.kind === 'publish image') {
+    const hasRegistry = state.setup.extras.includes('registry');
+    if (hasRegistry) await cluster.publishImage();
+    return hasRegistry;
+  }
   if (step.kind === 'slow down') {
     state.writeEveryMs = slowWriteEveryMs;
     cluster.slowDown?.();

@@ -16,6 +16,10 @@ export const repositoryArgs =
 
 export const gitArgs = 'shop https://git.invalid/shop.git --interval 10s --no-wait';
 
+export const tokenArgs = 'ci --project shop';
+
+const grant = 'project grant shop --port 8090,8190 --network shared --image 127.0.0.1:5000/writer';
+
 /** The daemon of the broken release exits at once, and the forged one has a wrong signature. */
 export const releases = { installed: '9.0.0', forged: '9.0.1', broken: '9.0.2', latest: '9.1.0' };
 
@@ -36,12 +40,16 @@ const preparations: Readonly<Record<Extra, (setup: Setup) => Preparation>> = {
     settings: { backup: { repository: 'offsite', schedule: '30 * * * *', keep: { last: 2 } } },
   }),
   upgrade: () => ({}),
-  git: () => ({
-    laterCommands: [
-      'project grant shop --port 8090,8190 --network shared --image 127.0.0.1:5000/writer',
-      `git add ${gitArgs}`,
-    ],
+  git: () => ({ laterCommands: [grant, `git add ${gitArgs}`] }),
+  token: () => ({
+    files: {
+      '/root/shop/build-1.yaml': 'services: { db: { environment: { BUILD: one } } }',
+      '/root/shop/build-2.yaml': 'services: { db: { environment: { BUILD: two } } }',
+    },
+    laterCommands: [grant, `token create ${tokenArgs}`],
   }),
+  registry: () => ({}),
+  adopted: () => ({}),
   iscsi: ({ layout }) => ({
     commands: Array.from(
       { length: layouts[layout].data },

@@ -14,7 +14,7 @@ import {
 } from './commands.ts';
 import { isPossible } from './faults.ts';
 import { features, type Feature, type Project } from './projects.ts';
-import { extras, type Setup } from './setup.ts';
+import { commonExtras, realExtras, simulatedExtras, type Extra, type Setup } from './setup.ts';
 import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
 
@@ -40,6 +40,8 @@ const [stepsMin, stepsMax] = [4, 8];
 const attemptsMax = 50;
 /** Pauses that end within a lease, after a failover, and beyond the lag that a replica may have. */
 const pauseSeconds = [0.5, 3, 3, 6, 14];
+/** The seeds up to this one keep their steps, so they have only the simulated extras. */
+const lastFixedSeed = 500;
 
 export class Generator {
   readonly setup: Setup;
@@ -53,9 +55,10 @@ export class Generator {
   #left: number;
   #previous: HostState | null = null;
 
-  constructor(seed: number, { hasExtras = false } = {}) {
+  constructor(seed: number, { isSimulated = false } = {}) {
     const random = new SimRandom(`explorer/${seed}`);
     this.#random = random;
+    const extra = extraOf(seed, isSimulated);
     const hasStaging = random.chance(0.08);
     const names =
       hasStaging || random.chance(0.08) ? (['shop', 'blog'] as const) : (['shop'] as const);
@@ -66,10 +69,11 @@ export class Generator {
         (one === 'secret' && seed % 7 === 0) ||
         (isTiered && tiers.includes(one)) ||
         own.chance(one === 'shared-network' ? 0.3 : 0.06);
-      return { name, features: features.filter(isChosen) };
+      // Docker Compose refuses to wait for the health of a service without a health check.
+      const isAllowed = (one: Feature): boolean => extra !== 'adopted' || one !== 'dependency';
+      return { name, features: features.filter(isChosen).filter(isAllowed) };
     });
     const picked = random.pick(layouts);
-    const extra = hasExtras && seed % 3 === 0 ? extras[(seed / 3) % extras.length] : undefined;
     // A volume needs two pools.
     const layout = extra === 'iscsi' && picked === 'one' ? 'two' : picked;
     this.setup = { layout, hasStaging, extras: extra === undefined ? [] : [extra], projects };
@@ -150,15 +154,25 @@ export class Generator {
           host: target.name,
           offHost: state.members(target.env).find(({ isOn }) => !isOn)?.name,
           quarantined: state.quarantined.find((one) => one.startsWith(`${project.name} `)),
+          hasSnapshots: !state.canJump,
           pick: (...values) => random.pick(values),
         });
         const others = usable.filter((host) => host !== target);
-        const host = command.isLocal === true || others.length === 0 ? target : random.pick(others);
+        const primary = command.isOnPrimary && state.host(state.primaries.get(project) ?? '');
+        const host =
+          primary ??
+          (command.isLocal === true || others.length === 0 ? target : random.pick(others));
         if (args === undefined || !host.hasDaemon) return [];
         if (words === 'down') this.#down.add(project);
         if (words === 'apply') this.#down.delete(project);
         const line = `${words} ${args} --yes`.replaceAll(/ +/g, ' ');
-        return [{ kind: 'command', host: host.name, line, isBackground: random.chance(0.1) }];
+        const step: Step = {
+          kind: 'command',
+          host: host.name,
+          line,
+          isBackground: random.chance(0.1),
+        };
+        return command.before === undefined ? [step] : [command.before, step];
       };
       return [weight, kind];
     });
@@ -254,6 +268,15 @@ export class Generator {
       { kind: 'wait', seconds: 3 },
     ];
   }
+}
+
+function extraOf(seed: number, isSimulated: boolean): Extra | undefined {
+  const own = isSimulated ? simulatedExtras : realExtras;
+  const isFixed = seed <= lastFixedSeed;
+  if (seed % 3 === 0 && (isSimulated || !isFixed)) return own[(seed / 3) % own.length];
+  // Dividing by 6 gives each extra both even and odd seeds.
+  if (seed % 3 === 1 && !isFixed) return commonExtras[Math.floor(seed / 6) % commonExtras.length];
+  return undefined;
 }
 
 function commandOn({ name }: HostState, line: string): Step {

@@ -2,12 +2,14 @@
 import type { Cluster, CommandResult } from './cluster.ts';
 import { preparationOf } from './extras.ts';
 import { composePath, filesOf } from './projects.ts';
-import { hostsOf, role } from './setup.ts';
+import { hostsOf, isAdopted, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
 export const passphrasePath = '/root/passphrase';
 const passphrase = 'vk7qa-m2xdw-9hrtz-c4bne';
 const setupMsMax = 120_000;
+/** The web UI's operation has no command. Steps write it as these words, followed by PROJECT NAME=VALUE ORIGIN. */
+export const setVariables = 'project set-variables';
 
 export function outputOf({ stdout, stderr }: CommandResult): string {
   return `${stderr}${stdout}`.trim();
@@ -19,10 +21,20 @@ export function inputOf(line: string, nowMs: number): string {
   return line.startsWith('secret put ') ? `value-${nowMs}` : '';
 }
 
+/** Returns the parameters that set a variable of the database, or remove it if the value is empty. */
+function variableParams(args: readonly string[]): object {
+  const [source, assignment = '', origin] = args.slice(2);
+  const [name, value] = assignment.split('=');
+  const variable = { service: `${source}-db`, name, value: value === '' ? null : value, origin };
+  return { source, variables: [variable], dryRun: args.includes('--dry-run') };
+}
+
 export class Operator {
   readonly #cluster: Cluster;
   readonly #state: State;
   readonly #print: (line: string) => void;
+  /** The token that was created last. Commands with the word WITH-TOKEN use it instead of a login. */
+  #token = 'none';
 
   constructor(cluster: Cluster, state: State, print: (line: string) => void) {
     this.#cluster = cluster;
@@ -33,6 +45,7 @@ export class Operator {
   /** Runs a command, and prints it with its output. */
   async run(host: string, line: string, input?: string): Promise<CommandResult> {
     const result = await this.#run(host, line, input);
+    this.#token = /^TRELLIS_TOKEN=(.+)/m.exec(result.stdout)?.[1] ?? this.#token;
     this.#print(`${host}: trellis ${line} exited with ${result.code}`);
     for (const text of outputOf(result).split('\n')) this.#print(`    ${text}`);
     return result;
@@ -48,12 +61,12 @@ export class Operator {
     const { setup } = this.#state;
     const plans = hostsOf(setup).filter(({ isSpare }) => !isSpare);
     await Promise.all(plans.map(({ name }) => this.install(this.#state.host(name)!)));
-    await this.#must(
+    await this.must(
       'h1',
       `init --name test --env prod --role ${role} --passphrase-file ${passphrasePath}`,
     );
     this.#state.host('h1')!.isMember = true;
-    if (setup.hasStaging) await this.#must('h1', 'env create staging --before prod --empty');
+    if (setup.hasStaging) await this.must('h1', 'env create staging --before prod --empty');
     for (const { name, hasRole } of plans.slice(1)) {
       const result = await this.join(this.#state.host(name)!, 'h1', hasRole);
       if (result.code !== 0)
@@ -63,12 +76,13 @@ export class Operator {
     await this.until(`the voters of ${count} hosts are chosen`, async () => {
       return (await this.voters('h1')).length >= (count < 3 ? 1 : 3);
     });
-    for (const line of preparationOf(setup).commands) await this.#must('h1', `${line} --yes`);
-    for (const project of setup.projects) {
+    for (const line of preparationOf(setup).commands) await this.must('h1', `${line} --yes`);
+    const images = setup.extras.includes('registry') ? '--pull' : '--no-push';
+    for (const project of setup.projects.filter((one) => !isAdopted(setup, one))) {
       const [host] = this.#state.members(this.#state.envOf(project));
-      await this.#must(host!.name, `apply -f ${composePath(project)} --no-push --yes`);
+      await this.must(host!.name, `apply -f ${composePath(project)} ${images} --yes`);
     }
-    for (const line of preparationOf(setup).laterCommands) await this.#must('h1', line);
+    for (const line of preparationOf(setup).laterCommands) await this.must('h1', line);
   }
 
   /** Boots a new host and copies the operator's files to it. */
@@ -107,13 +121,15 @@ export class Operator {
     }
   }
 
-  async #must(host: string, line: string): Promise<void> {
+  /** Runs a command of the setup. */
+  async must(host: string, line: string): Promise<void> {
     const result = await this.run(host, line);
     if (result.code !== 0) throw new Violation('Setup', `${line} failed: ${outputOf(result)}`);
   }
 
   async #run(host: string, line: string, input = inputOf(line, 0)): Promise<CommandResult> {
-    const args = line.split(' ');
+    const args = line.replace(' WITH-TOKEN', '').split(' ');
+    const token = line.includes(' WITH-TOKEN') ? this.#token : undefined;
     if (line.startsWith('plan apply ID'))
       args[2] = (await this.query<{ id: string }>(host, 'plan'))?.id ?? 'unknown';
     if (line.startsWith('volume rm NOTES'))
@@ -126,7 +142,10 @@ export class Operator {
     // With two environments, an edit in production needs a second confirmation.
     if (this.#state.setup.hasStaging && args.includes('--yes'))
       args.push('--confirm-env', this.#state.host(host)!.env);
-    const run = (): Promise<CommandResult> => this.#cluster.trellis(host, args, input);
+    const run = (): Promise<CommandResult> =>
+      line.startsWith(setVariables)
+        ? this.#cluster.call(host, 'project/set-variables', variableParams(args), token)
+        : this.#cluster.trellis(host, args, input, token);
     const result = await run();
     if (result.code === 0 || !outputOf(result).includes('LOGIN_REQUIRED')) return result;
     if (this.#state.host(host)?.hasDaemon !== true) return result;

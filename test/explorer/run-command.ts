@@ -3,8 +3,9 @@
  * command then interrupts or whose data it replaces or deletes. A destructive command is consent only if it does.
  */
 import { commands } from '../../daemon/cli/table.ts';
+import { checkExport } from './adoption.ts';
 import type { CommandResult } from './cluster.ts';
-import { inputOf, outputOf } from './operator.ts';
+import { inputOf, outputOf, setVariables } from './operator.ts';
 import { planRestore } from './restore.ts';
 import type { Run } from './run.ts';
 import { rentedHost } from './setup.ts';
@@ -49,13 +50,32 @@ export function mayRun({ state }: Run, host: HostState, line: string): boolean {
 /** Returns what the operator sees before they decide, or null if the command has no preview. */
 async function previewOf({ operator }: Run, host: string, line: string): Promise<string | null> {
   const definition = definitionOf(line);
-  if (definition?.flags?.some(({ name }) => name === 'dry-run') === true)
+  const hasDryRun = definition?.flags?.some(({ name }) => name === 'dry-run') === true;
+  if (hasDryRun || line.startsWith(setVariables))
     return outputOf(await operator.run(host, `${line} --dry-run`));
   if (!line.startsWith('leave')) return null;
   return outputOf(await operator.run(host, line.replace(' --yes', '')));
 }
 
+/** Runs a command. The word EXPORT in it stands for a new path, which must get the project's writes. */
 export async function runCommand(run: Run, host: HostState, line: string): Promise<CommandResult> {
+  const startMs = run.cluster.nowMs();
+  const path = `/root/export-${Math.round(startMs)}`;
+  const wasAlone = run.background.size === 0;
+  const result = await runPreviewed(run, host, line.replace(' EXPORT', ` ${path}`));
+  const client = run.clients.find(({ project }) => line.includes(` ${project.name}`));
+  if (result.code !== 0 || client === undefined || !line.includes(' EXPORT')) return result;
+  // `eject` stops the project, so it must export every write, unless another command may have started it again.
+  const isFinal = line.startsWith('eject ') && wasAlone && run.background.size === 0;
+  await checkExport(run, client, {
+    host: host.name,
+    path,
+    untilMs: isFinal ? run.cluster.nowMs() : startMs,
+  });
+  return result;
+}
+
+async function runPreviewed(run: Run, host: HostState, line: string): Promise<CommandResult> {
   const { cluster, state, operator } = run;
   const clients = run.clients.filter(({ project }) => state.envOf(project) === host.env);
   const preview = await previewOf(run, host.name, line);
@@ -70,6 +90,7 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
 
   const isForcedOut = deletesData.test(line) && (removedBy(line) || host.name) === rentedHost;
   if (isForcedOut || line.startsWith('volume rm ')) state.mustKeepNotes = false;
+  if (line.startsWith('image auto-update ')) state.autoUpdated.add(line.split(' ')[2]!);
   const input = inputOf(line, startMs);
   const isAlone = (): boolean =>
     run.background.size === 0 &&
@@ -98,7 +119,10 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
   if (result.code === 0) await restore?.check();
   const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
   const surprised = steady.find(
-    (client) => client.interruptedMs > startMs && !named.includes(client),
+    (client) =>
+      client.interruptedMs > startMs &&
+      !named.includes(client) &&
+      !state.autoUpdated.has(client.project.name),
   );
   if (preview !== null && isOnlyCause && surprised !== undefined)
     throw new Violation(

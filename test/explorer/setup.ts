@@ -18,7 +18,16 @@ export const layouts = {
  * - `iscsi`: `shop` is on a volume, and the hosts with the role have pools.
  * - `git`: `shop` follows a repository that gets a new commit every 15 s.
  */
-export const extras = ['backups', 'upgrade', 'provider', 'iscsi', 'git'] as const;
+export const simulatedExtras = ['backups', 'upgrade', 'provider', 'iscsi', 'git'] as const;
+/**
+ * What all clusters can have.
+ * - `token`: the token `ci` may deploy `shop`.
+ * - `registry`: the image comes from a registry, in which the step `publish image` moves its tag.
+ */
+export const commonExtras = ['token', 'registry'] as const;
+/** With `adopted`, `shop` begins under Docker Compose, which only real hosts have. */
+export const realExtras = ['adopted'] as const;
+export const extras = [...simulatedExtras, ...commonExtras, ...realExtras] as const;
 export type Extra = (typeof extras)[number];
 
 export interface Setup {
@@ -61,4 +70,8 @@ export function envOf({ hasStaging }: Setup, { name }: Project): string {
 
 export function isOnVolume(setup: Setup, { name }: Project): boolean {
   return name === 'shop' && setup.extras.includes('iscsi');
+}
+
+export function isAdopted(setup: Setup, { name }: Project): boolean {
+  return name === 'shop' && setup.extras.includes('adopted');
 }

@@ -26,6 +26,8 @@ export class State {
   quarantined: readonly string[] = [];
   /** Whether the rented host has data that nobody has agreed to lose. */
   mustKeepNotes = false;
+  /** The projects that an automatic update may restart at any time. */
+  readonly autoUpdated = new Set<string>();
   isWriting = true;
   writeEveryMs = 2_000;
 

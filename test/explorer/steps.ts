@@ -38,6 +38,7 @@ export type Step =
   | { readonly kind: 'slow down' }
   /** Leaves the cluster alone for a minute, and then runs the Truth and Advice checks. */
   | { readonly kind: 'check status' }
+  | { readonly kind: 'publish image' }
   | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
 
 export interface Sequence {
@@ -72,6 +73,7 @@ export function formatStep(step: Step): string {
       return `jump ${step.hours}h`;
     case 'slow down':
     case 'check status':
+    case 'publish image':
     case 'pause writes':
     case 'resume writes':
     case 'power off all':
@@ -107,6 +109,7 @@ function parseStep(text: string): Step {
   const plain = [
     'slow down',
     'check status',
+    'publish image',
     'pause writes',
     'resume writes',
     'power off all',

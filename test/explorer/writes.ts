@@ -80,6 +80,12 @@ export class Writes {
     this.#excuse(this.#missingFrom(writes), "no member's disk has");
   }
 
+  /** Checks a copy of the data that must have the writes from before `untilMs`. */
+  checkExport(writes: readonly string[], untilMs: number): void {
+    const missing = this.#missingFrom(writes).filter(({ atMs }) => atMs < untilMs);
+    this.#requireRecords(missing, 'the exported data lacks');
+  }
+
   /** Forgets the writes that are on no member's disk, after an operator has consented to deleting them. */
   keepOnly(writes: readonly string[]): void {
     this.#forget(this.#missingFrom(writes));
@@ -91,11 +97,16 @@ export class Writes {
   }
 
   #excuse(missing: readonly Write[], problem: string): void {
+    this.#requireRecords(missing, problem);
+    this.#forget(missing);
+  }
+
+  #requireRecords(missing: readonly Write[], problem: string): void {
     const uncovered = missing.filter(
       ({ atMs }) => !this.#records.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs),
     );
     const [first, last] = [uncovered[0], uncovered.at(-1)];
-    if (first === undefined || last === undefined) return this.#forget(missing);
+    if (first === undefined || last === undefined) return;
     const seconds = ((last.atMs - first.atMs) / 1_000).toFixed(1);
     throw new Violation(
       'Writes',

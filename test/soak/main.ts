@@ -4,7 +4,7 @@ import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from '
 import { parseArgs } from 'node:util';
 import { explore, formatFailure } from '../explorer/explore.ts';
 import { Generator } from '../explorer/generator.ts';
-import { hostCountOf, type Setup } from '../explorer/setup.ts';
+import type { Setup } from '../explorer/setup.ts';
 import { parseSequences, sourceOf, type StepSource } from '../explorer/steps.ts';
 import { RealCluster } from './real-cluster.ts';
 
@@ -46,10 +46,10 @@ async function runOne(name: string, setup: Setup, source: StepSource): Promise<v
     appendFileSync(`${dir}/output.log`, `${stamped(line)}\n`);
     if (line.startsWith('> ')) console.log(stamped(line));
   };
-  console.log(stamped(`${name}: cluster ${setup.layout}`));
+  console.log(stamped(`${name}: cluster ${[setup.layout, ...setup.extras].join(' ')}`));
   let failure: string | null = null;
   try {
-    await using cluster = await RealCluster.create(hostCountOf(setup));
+    await using cluster = await RealCluster.create(setup);
     const result = await explore(cluster, setup, source, print).finally(() =>
       cluster.saveLogs(dir),
     );

@@ -2,19 +2,27 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
-import type { HostProcess, LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
+import type {
+  ExecOptions,
+  HostProcess,
+  LocalHost,
+} from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually, measureFor } from '../await.ts';
 import {
   brokenPluginPath,
   commandMsMax,
   membershipPath,
+  socketPath,
   type Cluster,
   type CommandResult,
   type Disk,
   type Reply,
 } from '../explorer/cluster.ts';
 import { dataPath, image, logName, portOf, type Project } from '../explorer/projects.ts';
+import { hostCountOf, type Setup } from '../explorer/setup.ts';
 import type { HostAction } from '../explorer/steps.ts';
+import { installCompose } from '../testbed/docker-compose.ts';
+import { startForge, type Forge } from '../testbed/forge.ts';
 import { makeImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 import type { LanRequest, LanResponse } from './lan-client.ts';
@@ -40,6 +48,10 @@ printf 'Content-Type: text/plain\\r\\n\\r\\n'
 echo "host $(cat /host)"
 `;
 const serve = 'httpd -f -p 80 -h /www & trap exit TERM; wait';
+/** Forwards the registry's address in the name of the image to the host that its argument names. */
+const registryProxy = `net.createServer((client) => {
+  stream.pipeline(client, net.connect(5000, process.argv[1]), client, () => client.destroy());
+}).listen(5000, '127.0.0.1')`;
 const patiently = { withinMs: 120_000, everyMs: 200 };
 
 export class RealCluster implements Cluster {
@@ -54,9 +66,14 @@ export class RealCluster implements Cluster {
   readonly #installed = new Set<LocalHost>();
   readonly #full = new Set<LocalHost>();
   readonly #crashes: string[] = [];
+  readonly #setup: Setup;
+  /** The machine with the registry. A partition leaves it with the hosts that are not isolated. */
+  #forge: Forge | null = null;
+  #imageBuilds = 0;
   #nextRequest = 0;
 
-  private constructor(bed: Testbed) {
+  private constructor(bed: Testbed, setup: Setup) {
+    this.#setup = setup;
     this.#bed = bed;
     const command = [process.execPath, join(import.meta.dirname, 'lan-client.ts')];
     this.#client = spawn('nsenter', ['-t', String(bed.switch.pid), '-n', '--', ...command], {
@@ -68,9 +85,12 @@ export class RealCluster implements Cluster {
     });
   }
 
-  static async create(hosts: number): Promise<RealCluster> {
+  static async create(setup: Setup): Promise<RealCluster> {
     await import('../testbed/use-build.ts');
-    return new RealCluster(await Testbed.create({ hosts, engines: false }));
+    return new RealCluster(
+      await Testbed.create({ hosts: hostCountOf(setup), engines: false }),
+      setup,
+    );
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -92,10 +112,44 @@ export class RealCluster implements Cluster {
     return measureFor(delayMs);
   }
 
-  async trellis(name: string, args: readonly string[], input = ''): Promise<CommandResult> {
+  async trellis(
+    name: string,
+    args: readonly string[],
+    input = '',
+    token?: string,
+  ): Promise<CommandResult> {
+    const env = token === undefined ? {} : { TRELLIS_TOKEN: token };
+    return await this.#exec(name, ['trellis', ...args], { input, env });
+  }
+
+  call(name: string, operation: string, params: object, token?: string): Promise<CommandResult> {
+    const curl = ['curl', '-sS', '--fail-with-body', '--unix-socket', socketPath];
+    const login = token === undefined ? [] : ['--oauth2-bearer', token];
+    const url = `http://trellis/api/v1/${operation}`;
+    return this.#exec(name, [...curl, ...login, '--json', JSON.stringify(params), url]);
+  }
+
+  shell(name: string, script: string): Promise<CommandResult> {
+    return this.#exec(name, ['sh', '-c', script]);
+  }
+
+  async publishImage(): Promise<void> {
+    this.#forge ??= await startForge(this.#bed);
+    const { host, registry } = this.#forge;
+    const reference = image.replace(/^[^/]+/, registry);
+    await host.startEngine();
+    await makeWriter(host, reference, ++this.#imageBuilds);
+    await host.mustExec(['docker', 'push', reference]);
+  }
+
+  async #exec(
+    name: string,
+    command: readonly string[],
+    options: ExecOptions = {},
+  ): Promise<CommandResult> {
     const host = this.#host(name);
     if (!host.isOn) return { code: 137, stdout: '', stderr: `${name} is off` };
-    return await host.trellis(args, { input, timeoutMs: commandMsMax });
+    return await host.exec(command, { ...options, timeoutMs: commandMsMax });
   }
 
   writeFile(name: string, path: string, text: string): void {
@@ -176,9 +230,13 @@ export class RealCluster implements Cluster {
     if (!host.isOn) await host.boot();
     await host.mustExec(mountDisk);
     await host.startEngine();
+    if (this.#forge !== null)
+      await host.spawn([process.execPath, '-e', registryProxy, this.#forge.host.ip], {
+        label: 'registry-proxy',
+      });
     if (!this.#installed.has(host)) {
-      const files = { '/www/cgi-bin/write': writer };
-      await makeImage(host, image, { files, command: ['sh', '-c', serve] });
+      if (this.#forge === null) await makeWriter(host, image, 0);
+      if (this.#setup.extras.includes('adopted')) await installCompose(host);
       this.#installed.add(host);
     }
     await this.#startDaemon(host);
@@ -193,7 +251,7 @@ export class RealCluster implements Cluster {
       if (this.#daemons.get(host) !== daemon || this.#full.has(host)) return;
       this.#crashes.push(`the daemon on ${host.name} exited: ${daemon.log().slice(-2_000)}`);
     });
-    const health = 'curl -fs --unix-socket /run/trellis/trellis.sock http://trellis/healthz';
+    const health = `curl -fs --unix-socket ${socketPath} http://trellis/healthz`;
     await eventually(async () => hasExited || (await host.exec(health)).code === 0, {
       ...patiently,
       what: `the daemon on ${host.name}`,
@@ -212,4 +270,9 @@ export class RealCluster implements Cluster {
   #host(name: string): LocalHost {
     return this.#bed.host(Number(name.slice(1)) - 1);
   }
+}
+
+async function makeWriter(host: LocalHost, reference: string, build: number): Promise<void> {
+  const files = { '/www/cgi-bin/write': writer, '/build': `build ${build}` };
+  await makeImage(host, reference, { files, command: ['sh', '-c', serve] });
 }

@@ -38,6 +38,8 @@ export class Kernel {
   timerStepMs = 200;
   /** Concurrent starts of containers on one machine finish this far apart. */
   startSpacingMs = 0;
+  /** How many builds the registry has had under each tag. It is 0 without the extra `registry`. */
+  imageBuilds = 0;
   /** The machines that are cut off from all others. */
   isolated: ReadonlySet<Machine> = new Set();
   #nextPid = 100;

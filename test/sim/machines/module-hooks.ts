@@ -32,6 +32,7 @@ const partial: Readonly<Record<string, string>> = {
   'daemon/guard/memory/volatile-store.ts': 'volatile-store.ts',
   'daemon/guard/mesh/secure-channel.ts': 'secure-channel.ts',
   'daemon/net/local-addresses.ts': 'local-addresses.ts',
+  'daemon/operations/images/image-hosts.ts': 'architectures.ts',
   'daemon/running-build.ts': 'running-build.ts',
   'daemon/trust/certificates.ts': 'certificates.ts',
   'plugins/backups/restic/locks.ts': 'restic-locks.ts',

@@ -3,6 +3,7 @@ import type { Readable, Writable } from 'node:stream';
 import { iscsiadm, startTgtd, tgtadm } from './block/iscsi.ts';
 import { blockScript, mdadm, mount, umount } from './block/raid.ts';
 import { current } from './kernel.ts';
+import { registryResponse } from './registry.ts';
 import { curl, tar } from './releases.ts';
 import { restic } from './restic.ts';
 import { rsync } from './rsync.ts';
@@ -27,7 +28,10 @@ export const programs: Readonly<Record<string, Program>> = {
   rsync,
   restic,
   cp: rsync,
-  curl,
+  curl: (invocation) => {
+    const url = invocation.args.at(-1)!;
+    return url.includes('/v2/') ? registryResponse(url) : curl(invocation);
+  },
   tar,
   // Only an upgrade uses `env`, to ask a new build for its version.
   env: succeed,

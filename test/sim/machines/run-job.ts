@@ -12,7 +12,7 @@ export async function runJob(job: Job): Promise<JobResult> {
   // Collecting stacks for expected errors, such as missing files, would take much of the time.
   Error.stackTraceLimit = job.log === undefined ? 0 : 10;
   if (typeof job.run !== 'number') return await replay(job.run, job.log);
-  const generator = new Generator(job.run, { hasExtras: true });
+  const generator = new Generator(job.run, { isSimulated: true });
   const result = await simulate(generator.setup, (state) => generator.next(state), job.log);
   if (result.violation === null || job.isShrunk === false) return result;
   return { ...result, ...(await shrink(result, replay)) };

@@ -18,7 +18,7 @@ import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
 import { programs } from './programs.ts';
 import { installRelease } from './releases.ts';
-import { runCommand, startDaemon, stopProcess } from './trellis.ts';
+import { runCall, runCommand, startDaemon, stopProcess } from './trellis.ts';
 import { revertSwitch, upgradeUnit } from './upgrade-script.ts';
 
 const daemonStartMs = 50;
@@ -66,8 +66,22 @@ export class SimulatedCluster implements Cluster {
     return new Promise((resolve) => this.kernel.scheduler.after(delayMs, resolve));
   }
 
-  trellis(host: string, args: readonly string[], input = ''): Promise<CommandResult> {
-    return runCommand(this.#machine(host), args, { input, limitMs: commandMsMax });
+  trellis(
+    host: string,
+    args: readonly string[],
+    input = '',
+    token?: string,
+  ): Promise<CommandResult> {
+    const env = token === undefined ? {} : { TRELLIS_TOKEN: token };
+    return runCommand(this.#machine(host), args, { input, limitMs: commandMsMax, env });
+  }
+
+  call(host: string, operation: string, params: object, token?: string): Promise<CommandResult> {
+    return runCall(this.#machine(host), operation, params, token);
+  }
+
+  async publishImage(): Promise<void> {
+    this.kernel.imageBuilds++;
   }
 
   writeFile(host: string, path: string, text: string): void {

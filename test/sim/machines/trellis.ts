@@ -1,5 +1,6 @@
 /** Starts the daemon, the guard and the CLI as simulated processes, as their `main.ts` files do on a real host. */
 import { join } from 'node:path';
+import { makeClient } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { makeStyle, type Terminal } from '../../../daemon/cli/terminal.ts';
 import { Daemon } from '../../../daemon/daemon.ts';
@@ -9,9 +10,10 @@ import { Gates } from '../../../daemon/guard/gates/gates.ts';
 import { Guard } from '../../../daemon/guard/guard.ts';
 import { readSettings, type Settings } from '../../../daemon/guard/settings.ts';
 import { GuardCore } from '../../../daemon/lease/core.ts';
+import { toWireError } from '../../../daemon/operations/wire-error.ts';
 import { resolvePaths } from '../../../daemon/paths.ts';
 import type { Clock, Log } from '../../../daemon/ports.ts';
-import type { CommandResult } from '../../explorer/cluster.ts';
+import { commandMsMax, socketPath, type CommandResult } from '../../explorer/cluster.ts';
 import { releases } from '../../explorer/extras.ts';
 import { current, SimProcess } from './kernel.ts';
 import { cgroupRoot, type Machine } from './machine.ts';
@@ -132,15 +134,45 @@ export function runGuard(args: readonly string[]): Promise<number> {
   return new Promise((resolve) => process.onExit.add(() => parent.after(0, () => resolve(0))));
 }
 
+interface ClientOptions {
+  readonly input: string;
+  readonly limitMs: number;
+  readonly env?: Terminal['env'];
+}
+
 /** Runs `trellis` without a terminal. If it is killed or exceeds its time limit, the exit code is 137. */
 export function runCommand(
   machine: Machine,
   args: readonly string[],
-  {
-    input,
-    limitMs,
-    env = {},
-  }: { readonly input: string; readonly limitMs: number; readonly env?: Terminal['env'] },
+  options: ClientOptions,
+): Promise<CommandResult> {
+  return runClient(machine, (terminal) => runCli(args, terminal), options);
+}
+
+/** Calls an operation, and prints its answer or error as JSON. */
+export function runCall(
+  machine: Machine,
+  operation: string,
+  params: object,
+  token?: string,
+): Promise<CommandResult> {
+  const call = async (terminal: Terminal): Promise<number> => {
+    try {
+      const client = makeClient(socketPath, undefined, undefined, token);
+      terminal.out(JSON.stringify(await client.call(operation, { ...params })));
+      return 0;
+    } catch (error) {
+      terminal.out(JSON.stringify({ error: toWireError(error) }));
+      return 1;
+    }
+  };
+  return runClient(machine, call, { input: '', limitMs: commandMsMax });
+}
+
+function runClient(
+  machine: Machine,
+  main: (terminal: Terminal) => Promise<number>,
+  { input, limitMs, env = {} }: ClientOptions,
 ): Promise<CommandResult> {
   const process = new SimProcess(machine, 'cli');
   const result = { code: 137, stdout: '', stderr: '' };
@@ -159,7 +191,7 @@ export function runCommand(
     readInput: async () => Buffer.from(input),
   };
   const run = async (): Promise<void> => {
-    result.code = await runCli(args, terminal);
+    result.code = await main(terminal);
     process.exit();
   };
   process.after(0, () => void run());

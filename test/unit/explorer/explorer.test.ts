@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { commands } from '../../../daemon/cli/table.ts';
+import variables from '../../../plugins/variables/commands.ts';
 import { suggestedCommands } from '../../explorer/advice.ts';
 import { generated } from '../../explorer/commands.ts';
 import { exemptions } from '../../explorer/exemptions.ts';
@@ -25,7 +26,7 @@ describe('the command table', () => {
   });
 
   test('has every command that the explorer generates or exempts', () => {
-    const all = commands.map(({ words }) => words.join(' '));
+    const all = [...commands.map(({ words }) => words.join(' ')), ...Object.keys(variables)];
     const listed = [...Object.keys(generated), ...patterns];
     expect(listed.filter((one) => !all.some((name) => matches(one, name)))).toEqual([]);
   });
@@ -47,6 +48,11 @@ describe('the Writes check', () => {
   test('fails if the service or the disks lack a write and nothing crashed', () => {
     expect(read(acknowledged(), ['a', 'b'])).toThrow('1 of 3');
     expect(() => acknowledged().checkDisks(['a'])).toThrow('2 of 3');
+  });
+
+  test('fails if an export lacks a write from before its time', () => {
+    acknowledged().checkExport(['a', 'b'], 56_000);
+    expect(() => acknowledged().checkExport(['a', 'b'], 60_000)).toThrow('1 of 3');
   });
 
   test('allows a crash to lose only the writes within the lag', () => {

@@ -4,11 +4,13 @@ import type { ContainerCreateOptions } from 'dockerode';
 import { notesImage } from '../../../explorer/extras.ts';
 import { digestOf, engineError, type Container, type Named } from '../container-engine.ts';
 import { current } from '../kernel.ts';
+import { publishedDigest } from '../registry.ts';
 
 type Filters = Readonly<Record<string, readonly string[] | undefined>>;
 type Query = { readonly filters?: Filters | string; readonly all?: boolean };
 
 const apiVersion = '1.45';
+const platforms = ['amd64', 'arm64'].map((architecture) => ({ os: 'linux', architecture }));
 const callMs = 1;
 /** How long a container takes to start or stop. */
 const changeMs = 100;
@@ -93,10 +95,6 @@ function imageOf(Id: string, reference: string): object {
   };
 }
 
-function imageIdOf(reference: string): string {
-  return /sha256:\w+$/.exec(reference)?.[0] ?? `sha256:${digestOf(reference)}`;
-}
-
 export default class Docker {
   readonly #process = current();
   readonly #engine = this.#process.machine.engine;
@@ -168,7 +166,7 @@ export default class Docker {
 
   pull(reference: string): Promise<Readable> {
     return this.#call(() => {
-      this.#engine.images.set(imageIdOf(reference), reference);
+      this.#engine.images.set(publishedDigest(reference), reference);
       return Readable.from([]);
     });
   }
@@ -178,7 +176,9 @@ export default class Docker {
   }
 
   getImage(reference: string): object {
-    const id = imageIdOf(reference);
+    const digest = publishedDigest(reference);
+    // A tag keeps its image until it is pulled again.
+    const [id] = [...this.#engine.images].findLast(([, name]) => name === reference) ?? [digest];
     const inspect = (): object => {
       const name = this.#engine.images.get(id);
       if (name === undefined) throw engineError(404, `No such image: ${reference}`);
@@ -186,7 +186,7 @@ export default class Docker {
     };
     return {
       inspect: () => this.#call(inspect),
-      distribution: () => this.#call(() => ({ Descriptor: { digest: id } })),
+      distribution: () => this.#call(() => ({ Descriptor: { digest }, Platforms: platforms })),
     };
   }
 

@@ -2,6 +2,7 @@
 import type { DaemonPlugin } from '../../../../daemon/plugin.ts';
 import { daemonPlugins as all } from '../../../../plugins/generated/daemon.ts';
 import { plugins as names } from '../../../../plugins/list.ts';
+import { currentOrNull } from '../kernel.ts';
 
 const running = new Set([
   'storage',
@@ -17,6 +18,11 @@ const running = new Set([
   'git',
 ]);
 
-export const daemonPlugins = all.map((plugin, index): DaemonPlugin =>
-  running.has(names[index]!) ? plugin : { operations: (tools) => plugin.operations?.(tools) ?? [] },
-);
+export const daemonPlugins = all.map((plugin, index): DaemonPlugin => {
+  const idle: DaemonPlugin = { operations: (tools) => plugin.operations?.(tools) ?? [] };
+  if (names[index] !== 'updates') return running.has(names[index]!) ? plugin : idle;
+  // Automatic updates run only in clusters with the extra `registry`.
+  return Object.defineProperty(idle, 'host', {
+    get: () => (currentOrNull()?.kernel.imageBuilds === 0 ? undefined : plugin.host?.bind(plugin)),
+  });
+});
