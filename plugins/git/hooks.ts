@@ -43,11 +43,9 @@ function beforeEdit(context: OperationContext, edit: Edit): Edit {
 
 function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): Partial<GitRecord> {
   const [node, { project }, { call = '', commit } = {}] = [nodeOf(context), git, context.editing];
-  const [before, after, operator] = [
-    node.envView(),
-    viewAfter(node, puts),
-    context.caller.session?.operator,
-  ];
+  const before = node.envView();
+  const after = viewAfter(node, puts);
+  const operator = context.caller.session?.operator;
   if (operator === operatorOf(node, project) && commit !== undefined) {
     // Somebody may have acted during the build.
     const hold = holdOf(before, git);
@@ -75,13 +73,8 @@ function check(
   const find: Check['find'] = (node) =>
     gitProjects(node).flatMap((git) => {
       const problem = problemOf(node, git);
-      return problem === null
-        ? []
-        : {
-            subject: subjectOf(git),
-            objects: [{ kind: 'project', name: git.project }],
-            ...problem,
-          };
+      const objects = [{ kind: 'project', name: git.project }] as const;
+      return problem === null ? [] : { subject: subjectOf(git), objects, ...problem };
     });
   return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
 }

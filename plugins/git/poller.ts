@@ -6,7 +6,6 @@ import { asClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { randomToken } from '../../daemon/sdk/codes.ts';
-import { makeClient, type TypedClient } from '../../daemon/sdk/operations.ts';
 import type { PluginKey } from '../api.ts';
 import { errorCharsMax, shortCommit } from './answers.ts';
 import { applyCommit } from './apply-commit.ts';
@@ -14,7 +13,13 @@ import { BadCommit, Remote, type RemoteOptions } from './remote.ts';
 import type { GitProject } from './schema.ts';
 import { gitProjects, gitTopic, holdOf, operatorOf, type Work } from './status.ts';
 import { backoff } from '../timers.ts';
-import { automationSecret, deployerOf, deploymentLease, readSecret } from '../tokens/service.ts';
+import {
+  automationSecret,
+  deployerOf,
+  readSecret,
+  withDeploymentLease,
+  automationLogin,
+} from '../tokens/service.ts';
 
 export const pollerKey: PluginKey<Poller> = 'git-poller';
 
@@ -79,23 +84,15 @@ export class Poller {
         this.#turns.delete(project);
         this.#report(project, null);
       }
-    const [nowMs, facts, isSynced] = [
-      clock.monotonicMs(),
-      node.facts(gitTopic),
-      this.#context.isSynced(),
-    ];
+    const nowMs = clock.monotonicMs();
+    const facts = node.facts(gitTopic);
+    const isSynced = this.#context.isSynced();
     let nextMs = Infinity;
     for (const git of active) {
-      const trigger = [
-        git.request,
-        ...facts.flatMap(({ value }) => value.pushes[git.project] ?? []),
-      ].join();
-      const turn = this.#turns.get(git.project) ?? {
-        trigger,
-        dueMs: nowMs,
-        failures: 0,
-        isRunning: false,
-      };
+      const pushes = facts.flatMap(({ value }) => value.pushes[git.project] ?? []);
+      const trigger = [git.request, ...pushes].join();
+      const first: Turn = { trigger, dueMs: nowMs, failures: 0, isRunning: false };
+      const turn = this.#turns.get(git.project) ?? first;
       this.#turns.set(git.project, turn);
       if (turn.isRunning) continue;
       if (isSynced && (turn.trigger !== trigger || turn.dueMs <= nowMs))
@@ -131,7 +128,7 @@ export class Poller {
   }
 
   async #poll({ project, source, request }: GitProject): Promise<void> {
-    const { timers, leases } = this.#context;
+    const { timers } = this.#context;
     const credentials = source.hasCredentials
       ? await readSecret(this.#context, automationSecret('git', project))
       : null;
@@ -143,30 +140,18 @@ export class Poller {
       return git?.request !== request || isDone ? null : git;
     };
     if (due() === null) return;
-    const terms = {
-      title: `deployment of ${project}`,
-      waitMs: leaseWaitMs,
-      signal: timers.stopped,
-    };
-    await leases.holds.withLease(
-      deploymentLease(this.#node.env, project),
-      terms,
-      async ({ signal }) => {
-        // The previous holder may have deployed the commit.
-        const git = due();
-        if (git !== null) await this.#deploy(git, head, { ...options, signal });
-      },
-    );
+    await withDeploymentLease(this.#context, project, leaseWaitMs, async ({ signal }) => {
+      // The previous holder may have deployed the commit.
+      const git = due();
+      if (git !== null) await this.#deploy(git, head, { ...options, signal });
+    });
   }
 
   async #deploy(git: GitProject, head: string, options: RemoteOptions): Promise<void> {
-    const [{ project, request }, { socket, member }] = [git, this.#context];
-    const token =
-      (await readSecret(
-        this.#context,
-        automationSecret('token', operatorOf(this.#node, project)),
-      )) ?? '';
-    member.tokens.sessionOf(token);
+    const { project, request } = git;
+    const { socket } = this.#context;
+    const { signal } = options;
+    const { token, client } = await automationLogin(this.#context, operatorOf(this.#node, project));
     const directory = join(this.#checkouts(), project);
     let [commit, error, warnings] = [head, '', [] as readonly string[]];
     // An error stays visible while its cause is tried again, because it is not resolved yet.
@@ -184,13 +169,7 @@ export class Poller {
         await this.#builds.run(async () => {
           commit = await new Remote(options).checkOut(directory, head);
           step('building and applying');
-          warnings = await applyCommit(git, {
-            directory,
-            commit,
-            socket,
-            token,
-            signal: options.signal,
-          });
+          warnings = await applyCommit(git, { directory, commit, socket, token, signal });
         });
       }
       step('waiting for the services of');
@@ -200,11 +179,10 @@ export class Poller {
     } finally {
       await rm(directory, { recursive: true, force: true });
     }
-    const client = makeClient(socket, undefined, undefined, token) as TypedClient;
     await client.call(
       'git/finish',
       { project, hash: commit, request, error, warnings },
-      { signal: options.signal },
+      { signal },
     );
   }
 

@@ -1,5 +1,5 @@
 /** Runs `git` against a repository, with limits and without root's own keys or settings. */
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readFile, writeFile, mkdtempDisposable } from 'node:fs/promises';
 import { join } from 'node:path';
 import { refuse } from '../../daemon/errors.ts';
 import type { GitSource } from './schema.ts';
@@ -22,12 +22,8 @@ export function isSshUrl(url: string): boolean {
 /** Lends a private directory in memory for keys. */
 async function withHome<T>(runDir: string, use: (home: string) => Promise<T>): Promise<T> {
   await mkdir(runDir, { recursive: true, mode: 0o700 });
-  const home = await mkdtemp(join(runDir, 'home-'));
-  try {
-    return await use(home);
-  } finally {
-    await rm(home, { recursive: true, force: true });
-  }
+  await using home = await mkdtempDisposable(join(runDir, 'home-'));
+  return await use(home.path);
 }
 
 export async function newDeployKey(
@@ -62,14 +58,10 @@ export class Remote {
   async head(): Promise<string> {
     const { url, branch } = this.#options.source;
     const ref = `refs/heads/${branch}`;
-    const listing = this.#output(
-      await this.#run(['git', 'ls-remote', '--heads', '--', url, ref], listMsMax),
-    );
+    const listing = await this.#run(['git', 'ls-remote', '--heads', '--', url, ref], listMsMax);
+    const lines = this.#output(listing).split('\n');
     const [commit = ''] =
-      listing
-        .split('\n')
-        .map((line) => line.split('\t'))
-        .find(([, name]) => name === ref) ?? [];
+      lines.map((line) => line.split('\t')).find(([, name]) => name === ref) ?? [];
     if (/^[0-9a-f]{40,64}$/.test(commit)) return commit;
     refuse(
       `${url} has no branch ${branch}`,
@@ -86,36 +78,18 @@ export class Remote {
     const { url, branch } = this.#options.source;
     const [repository, tree] = [join(directory, 'git'), join(directory, 'tree')];
     // The download is one file, so the limit on the size of files ends it.
-    const limited = [
-      'sh',
-      '-c',
-      `umask 022 && ulimit -c 0 && ulimit -f ${bytesMax / 512} && exec "$@"`,
-      'sh',
-    ];
+    const script = `umask 022 && ulimit -c 0 && ulimit -f ${bytesMax / 512} && exec "$@"`;
+    const limited = ['sh', '-c', script, 'sh'];
     const git = (...args: string[]): Promise<ToolResult> =>
       this.#run([...limited, 'git', `--git-dir=${repository}`, ...args], fetchMsMax);
     const tooLarge = new BadCommit(
       `the repository exceeds the limit of ${bytesMax >> 20} MiB or ${filesMax} files per commit`,
     );
     this.#output(await this.#run([...limited, 'mkdir', '-p', tree], listMsMax));
-    this.#output(
-      await git(
-        'init',
-        '--bare',
-        '--template=',
-        ...(head.length > 40 ? ['--object-format=sha256'] : []),
-      ),
-    );
-    const fetched = await git(
-      'fetch',
-      '--quiet',
-      '--keep',
-      '--depth=1',
-      '--no-tags',
-      '--',
-      url,
-      `refs/heads/${branch}`,
-    );
+    const format = head.length > 40 ? ['--object-format=sha256'] : [];
+    this.#output(await git('init', '--bare', '--template=', ...format));
+    const flags = ['--quiet', '--keep', '--depth=1', '--no-tags'];
+    const fetched = await git('fetch', ...flags, '--', url, `refs/heads/${branch}`);
     if (
       fetched.code !== 0 &&
       (/over limit/.test(fetched.stderr) || (await bytesIn(repository)) >= bytesMax)
@@ -128,11 +102,8 @@ export class Remote {
     const entries = this.#output(listing)
       .split('\n')
       .map((line) => line.split(/\s+/));
-    if (
-      entries.length > filesMax ||
-      entries.reduce((sum, one) => sum + (Number(one[3]) || 0), 0) > bytesMax
-    )
-      throw tooLarge;
+    const bytes = entries.reduce((sum, one) => sum + (Number(one[3]) || 0), 0);
+    if (entries.length > filesMax || bytes > bytesMax) throw tooLarge;
     const submodule = entries.find(([, type]) => type === 'commit');
     const todo = 'which is not supported; deploy this repository from a CI job';
     if (submodule !== undefined) throw new BadCommit(`${submodule[4]} is a submodule, ${todo}`);

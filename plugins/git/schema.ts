@@ -84,20 +84,12 @@ export default defineSchema({
       const gitProjects = new Map<string, GitProject>();
       for (const [pointer, value] of leaves) {
         if (!pointer.startsWith('/git/')) continue;
-        const [project, source] = [
-          pointer.slice('/git/'.length),
-          parseAs(sourceShape, jsonOrNull(String(value))),
-        ];
-        const fields = recordKeys.map((key) => [
-          key,
-          leaves.get(pointerOf('deployments', project, key)),
-        ]);
-        if (source !== null && /^[a-z0-9-]+$/.test(project))
-          gitProjects.set(project, {
-            project,
-            source,
-            ...recordShape.parse(Object.fromEntries(fields)),
-          });
+        const project = pointer.slice('/git/'.length);
+        const source = parseAs(sourceShape, jsonOrNull(String(value)));
+        if (source === null || !/^[a-z0-9-]+$/.test(project)) continue;
+        const entryOf = (key: string) => [key, leaves.get(pointerOf('deployments', project, key))];
+        const record = recordShape.parse(Object.fromEntries(recordKeys.map(entryOf)));
+        gitProjects.set(project, { project, source, ...record });
       }
       return gitProjects.size === 0 ? {} : { gitProjects };
     },

@@ -88,13 +88,11 @@ function tokenRows(context: OperationContext): readonly TokenRow[] {
   return tokens
     .toSorted((a, b) => compareText(a.name, b.name))
     .map(({ name, publicKey, expiresAt }) => {
-      const usedMs = Math.max(
-        0,
-        ...reports.map(({ used }) => used[hex(publicKey).slice(0, keyChars)] ?? 0),
-      );
+      const key = hex(publicKey);
+      const usedMs = Math.max(0, ...reports.map(({ used }) => used[key.slice(0, keyChars)] ?? 0));
       return {
         name,
-        rights: roster.rightsOf(hex(publicKey)),
+        rights: roster.rightsOf(key),
         expiresAt: expiresAt === undefined ? null : isoOf(expiresAt),
         isExpired: (expiresAt ?? Infinity) <= context.clock.wallMs(),
         lastUsedAt: usedMs === 0 ? null : isoOf(usedMs),

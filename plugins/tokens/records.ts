@@ -58,22 +58,19 @@ export async function createToken(
   const { id: signedBy } = sessionOf(context, 'creating a token');
   const token = newToken(roster.authority()!.caCertificate);
   const { publicKey } = systemCrypto.keyPair(parseToken(token)!.seed);
-  const header = {
+  const record = {
     kind: 'operator',
     v: 1,
     clusterId: node.clusterId,
     seq: 0,
     isFirst: false,
-  } as const;
-  const record = {
-    ...header,
     name,
     publicKey,
     rights,
     signedBy,
     isToken: true,
     ...(expiresAt && { expiresAt }),
-  };
+  } as const;
   if (flags.projects?.length && isHome(nodeOf(context))) await createFirstRole(context);
   await member.keep(seal(record, (bytes) => member.sessions.sign(signedBy, bytes)));
   if (flags.right !== 'viewer') reportBypass(context, `created the token ${name}`);

@@ -10,13 +10,17 @@ import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { jobLeaseOf } from '../../daemon/sdk/leases.ts';
-import { callOf, type TypedCall } from '../../daemon/sdk/operations.ts';
+import {
+  callOf,
+  type TypedCall,
+  type TypedClient,
+  makeClient,
+} from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
-import type { PluginKey } from '../api.ts';
-import { sendersOf } from '../notifications/service.ts';
-import { Timers } from '../timers.ts';
-import { createToken, hasToken, revokeToken } from './records.ts';
 import { secretSource } from '../api.ts';
+import { sendersOf } from '../notifications/service.ts';
+import { createToken, hasToken, revokeToken } from './records.ts';
+import type { HostContext } from '../../daemon/plugin.ts';
 
 /** Returns the name under which a plugin's changes to a project appear in the history. */
 export function automationName(purpose: string, env: string, project: string): string {
@@ -54,8 +58,25 @@ export function deployerOf(node: NodeApi): HostView | undefined {
   return online.find((host) => hostFactOf(node, host)?.engine === 'ok') ?? online[0];
 }
 
-export function deploymentLease(env: string, project: string): ReturnType<typeof jobLeaseOf> {
-  return jobLeaseOf(env, `deploy-${project}`);
+export function withDeploymentLease<T>(
+  { leases, member, timers }: HostContext,
+  project: string,
+  waitMs: number,
+  work: (hold: { readonly signal: AbortSignal }) => Promise<T>,
+): Promise<T> {
+  const terms = { title: `deployment of ${project}`, waitMs, signal: timers.stopped };
+  return leases.holds.withLease(jobLeaseOf(member.node.env, `deploy-${project}`), terms, work);
+}
+
+/** Returns the token of an automation, and a client that uses it on this host's socket. */
+export async function automationLogin(
+  context: HostContext,
+  name: string,
+): Promise<{ readonly token: string; readonly client: TypedClient }> {
+  const token = (await readSecret(context, automationSecret('token', name))) ?? '';
+  // Without a valid token, the socket would use the login of a person.
+  context.member.tokens.sessionOf(token);
+  return { token, client: makeClient(context.socket, undefined, undefined, token) as TypedClient };
 }
 
 /** Stores secrets, and creates the token of an automation unless it has a usable one. */
@@ -100,10 +121,7 @@ async function changeSecrets(context: OperationContext, call: TypedCall): Promis
 }
 
 /** Returns a secret's value, or null if it does not exist. It waits briefly for a value that is on its way. */
-export async function readSecret(
-  context: { readonly timers: Timers; find<Service>(key: PluginKey<Service>): Service | null },
-  name: string,
-): Promise<string | null> {
+export async function readSecret(context: HostContext, name: string): Promise<string | null> {
   const read = (): Credential | null => context.find(secretSource)?.credential(name) ?? null;
   const polling = { everyMs: 100, timeoutMs: 10_000, signal: context.timers.stopped };
   if (await context.timers.poll(polling, () => read()?.text !== null)) return read()?.text ?? null;

@@ -40,22 +40,14 @@ export default definePlugin({
     ];
   },
   host: (context) => {
-    const {
-      member: { node },
-      timers,
-      clock,
-      leases,
-      log,
-    } = context;
+    const { member, timers, clock, leases, log } = context;
+    const { node } = member;
     const file = new StateFile(checkState, context.statePlace('updates'));
     const client = makeClient(context.socket) as TypedClient;
     const check = async (signal: AbortSignal): Promise<void> => {
+      if (node.envView().skipsUpdateCheck) return;
       // A vault host has the credentials of every registry.
-      if (
-        node.envView().skipsUpdateCheck ||
-        vaultHosts(node, leases.link)?.find(isOnline)?.id !== node.self.host
-      )
-        return;
+      if (vaultHosts(node, leases.link)?.find(isOnline)?.id !== node.self.host) return;
       await checkDaily(node, file, clock.wallMs(), () =>
         client.call('image/outdated', {}, { signal }),
       ).catch((error: unknown) => log.warn('updates.not-checked', { reason: reasonOf(error) }));

@@ -11,11 +11,8 @@ const dailyCheck: EnvSetting = {
     const word = words.join(' ');
     if (!['daily', 'on', 'default', 'off'].includes(word))
       throw invalid('updates.check must be daily or off');
-    const put = {
-      object: 'settings',
-      pointer: checkPointer,
-      value: word === 'off' ? word : null,
-    } as const;
+    const value = word === 'off' ? word : null;
+    const put = { object: 'settings', pointer: checkPointer, value } as const;
     const message = `environment ${nodeOf(context).env}: updates.check ${word}`;
     return editAndPlan(context, { ...options, noPlan: true }, { message, puts: [put] });
   },

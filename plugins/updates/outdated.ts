@@ -32,10 +32,8 @@ export async function outdatedImages(
     .filter(({ image, source }) => !(image.startsWith(`${source}-`) && !/[/:]/.test(image)))
     .filter(({ image }) => !ownRegistries.includes(registryOf(image)));
   const rows: OutdatedRow[] = [];
-  for (const [, users] of Map.groupBy(
-    services,
-    ({ image, imageVersion }) => imageVersion ?? image,
-  )) {
+  const byVersion = Map.groupBy(services, ({ image, imageVersion }) => imageVersion ?? image);
+  for (const users of byVersion.values()) {
     context.signal.throwIfAborted();
     reportStep(context, `checking ${users[0]!.image}`);
     const found = await checkImage(context, memory, users[0]!);

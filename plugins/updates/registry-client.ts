@@ -157,10 +157,8 @@ export class RegistryClient {
     if (url === null) return basic;
     for (const key of ['service', 'scope'])
       if (fields.has(key)) url.searchParams.set(key, fields.get(key)!);
-    const body = jsonOrNull((await this.#curl(url.href, basic, false)).body) as Record<
-      string,
-      unknown
-    > | null;
+    const reply = await this.#curl(url.href, basic, false);
+    const body = jsonOrNull(reply.body) as Record<string, unknown> | null;
     const token = body?.['token'] ?? body?.['access_token'];
     return typeof token === 'string' && /^\S+$/.test(token) ? `Bearer ${token}` : null;
   }

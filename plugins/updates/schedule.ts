@@ -4,7 +4,6 @@ import { firstOf } from '../../crdt/listed.ts';
 import { reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { makeClient, type TypedClient } from '../../daemon/sdk/operations.ts';
 import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { announce } from '../notifications/service.ts';
 import { defineState, StateFile } from '../shared/state.ts';
@@ -12,8 +11,8 @@ import {
   automationName,
   automationSecret,
   deployerOf,
-  deploymentLease,
-  readSecret,
+  automationLogin,
+  withDeploymentLease,
 } from '../tokens/service.ts';
 import { describeNews, describeUpdate, type OutdatedRow, type UpdateAnswer } from './answers.ts';
 import type { AutoUpdate } from './schema.ts';
@@ -45,21 +44,15 @@ export async function checkDaily(
   );
   if (reported.every((one) => known.includes(one))) return;
   const lines = [...new Set(rows.map((row) => `${row.image} (${describeNews(row)})`))];
-  announce(
-    node,
-    'image.outdated',
-    'images',
-    `updates are available for ${firstOf(lines, 5)}; see \`trellis image outdated\``,
-  );
+  const text = `updates are available for ${firstOf(lines, 5)}; see \`trellis image outdated\``;
+  announce(node, 'image.outdated', 'images', text);
   await file.save({ reported });
 }
 
 /** Returns a function that updates the projects that are due, one after another. It never rejects. */
 export function automaticUpdates(context: HostContext): () => Promise<void> {
-  const {
-    member: { node },
-    clock,
-  } = context;
+  const { member, clock } = context;
+  const { node } = member;
   const last = new Map<
     string,
     { readonly atMs: number; readonly setup: string; readonly text: string }
@@ -71,32 +64,21 @@ export function automaticUpdates(context: HostContext): () => Promise<void> {
       if (settings === undefined || !storage.has(project) || gitProjects?.get(project)?.paused)
         continue;
       if (!context.isSynced() || deployerOf(node)?.id !== node.self.host) return;
-      const secret = automationSecret('token', automationName('updates', node.env, project));
-      const [atMs, setup] = [
-        clock.monotonicMs(),
-        JSON.stringify([settings, secrets.get(secret)?.version]),
-      ];
+      const name = automationName('updates', node.env, project);
+      const secret = automationSecret('token', name);
+      const atMs = clock.monotonicMs();
+      const setup = JSON.stringify([settings, secrets.get(secret)?.version]);
       if (before?.setup === setup && atMs - before.atMs < updateEveryMs) continue;
-      if (
-        settings.window !== '' &&
-        !isOpen(settings.window, { wallMs: clock.wallMs(), offsetOf: zoneOffset })
-      )
-        continue;
-      const answer = await update(context, project, settings, secret).catch(reasonOf);
+      const now = { wallMs: clock.wallMs(), offsetOf: zoneOffset };
+      if (settings.window !== '' && !isOpen(settings.window, now)) continue;
+      const answer = await update(context, project, settings, name).catch(reasonOf);
       const isUpdated = typeof answer !== 'string' && answer.updated.length > 0;
+      const isQuiet = typeof answer !== 'string' && !isUpdated && answer.skipped.length === 0;
       const text =
-        typeof answer === 'string'
-          ? answer
-          : isUpdated || answer.skipped.length > 0
-            ? describeUpdate(project, answer)
-            : '';
+        typeof answer === 'string' ? answer : isQuiet ? '' : describeUpdate(project, answer);
+      const kind = isUpdated ? 'image.updated' : 'image.not-updated';
       if (isUpdated || (text !== '' && text !== before?.text))
-        announce(
-          node,
-          isUpdated ? 'image.updated' : 'image.not-updated',
-          project,
-          text.replaceAll('\n', '; '),
-        );
+        announce(node, kind, project, text.replaceAll('\n', '; '));
       last.set(project, { atMs, setup, text });
     }
   };
@@ -106,18 +88,10 @@ async function update(
   context: HostContext,
   project: string,
   { takesSnapshot }: AutoUpdate,
-  secret: string,
+  name: string,
 ): Promise<UpdateAnswer> {
-  const { member, leases, socket, timers } = context;
-  const token = (await readSecret(context, secret)) ?? '';
-  // Without a valid token, the socket would use the login of a person.
-  member.tokens.sessionOf(token);
-  const client = makeClient(socket, undefined, undefined, token) as TypedClient;
-  const terms = { title: `deployment of ${project}`, waitMs: 600_000, signal: timers.stopped };
-  return await leases.holds.withLease(
-    deploymentLease(member.node.env, project),
-    terms,
-    ({ signal }) =>
-      client.call('image/update', { project, noSnapshot: !takesSnapshot }, { signal }),
+  const { client } = await automationLogin(context, name);
+  return await withDeploymentLease(context, project, 600_000, ({ signal }) =>
+    client.call('image/update', { project, noSnapshot: !takesSnapshot }, { signal }),
   );
 }

@@ -57,11 +57,8 @@ export async function updateImages(
     message: `start an image update of ${project}`,
     puts: [{ object: 'settings', pointer, value }],
   });
-  const { hash } = await editAndPlan(
-    context,
-    { wait: false, timeoutMs: undefined, changesPlan: true },
-    edit,
-  );
+  const options = { wait: false, timeoutMs: undefined, changesPlan: true };
+  const { hash } = await editAndPlan(context, options, edit);
   const failure = await waitOrUndo(context, services, hash);
   if (failure !== null) {
     const reason = `the update of ${firstOf(updated)} in ${project} failed: ${failure}`;
@@ -96,18 +93,12 @@ async function fetchUpdate(
   const majors =
     isSafe || stored === undefined ? '' : await readConfig(context, stored, declaredMajors);
   if (!isSafe && !majors) return `neither its tag nor its labels show the major version${force}`;
+  const value = `${image}@${movedTo}`;
   if (stored === undefined)
-    return own.map(({ id }) => ({
-      object: id,
-      pointer: '/imageVersion',
-      value: `${image}@${movedTo}`,
-    }));
+    return own.map(({ id }) => ({ object: id, pointer: '/imageVersion', value }));
   // A pull by digest leaves the engine's own tag alone, which the next `apply` on that host would otherwise deploy.
-  const fetched = await runOn(
-    context,
-    registryHost(context),
-    callOf('image/fetch', { image: `${imageWithoutTag(image)}@${movedTo}` }),
-  );
+  const call = callOf('image/fetch', { image: `${imageWithoutTag(image)}@${movedTo}` });
+  const fetched = await runOn(context, registryHost(context), call);
   const next = { ...fetched, reference: image, manifest: fetched.manifest as Hash };
   if (stored.platform !== undefined && next.platform !== stored.platform)
     return 'it is for another platform; run `trellis apply --pull`';

@@ -94,16 +94,8 @@ export function waitForOutcome(context: OperationContext, project: string): Prom
       throw new ClusterError('DEPLOYMENT_FAILED', { reason: problem.text, todo: problem.todo });
     return isAnswered ? { ...gitRow(node, git), state: 'deployed', problem: null } : null;
   };
-  const details = {
-    what: `the deployment of ${project}`,
-    seconds: waitMsMax / 1_000,
-    todo: 'see `trellis git ls`',
-  };
-  return until(context, {
-    timeoutMs: waitMsMax,
-    check,
-    timedOut: () => new ClusterError('TIMED_OUT', details),
-  });
+  const timedOut = () => ({ what: `the deployment of ${project}`, todo: 'see `trellis git ls`' });
+  return until(context, { timeoutMs: waitMsMax, check, timedOut });
 }
 
 /** It needs only the configuration, so any host can finish what another has applied. */
@@ -136,13 +128,9 @@ async function finish(
   });
   // The first failure is a finding, which stays open through further ones.
   const isNews = before.outcome?.[0] !== hash && failureOf(before) !== null;
+  const fresh = warnings.filter((one) => !before.warnings?.includes(one));
   if (error === '')
-    announce(
-      node,
-      'git.deployed',
-      project,
-      [message, ...warnings.filter((one) => !before.warnings?.includes(one))].join('; warning: '),
-    );
+    announce(node, 'git.deployed', project, [message, ...fresh].join('; warning: '));
   else if (isNews) announce(node, 'git.failed', project, `${message}: ${error}`);
   return null;
 }

@@ -74,10 +74,9 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
     puts: [sourcePut(project, source), ...recordPuts(project, { request: randomToken(6) })],
   });
   tryDocument(context, editOf());
-  let [credentials, deployKey] = [
-    given.credentials === undefined ? null : cleanCredentials(given.credentials, source.url),
-    '',
-  ];
+  let credentials =
+    given.credentials === undefined ? null : cleanCredentials(given.credentials, source.url);
+  let deployKey = '';
   const isStored = credentials === null && source.hasCredentials;
   const needsKey = credentials === null && !isStored && isSshUrl(source.url);
   if (needsKey) [credentials, deployKey] = await newDeployKey(runDir, operatorOf(node, project));
@@ -93,12 +92,8 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
       context.progress(`trusting the host key ${remote.learnedHostKey}`);
     source = { ...source, hostKey: remote.learnedHostKey || source.hostKey };
   }
-  await setUpAutomation(
-    context,
-    operatorOf(node, project),
-    project,
-    credentials === null ? {} : { [automationSecret('git', project)]: credentials },
-  );
+  const secrets = credentials === null ? {} : { [automationSecret('git', project)]: credentials };
+  await setUpAutomation(context, operatorOf(node, project), project, secrets);
   await editDocument(context, editOf());
   const services = [...node.envView().services.values()].filter((one) => one.source === project);
   for (const privilege of newPrivileges({ services }, []))
