@@ -17,15 +17,8 @@ export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 export interface Backups {
   /** Returns restic for a repository of the committed plan. Rejects with NOT_FOUND. */
   open(repository: string): Promise<Restic>;
-  /**
-   * Stores the cluster's backup in the named repositories, and removes old ones of this cluster. Call
-   * it on a vault host, which has every secret. It never rejects: `error` says why a repository did not get the backup.
-   */
-  storeClusterBackup(
-    file: Uint8Array,
-    signal: AbortSignal,
-    names: readonly string[],
-  ): Promise<readonly { readonly repository: string; readonly error: string | null }[]>;
+  /** Stores the cluster's backup, and removes old ones of this cluster. Call it on a vault host, which has every secret. */
+  storeClusterBackup(repository: string, file: Uint8Array, signal: AbortSignal): Promise<void>;
 }
 
 /** Names the secrets of the repositories that the storage of a host's roles is backed up to. */

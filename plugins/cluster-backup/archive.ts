@@ -15,7 +15,7 @@ import { buffer } from 'node:stream/consumers';
 import { z } from 'zod';
 import { decode, encode } from '../../crdt/codec.ts';
 import { unreadable } from '../../daemon/sdk/cli.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { diskError, syncDirectory, withFile } from '../../daemon/sdk/store.ts';
 import { loadAge } from '../secrets/service.ts';
 import { contentsSchema, operatorKeySchema, type Contents } from './contents.ts';
@@ -75,11 +75,10 @@ export async function writeArchive(
 }
 
 async function assertReplaceable(file: string): Promise<void> {
-  const refuse = (reason: string): Error =>
-    new ClusterError('CONFLICT', { reason, todo: 'choose another path for the backup' });
-  if (!existsSync(dirname(file))) throw refuse(`directory ${dirname(file)} does not exist`);
+  const todo = 'choose another path for the backup';
+  if (!existsSync(dirname(file))) refuse(`directory ${dirname(file)} does not exist`, todo);
   if (existsSync(file) && !((await stat(file)).isFile() && (await formatOf(file)) !== null))
-    throw refuse(`${file} exists and is not a Trellis backup`);
+    refuse(`${file} exists and is not a Trellis backup`, todo);
 }
 
 async function* payloadOf({ contents, readBlob }: Backup): Chunks {

@@ -14,22 +14,14 @@ import { ClusterError, reasonOf } from '../../daemon/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { envDoc } from '../../daemon/operations/member-access.ts';
-import { totpRequirement, type RosterAccess } from '../../daemon/sdk/trust.ts';
-import type { Blobs } from '../api.ts';
+import { totpRequirement } from '../../daemon/sdk/trust.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
-import type { Vault } from '../secrets/service.ts';
+import { vaultKey } from '../secrets/service.ts';
 import type { BackupAnswer } from './answers.ts';
 import { writeArchive } from './archive.ts';
 import { countsOf, type Contents } from './contents.ts';
 import { awaitedHosts } from './restored-hosts.ts';
-
-export interface Source {
-  readonly node: NodeApi;
-  readonly roster: Pick<RosterAccess, 'operators' | 'rightsOf'>;
-  readonly vault: Pick<Vault, 'exportValues' | 'readers'>;
-  readonly blobs: Blobs;
-  readonly nowMs: number;
-}
+import type { HostContext } from '../../daemon/plugin.ts';
 
 /** Settings that describe the hosts or the operation of this cluster, and would be wrong in another. */
 const localSettings = [
@@ -49,10 +41,13 @@ const localSettings = [
 const imageSettings = ['/images', '/exposed'];
 
 export async function createBackup(
-  { node, roster, vault, blobs, nowMs }: Source,
+  context: HostContext,
   { file, images }: { readonly file: string; readonly images: boolean },
   signal: AbortSignal,
 ): Promise<BackupAnswer> {
+  const { member, blobs, clock } = context;
+  const { node, roster } = member;
+  const vault = context.find(vaultKey)!;
   // Everything is read before the first `await`, so that the backup shows one moment.
   const view = node.envView();
   const { values, lost } = vault.exportValues();
@@ -61,7 +56,7 @@ export async function createBackup(
     cluster: node.clusterName,
     env: node.env,
     level: view.needs ?? firstLevel,
-    createdMs: nowMs,
+    createdMs: clock.wallMs(),
     fields: fieldsOf(node.reader(envDoc(node)), images),
     totpRequirement: totpRequirement(node.reader('cluster')),
     operators: roster.operators().map(({ name, publicKey, sealed, totp, isToken, expiresAt }) => {

@@ -81,11 +81,8 @@ export class ClusterBackups {
   }
 
   async create(file: string, images: boolean, signal: AbortSignal): Promise<BackupAnswer> {
-    const { member, blobs, clock } = this.#context;
     const { createBackup } = await import('./create.ts');
-    const vault = this.#context.find(vaultKey)!;
-    const source = { node: member.node, roster: member.roster, vault, blobs };
-    return await createBackup({ ...source, nowMs: clock.wallMs() }, { file, images }, signal);
+    return await createBackup(this.#context, { file, images }, signal);
   }
 
   /** Writes today's copy and delivers it to `targets`. Never rejects: the result has the failures. */
@@ -144,11 +141,11 @@ export class ClusterBackups {
     const { node } = this.#context.member;
     const self = node.hosts().find(({ id }) => id === node.self.host)?.name;
     if (target.startsWith(repositoryPrefix)) {
-      const names = [target.slice(repositoryPrefix.length)];
+      const [name, bytes] = [target.slice(repositoryPrefix.length), await readFile(file)];
       const backups = this.#context.find(backupsKey)!;
-      const [result] = await backups.storeClusterBackup(await readFile(file), signal, names);
-      if (result?.error === null) return;
-      throw new Error(`on ${self}: ${result?.error ?? 'the repository was removed'}`);
+      return await backups.storeClusterBackup(name, bytes, signal).catch((cause: unknown) => {
+        throw new Error(`on ${self}: ${reasonOf(cause)}`, { cause });
+      });
     }
     const program = node.envView().backupCommand ?? '';
     const limits = { signal, timeoutMs: stepMsMax, charsMax: 16 << 20 };
@@ -157,12 +154,8 @@ export class ClusterBackups {
     const output = join(dirname(this.#stateFile.path), 'command-output.txt');
     if (code === 0) return rmSync(output, { force: true });
     await writeFileAtomic(output, stderr.slice(-outputCharsMax), 0o600);
-    const how =
-      code === null
-        ? `failed (${stderr})`
-        : code === 127
-          ? 'was not found'
-          : `exited with code ${code}`;
+    const exit = code === 127 ? 'was not found' : `exited with code ${code}`;
+    const how = code === null ? `failed (${stderr})` : exit;
     throw new Error(`${program} ${how} on ${self}; its error output is in ${output}`);
   }
 
@@ -175,15 +168,11 @@ export class ClusterBackups {
     if (timers.stopped.aborted) return false;
     const triedMs = this.#context.clock.wallMs();
     const last = latestAttempt([this.#fact], target);
+    const sinceMs = last?.failure?.sinceMs ?? triedMs;
     const attempt =
       reason === null
         ? { target, triedMs, goodMs: triedMs }
-        : {
-            ...last,
-            target,
-            triedMs,
-            failure: { sinceMs: last?.failure?.sinceMs ?? triedMs, reason },
-          };
+        : { ...last, target, triedMs, failure: { sinceMs, reason } };
     const current = [ownCopies, ...externalTargets(this.#context.member.node)];
     const others = this.#fact.attempts.filter(
       (one) => one.target !== target && current.includes(one.target),

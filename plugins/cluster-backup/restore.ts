@@ -72,12 +72,7 @@ export async function openBackup(request: RestoreRequest, control: Control): Pro
         context.progress('restoring files and secrets');
         await readArchive(file, { seed }, context.signal, (bytes) => context.blobs.put(bytes));
         seed.fill(0);
-        const entries = contents.secrets.map(({ id, name, salt, value }) => ({
-          id,
-          name,
-          salt,
-          value,
-        }));
+        const entries = contents.secrets.map(({ isVolatile: _isVolatile, ...entry }) => entry);
         const volatile = contents.secrets.flatMap(({ id, isVolatile }) => (isVolatile ? id : []));
         if (entries.length > 0) await find(vaultKey)!.add(entries, new Set(volatile));
         const pending = await restoreConfiguration(context, { ...contents, hosts: others });
@@ -133,13 +128,9 @@ function describeAdmin({ operators }: Contents, name: string, isNew: boolean): s
 /** Writes the configuration and deploys it. Returns a note if that needs a second operator. */
 export async function restoreConfiguration(
   context: OperationContext,
-  {
-    fields,
-    hosts,
-    createdMs,
-    totpRequirement: value = 'off',
-  }: Pick<Contents, 'totpRequirement' | 'fields' | 'hosts' | 'createdMs'>,
+  contents: Pick<Contents, 'totpRequirement' | 'fields' | 'hosts' | 'createdMs'>,
 ): Promise<readonly string[]> {
+  const { fields, hosts, createdMs, totpRequirement: value = 'off' } = contents;
   context.progress('restoring the configuration');
   const node = nodeOf(context);
   const message = `restore the backup of ${isoOf(createdMs)}`;

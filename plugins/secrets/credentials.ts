@@ -62,13 +62,8 @@ export function credentialsOfHost(
     ...channelSecretsOf(inputs, host),
     ...automationSecretsOf(view, inputs, host),
   ];
-  return [
-    ...new Set([
-      ...ofRegistries,
-      ...ofHook,
-      ...named.flatMap((one) => view.secrets.get(one) ?? []),
-    ]),
-  ];
+  const others = named.flatMap((one) => view.secrets.get(one) ?? []);
+  return [...new Set([...ofRegistries, ...ofHook, ...others])];
 }
 
 /** Returns the users of each credential, such as 'image NAME', 'repository NAME' or 'setting acme.dnsSecret'. */

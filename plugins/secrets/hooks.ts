@@ -11,6 +11,7 @@ import {
   digestOf,
   secretsTopic,
   type SecretsFact,
+  type HostStatus,
 } from './vault/status.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialsInUse } from './credentials.ts';
@@ -78,6 +79,22 @@ async function prepareApply(
   return await prepareValues(context, values, dryRun ? 'skip' : 'fail');
 }
 
+function explainWait(
+  status: HostStatus,
+  all: readonly HostStatus[],
+): Record<'subject' | 'cause' | 'todo', string> {
+  const { host, missing, reason } = status;
+  const vault = all.filter(({ isVault }) => isVault);
+  const lost = missing.find((name) => vault.every(({ lacking }) => lacking.includes(name)));
+  const todo =
+    reasonCodeOf(status) === 'unknown-vault' ? startGuardAdvice : 'run `trellis secret vault`';
+  if (reason !== undefined) return { subject: `secrets on ${host.name}`, cause: reason, todo };
+  if (lost === undefined || vaultState(all) === 'offline')
+    return { subject: 'vault', cause: 'no vault host has sent them', todo };
+  const cause = `no vault host has the value of ${lost}`;
+  return { subject: `secret ${lost}`, cause, todo: `run \`trellis secret put ${lost}\`` };
+}
+
 const holdMs = 10_000;
 const objectsMax = 5;
 
@@ -140,19 +157,14 @@ export default defineHooks({
           names.length === 0
             ? 'no host can get a secret that it does not have yet'
             : `services are waiting for ${firstOf(names)}`;
-        return [
-          {
-            subject: 'vault',
-            objects,
-            severity,
-            text: `the vault is closed because its hosts have rebooted: ${effect}`,
-            todo: statuses.some(
-              ({ host, locked }) => locked > 0 && withheldReason(node, host.id) === null,
-            )
-              ? 'run `trellis login` on any host'
-              : 'log in, run `trellis host ack HOST` for a vault host that `trellis host ls` reports, and run `trellis login` again',
-          },
-        ];
+        const text = `the vault is closed because its hosts have rebooted: ${effect}`;
+        const canOpen = statuses.some(
+          ({ host, locked }) => locked > 0 && withheldReason(node, host.id) === null,
+        );
+        const todo = canOpen
+          ? 'run `trellis login` on any host'
+          : 'log in, run `trellis host ack HOST` for a vault host that `trellis host ls` reports, and run `trellis login` again';
+        return [{ subject: 'vault', objects, severity, text, todo }];
       },
     },
     {
@@ -162,32 +174,9 @@ export default defineHooks({
       find: (node) => {
         const statuses = hostStatuses(node);
         const state = vaultState(statuses);
-        const vault = statuses.filter(({ isVault }) => isVault);
         const waiting = statuses
           .filter(({ host, missing }) => state !== 'closed' && isOnline(host) && missing.length > 0)
-          .map((status) => {
-            const { host, missing, reason } = status;
-            const lost = missing.find((name) =>
-              vault.every(({ lacking }) => lacking.includes(name)),
-            );
-            const todo =
-              reasonCodeOf(status) === 'unknown-vault'
-                ? startGuardAdvice
-                : 'run `trellis secret vault`';
-            if (reason !== undefined)
-              return { host, missing, subject: `secrets on ${host.name}`, cause: reason, todo };
-            if (lost === undefined || state === 'offline')
-              return {
-                host,
-                missing,
-                subject: 'vault',
-                cause: 'no vault host has sent them',
-                todo,
-              };
-            const cause = `no vault host has the value of ${lost}`;
-            const put = `run \`trellis secret put ${lost}\``;
-            return { host, missing, subject: `secret ${lost}`, cause, todo: put };
-          });
+          .map((status) => ({ ...status, ...explainWait(status, statuses) }));
         // Hosts that wait for the same reason share one alert.
         return [...Map.groupBy(waiting, ({ subject }) => subject)].map(([subject, all]) => {
           const hosts = all.map(({ host }) => host.name).toSorted();
@@ -272,20 +261,17 @@ async function soleSecretCopies(host: HostView, survey: CopySurvey): Promise<rea
     .filter((name) => own?.lacking.includes(name) !== true)
     .filter((name) => others.every((other) => lacks(name, other)))
     .toSorted();
-  return [
-    {
-      what:
-        names.length === 0
-          ? 'previous values of secrets'
-          : `the values of secrets ${listed(names, names.length)}`,
-      details:
-        own === undefined
-          ? `${host.name} has not reported its vault, and no other online host has stored them`
-          : 'no other online host has stored them',
-      todo:
-        ageMs === null
-          ? 'run `trellis login`, and wait until `trellis secret vault` shows another open vault host, which must not have `voter=never`'
-          : `bring ${host.name} or another vault host back online`,
-    },
-  ];
+  const what =
+    names.length === 0
+      ? 'previous values of secrets'
+      : `the values of secrets ${listed(names, names.length)}`;
+  const details =
+    own === undefined
+      ? `${host.name} has not reported its vault, and no other online host has stored them`
+      : 'no other online host has stored them';
+  const todo =
+    ageMs === null
+      ? 'run `trellis login`, and wait until `trellis secret vault` shows another open vault host, which must not have `voter=never`'
+      : `bring ${host.name} or another vault host back online`;
+  return [{ what, details, todo }];
 }

@@ -34,13 +34,8 @@ export async function callWithSecrets<Answer>(
     } catch (error) {
       const problem = problemOf(error);
       const code = error instanceof ClusterError ? error.code : '';
-      const isLoginNeeded = code === 'LOGIN_REQUIRED';
-      if (
-        !['secret', 'unmounted', 'program'].includes(problem ?? '') &&
-        code !== 'HOST_UNREACHABLE' &&
-        !isLoginNeeded
-      )
-        throw error;
+      const isLacking = ['secret', 'unmounted', 'program'].includes(problem ?? '');
+      if (!isLacking && !['HOST_UNREACHABLE', 'LOGIN_REQUIRED'].includes(code)) throw error;
       if (best === undefined || (problemOf(best) === 'secret' && problem !== 'secret'))
         best = error;
     }

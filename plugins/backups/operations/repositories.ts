@@ -1,13 +1,13 @@
 /** `trellis repository …`. */
 import { z } from 'zod';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { defaultSchedule } from '../../../crdt/kinds/backup.ts';
 import { fitsParts } from '../../../crdt/kinds/group.ts';
 import { tableOf } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { removalPuts } from '../../../daemon/sdk/apply.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
 import {
@@ -70,12 +70,7 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
     handle(commands['repository rm'], (context, given) => {
       const view = nodeOf(context, given).envView();
       const known = editable(view, given.name);
-      const details = { kind: 'repository', name: given.name, list: 'trellis repository ls' };
-      if (known === undefined) throw new ClusterError('NOT_FOUND', details);
-      const puts = [
-        { object: known.id, pointer: '/deleted', value: true },
-        { object: 'names' as const, pointer: pointerOf('repository', given.name), value: null },
-      ];
+      const puts = removalPuts(view, 'repository', given.name);
       const users = [...view.storage.values()].filter(
         (one) => one.backup?.repository === given.name,
       );
@@ -83,7 +78,7 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
       if (users.length > 0) throw failure('other', reason, 'change its `backup` field first');
       const message = `remove repository ${given.name}`;
       const actions = [
-        `${message}; its backups are not deleted, and can be read only with the password in secret ${known.passwordSecret}`,
+        `${message}; its backups are not deleted, and can be read only with the password in secret ${known!.passwordSecret}`,
       ];
       return editAndPlan(context, { ...given, actions }, { message, puts });
     }),

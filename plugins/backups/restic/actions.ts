@@ -47,13 +47,10 @@ function messageIn(line: string): Readonly<Record<string, unknown>> {
 export async function backUp(
   restic: Restic,
   origin: Origin,
-  {
-    storage,
-    directory,
-    data,
-  }: { readonly storage: string; readonly directory: string; readonly data: DataVersion },
+  subject: { readonly storage: string; readonly directory: string; readonly data: DataVersion },
   options: ResticOptions,
 ): Promise<Pick<BackupResult, 'id' | 'files' | 'bytes' | 'addedBytes'>> {
+  const { storage, directory, data } = subject;
   let summary: Readonly<Record<string, unknown>> = {};
   const onLine = (line: string): void => {
     const message = messageIn(line);
@@ -112,15 +109,8 @@ export async function expire(
 ): Promise<number> {
   const rules = Object.entries(Object.keys(keep).length === 0 ? defaultRetention : keep);
   const preview = ['forget', '--dry-run', '--no-lock', '--json', '--group-by='];
-  const output = await restic.run(
-    [
-      ...preview,
-      '--tag',
-      tagsOf(origin, storage),
-      ...rules.map(([rule, n]) => `--keep-${rule}=${n}`),
-    ],
-    options,
-  );
+  const kept = rules.map(([rule, n]) => `--keep-${rule}=${n}`);
+  const output = await restic.run([...preview, '--tag', tagsOf(origin, storage), ...kept], options);
   const line = output.split('\n').find((one) => one.startsWith('[{')) ?? '[]';
   const [group] = JSON.parse(line) as { remove: readonly Snapshot[] | null }[];
   const expired = (group?.remove ?? []).filter((one) => rowsOf(restic, origin, one).some(isOwn));
@@ -164,16 +154,8 @@ function rowsOf(
   if (storage === null && !tags.includes('cluster-backup')) return [];
   const isOwn = cluster === origin.clusterId && env === origin.env;
   const [repository, at] = [restic.repository.name, new Date(time).toISOString()];
-  const row = {
-    id: id.slice(0, 8),
-    repository,
-    storage,
-    at,
-    cluster,
-    env,
-    isOwn,
-    root: tag('root'),
-  };
+  const root = tag('root');
+  const row = { id: id.slice(0, 8), repository, storage, at, cluster, env, isOwn, root };
   const data = parseDataVersion(tag('data') ?? '');
   return [data === null ? row : { ...row, data: backupDataOf(data) }];
 }

@@ -92,12 +92,11 @@ export class BackupAgent implements Backups {
     for (const dir of Object.values(this.#dirs)) rmSync(dir, { recursive: true, force: true });
   }
 
-  open(name: string): Promise<Restic> {
+  async open(name: string): Promise<Restic> {
     const found = tasksOf(this.#node).find(({ repository }) => repository.name === name);
+    if (found !== undefined) return await this.resticFor(found.repository);
     const details = { kind: 'repository', name, list: 'trellis repository ls' };
-    return found === undefined
-      ? Promise.reject(new ClusterError('NOT_FOUND', details))
-      : this.resticFor(found.repository);
+    throw new ClusterError('NOT_FOUND', details);
   }
 
   async resticFor(repository: RepositorySpec): Promise<Restic> {
@@ -114,20 +113,14 @@ export class BackupAgent implements Backups {
     return new (await import('../restic/restic.ts')).Restic(host, repository);
   }
 
-  storeClusterBackup: Backups['storeClusterBackup'] = (input, signal, names) => {
-    const store = async (name: string): Promise<null> => {
-      const [restic, actions] = await Promise.all([this.open(name), loadActions()]);
-      await actions.storeClusterBackup(restic, this.#node, { signal, input });
-      // The next day's backup tries again.
-      await actions.expire(restic, this.#node, { storage: null }, { signal }).catch((error) => {
-        this.#context.log.warn('backup.not-expired', { name, reason: reasonOf(error) });
-      });
-      return null;
-    };
-    return Promise.all(
-      names.map(async (name) => ({ repository: name, error: await store(name).catch(reasonOf) })),
-    );
-  };
+  async storeClusterBackup(name: string, input: Uint8Array, signal: AbortSignal): Promise<void> {
+    const [restic, actions] = await Promise.all([this.open(name), loadActions()]);
+    await actions.storeClusterBackup(restic, this.#node, { signal, input });
+    // The next day's backup tries again.
+    await actions.expire(restic, this.#node, { storage: null }, { signal }).catch((error) => {
+      this.#context.log.warn('backup.not-expired', { name, reason: reasonOf(error) });
+    });
+  }
 
   async backUp(task: StorageTask, given: ResticOptions): Promise<Omit<BackupResult, 'host'>> {
     const { storage, repository } = task;

@@ -12,6 +12,8 @@ import { advanced, copyId, lineageOf, pauseReasonOf } from './lineage.ts';
 import type { TaskRecords } from './records.ts';
 import { baselineKey, baselineOf, pauseMessage, type TaskState } from './status.ts';
 
+const unversioned = { epoch: 0, version: 0, host: '' };
+
 /** Whether a storage made a backup. Those of earlier releases name no storage ID, so their time decides. */
 export function isBackupOf(backup: BackupRow, storage: Storage, knownSinceMs: number): boolean {
   return backup.data === undefined
@@ -36,13 +38,7 @@ export class Baselines {
     const current = known === null && goodMs === 0 ? null : lineageOf(this.#node, storage);
     if (current === null) return;
     // An earlier release has made the backups so far.
-    const baseline = known ?? {
-      storageId: storage.id,
-      epoch: 0,
-      version: 0,
-      host: '',
-      atMs: goodMs,
-    };
+    const baseline = known ?? { storageId: storage.id, ...unversioned, atMs: goodMs };
     if (pauseReasonOf(storage, current, baseline) === null)
       this.#save(storage, advanced(baseline, current));
   }
@@ -57,7 +53,7 @@ export class Baselines {
       if (known === null || atMs > known.atMs) this.#save(storage, { ...data, atMs });
     } else if (known === null && !isBackupOf(newest, storage, knownSinceMs)) {
       const atMs = Date.parse(newest.at);
-      this.#save(storage, { storageId: 'unknown', epoch: 0, version: 0, host: '', atMs });
+      this.#save(storage, { storageId: 'unknown', ...unversioned, atMs });
     }
   }
 

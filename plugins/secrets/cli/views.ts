@@ -46,13 +46,11 @@ export function removalText(
 export function changeText(data: SecretChange, { style }: ViewContext): string {
   const { planned = null, dryRun, secrets, storedOn, notStoredOn } = data;
   const changed = secrets.filter(({ isChanged }) => isChanged);
-  if (changed.length === 0)
-    return secrets.length === 1
-      ? `secret ${secrets[0]?.name} already has this value`
-      : [
-          'no value has changed',
-          ...(data.warnings ?? []).map((text) => style.warn(`warning: ${text}`)),
-        ].join('\n');
+  if (changed.length === 0) {
+    if (secrets.length === 1) return `secret ${secrets[0]?.name} already has this value`;
+    const warnings = (data.warnings ?? []).map((text) => style.warn(`warning: ${text}`));
+    return ['no value has changed', ...warnings].join('\n');
+  }
   const lines = planned === null ? [] : planLines(planned, style);
   if (dryRun === true) return [...lines, 'dry run: nothing was changed'].join('\n');
   const later = `; ${notStoredOn.join(', ')} will fetch ${changed.length === 1 ? 'it' : 'them'} later`;

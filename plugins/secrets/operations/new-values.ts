@@ -11,7 +11,7 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { withheldReason } from '../../reboots/service.ts';
 import { createEntry, inBatches, lettersAndDigits, type Entry } from '../vault/entry.ts';
-import { hostStatuses, unknownVault, vaultState } from '../vault/status.ts';
+import { hostStatuses, unknownVault, vaultState, isLost } from '../vault/status.ts';
 import type { SecretChange } from './answers.ts';
 import { versionPuts } from '../../../daemon/sdk/edits.ts';
 import { approvePasswords, type PasswordOptions } from './repository-passwords.ts';
@@ -123,11 +123,9 @@ async function compare(
   const all = values.flatMap(({ secret: { name, version }, value }) =>
     version === undefined || value === null ? [] : { name, version, value: base64(value) },
   );
+  const unknown = (): typeof all => all.filter(({ name }) => !known.has(name));
   for (const host of usableHosts(context))
-    for (const secrets of inBatches(
-      all.filter(({ name }) => !known.has(name)),
-      requestBytesMax,
-    )) {
+    for (const secrets of inBatches(unknown(), requestBytesMax)) {
       const call = callOf('secret/compare', { secrets });
       const results = await context.remote(host.id, call).catch((error: unknown) => {
         context.log.debug('secrets.not-compared', { host: host.name, reason: reasonOf(error) });
@@ -138,13 +136,7 @@ async function compare(
     }
   // If the current value has been lost, any value replaces it.
   const holders = hostStatuses(nodeOf(context)).filter(({ isVault }) => isVault);
-  for (const { name } of all)
-    if (
-      !known.has(name) &&
-      holders.length > 0 &&
-      holders.every((one) => one.lacking.includes(name))
-    )
-      known.set(name, false);
+  for (const { name } of unknown()) if (isLost(name, holders)) known.set(name, false);
   return known;
 }
 

@@ -33,27 +33,27 @@ export async function encryptStream(
   return { stream: await encrypter.encrypt(data), fileKey };
 }
 
-export function decryptStream(
-  file: ReadableStream<Uint8Array>,
-  key: { readonly seed: Uint8Array } | { readonly fileKey: Uint8Array },
-): Promise<ReadableStream<Uint8Array>> {
+type Key = { readonly seed: Uint8Array } | { readonly fileKey: Uint8Array };
+
+function decrypterFor(key: Key): Decrypter {
   const decrypter = new Decrypter();
-  decrypter.addIdentity(
-    'seed' in key ? identityOf(key.seed) : { unwrapFileKey: () => key.fileKey },
-  );
-  return decrypter.decrypt(file);
+  if ('seed' in key) {
+    const secret = ed25519.utils.toMontgomerySecret(key.seed);
+    decrypter.addIdentity(bech32.encodeFromBytes('AGE-SECRET-KEY-', secret).toUpperCase());
+  } else decrypter.addIdentity({ unwrapFileKey: () => key.fileKey });
+  return decrypter;
 }
 
-function identityOf(seed: Uint8Array): string {
-  const key = ed25519.utils.toMontgomerySecret(seed);
-  return bech32.encodeFromBytes('AGE-SECRET-KEY-', key).toUpperCase();
+export function decryptStream(
+  file: ReadableStream<Uint8Array>,
+  key: Key,
+): Promise<ReadableStream<Uint8Array>> {
+  return decrypterFor(key).decrypt(file);
 }
 
 /** Rejects if the file is damaged or was not encrypted for this key. */
 export function decrypt(file: Uint8Array, seed: Uint8Array): Promise<Uint8Array> {
-  const decrypter = new Decrypter();
-  decrypter.addIdentity(identityOf(seed));
-  return decrypter.decrypt(file);
+  return decrypterFor({ seed }).decrypt(file);
 }
 
 /** Returns the part of a file that lists its recipients. It is useless without the rest of the file. */
@@ -65,13 +65,9 @@ export function headerOf(file: Uint8Array): Uint8Array {
 
 /** Returns the key that decrypts one file. Rejects if the file was not encrypted for this seed. */
 export function fileKeyOf(header: Uint8Array, seed: Uint8Array): Promise<Uint8Array> {
-  const decrypter = new Decrypter();
-  decrypter.addIdentity(identityOf(seed));
-  return decrypter.decryptHeader(header);
+  return decrypterFor({ seed }).decryptHeader(header);
 }
 
 export function decryptWithFileKey(file: Uint8Array, fileKey: Uint8Array): Promise<Uint8Array> {
-  const decrypter = new Decrypter();
-  decrypter.addIdentity({ unwrapFileKey: () => fileKey });
-  return decrypter.decrypt(file);
+  return decrypterFor({ fileKey }).decrypt(file);
 }

@@ -27,6 +27,7 @@ import {
   unknownVault,
   type SecretsFact,
   vaultState,
+  isLost,
 } from './status.ts';
 import { VaultFiles, type Amount } from './vault-files.ts';
 import type { Reason } from '../../../crdt/reason.ts';
@@ -154,9 +155,7 @@ export class SecretStore implements Vault {
     const statuses = hostStatuses(node);
     const holders = statuses.filter(({ isVault, stored }) => isVault || stored > 0);
     // A value that no host has must not prevent backups of everything else.
-    const isLost = (name: string): boolean =>
-      holders.length > 0 && holders.every(({ lacking }) => lacking.includes(name));
-    const missing = absent.filter((name) => !isLost(name));
+    const missing = absent.filter((name) => !isLost(name, holders));
     if (missing.length === 0) return { values, lost: absent };
     const fail = (reason: string, todo: string): ClusterError =>
       new ClusterError('VAULT_UNAVAILABLE', { what: 'cannot back up the secrets', reason, todo });

@@ -49,6 +49,11 @@ export function hostStatuses(node: NodeApi): readonly HostStatus[] {
   });
 }
 
+/** Whether all of these hosts report that they lack the current value of a secret. */
+export function isLost(name: string, holders: readonly SecretsFact[]): boolean {
+  return holders.length > 0 && holders.every(({ lacking }) => lacking.includes(name));
+}
+
 export function reasonCodeOf({ reason = '', reasonCode }: SecretsFact): string {
   return reasonCode ?? olderSecretsCode(reason);
 }
