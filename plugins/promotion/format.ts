@@ -8,21 +8,15 @@ export function formatValue(value: FieldRow['to']): string {
   return typeof value === 'string' && /^\S(.*\S)?$/.test(value) ? value : JSON.stringify(value);
 }
 
-function isObjectRow({ path, from, to }: FieldRow): boolean {
-  return path.split('/').length === 2 && (from === true || to === true);
-}
-
 export function formatField({ path, from, to }: FieldRow): string {
-  if (isObjectRow({ path, from, to })) return `${to === null ? '- remove' : '+ create'} ${path}`;
+  const isObject = path.split('/').length === 2 && (from === true || to === true);
+  if (isObject) return `${to === null ? '- remove' : '+ create'} ${path}`;
   if (from === null) return `+ ${path}: ${formatValue(to)}`;
   return `~ ${path}: ${formatValue(from)} -> ${formatValue(to)}`;
 }
 
-export function formatValueState({
-  name,
-  state,
-  default: value,
-}: PromoteAnswer['values'][number]): string {
+export function formatValueState(row: PromoteAnswer['values'][number]): string {
+  const { name, state, default: value } = row;
   return `${name}: ${state === 'set' ? 'has a value' : state}${value === undefined ? '' : ` ${formatValue(value)}`}`;
 }
 

@@ -33,11 +33,8 @@ function rule(
         reason: `${key} must be ${Object.keys(leaves).join(' or ')}, not ${JSON.stringify(word)}`,
       });
     const message = `environment ${nodeOf(context).env}: ${key} ${word}`;
-    return editAndPlan(
-      context,
-      { ...options, noPlan: true },
-      { message, puts: [{ object: 'settings', pointer, value: leaves[word]! }] },
-    );
+    const puts: LeafPut[] = [{ object: 'settings', pointer, value: leaves[word]! }];
+    return editAndPlan(context, { ...options, noPlan: true }, { message, puts });
   };
 }
 
@@ -125,13 +122,8 @@ export default defineHooks({
         const paths = previous === null ? [] : hotfixesOf(node.envView())(previous.envView());
         if (previous === null || paths.length === 0) return [];
         const text = `${previous.env} lacks edits that were made in ${node.env}: ${firstOf(paths)}`;
-        return [
-          {
-            subject: previous.env,
-            text,
-            todo: `run \`trellis promote --from ${node.env} --env ${previous.env}\``,
-          },
-        ];
+        const todo = `run \`trellis promote --from ${node.env} --env ${previous.env}\``;
+        return [{ subject: previous.env, text, todo }];
       },
     },
   ],

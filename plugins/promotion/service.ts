@@ -3,14 +3,11 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { changeToJson } from './model/change.ts';
 import { blobsIn } from './model/fields.ts';
 import { ledgerOf } from './model/ledger.ts';
+import { offerOf } from './model/records.ts';
 
 export function publishedFeed(node: NodeApi): readonly object[] {
-  return ledgerOf(node.envView()).active.map(({ change, origin, authors, publishedMs }) => ({
-    change: changeToJson(change),
-    origin,
-    authors,
-    publishedMs,
-  }));
+  const { active } = ledgerOf(node.envView());
+  return active.map((entry) => ({ ...offerOf(entry), change: changeToJson(entry.change) }));
 }
 
 export function publishedBlobs(node: NodeApi): ReadonlySet<string> {

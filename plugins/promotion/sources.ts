@@ -73,14 +73,9 @@ export function fileSource(context: OperationContext, text: string, fileName: st
   const known = previous === null ? null : ledgerOf(previous.envView()).entries;
   // Anybody can write a file, so the operator who brings it counts as the author of an unknown change.
   const authors = [sessionOf(context, 'promote').operator];
+  const unknown = { origin: fileName, authors, publishedMs: context.clock.wallMs() };
   const offers = parseChangeFile(text, fileName).map(
-    (change) =>
-      known?.get(change.id) ?? {
-        change,
-        origin: fileName,
-        authors,
-        publishedMs: context.clock.wallMs(),
-      },
+    (change) => known?.get(change.id) ?? { change, ...unknown },
   );
   return localSource(context, fileName, offers);
 }

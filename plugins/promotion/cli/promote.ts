@@ -29,12 +29,8 @@ export async function run(run: Run): Promise<number> {
   let preview = await call({ dryRun: true });
   while (preview.questions.length > 0) {
     const { to, questions } = preview;
-    if (
-      !run.terminal.isInTty ||
-      run.options.isJson ||
-      questions.some(({ kind }) => kind === 'blocker')
-    )
-      throw refusal(to, questions);
+    const canAsk = run.terminal.isInTty && !run.options.isJson;
+    if (!canAsk || questions.some(({ kind }) => kind === 'blocker')) throw refusal(to, questions);
     for (const question of questions) {
       const answer = await ask(run, question);
       if (answer === '') throw refusal(to, questions);

@@ -29,12 +29,9 @@ export function previewLines(answer: PromoteAnswer, { style }: ViewContext): rea
   // A real run has already printed the plan's warnings as progress.
   const { powers = [], warnings: more = [] } = (answer.dryRun ? plan : null) ?? {};
   const warnings = [...answer.warnings, ...powers, ...more];
+  const title = `${from === to ? to : `${from} -> ${to}`}: ${listed(changes)} (${count(answer.fieldCount, 'field')}${by})`;
   return [
-    ...(changes.length === 0
-      ? []
-      : [
-          `${from === to ? to : `${from} -> ${to}`}: ${listed(changes)} (${count(answer.fieldCount, 'field')}${by})`,
-        ]),
+    ...(changes.length === 0 ? [] : [title]),
     ...fieldLines(answer, style),
     ...(stays.length === 0 ? [] : [`not promoted: ${firstOf(stays, 10)}`]),
     ...values.map((one) => `value ${formatValueState(one)}`),

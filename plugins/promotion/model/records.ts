@@ -17,6 +17,7 @@ import {
 } from './change.ts';
 import type { Change } from './change.ts';
 import { sorted } from './fields.ts';
+import { unlessFailing } from '../../shared/system-calls.ts';
 
 const recordBytesMax = 8 << 20;
 
@@ -28,6 +29,11 @@ export const offerSchema = z.object({
   publishedMs: z.int().min(0).max(8e15),
 });
 export type Offer = z.output<typeof offerSchema>;
+
+/** Drops what an entry records about its own environment. */
+export function offerOf({ change, origin, authors, publishedMs }: Offer): Offer {
+  return { change, origin, authors, publishedMs };
+}
 
 export const entrySchema = offerSchema.extend({
   /** Orders the records of one environment. */
@@ -85,10 +91,8 @@ export function unpack<Schema extends z.ZodType>(
   schema: Schema,
   text: string,
 ): z.output<Schema> | null {
-  try {
+  return unlessFailing(() => {
     const json = inflateRawSync(Buffer.from(text, 'base64'), { maxOutputLength: recordBytesMax });
     return schema.parse(JSON.parse(json.toString()));
-  } catch {
-    return null;
-  }
+  }, null);
 }

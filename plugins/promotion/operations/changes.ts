@@ -52,7 +52,8 @@ function visible(context: OperationContext): readonly NodeApi[] {
 function list(context: OperationContext, max: number): ChangeList {
   const nodes = visible(context).map((node) => {
     const stateOf = stateFinder(node);
-    return { env: node.env, view: node.envView(), stateOf, states: statesIn(node, stateOf) };
+    const { env, past } = node;
+    return { env, past, view: node.envView(), stateOf, states: statesIn(node, stateOf) };
   });
   const open = nodes.flatMap(({ env, view, stateOf }) => {
     const row = (
@@ -105,9 +106,7 @@ function list(context: OperationContext, max: number): ChangeList {
     );
   return {
     env: nodeOf(context).env,
-    revision: `${entries.size} ${visible(context)
-      .map(({ past }) => past.edits().length)
-      .join(' ')}`,
+    revision: `${entries.size} ${nodes.map(({ past }) => past.edits().length).join(' ')}`,
     environments: nodes.map(({ env }) => env),
     previous: previousName(nodeOf(context)),
     changes: [...open, ...published],
@@ -165,15 +164,9 @@ async function show(
   const included = change.includes.flatMap((id) => findOffer(entries, id)?.change ?? []);
   // The caller may have no access to that environment's unpublished fields.
   const base = baselineOf(entry.node.envView());
-  const details = {
-    name: change.name,
-    id: change.id,
-    ...(await describeFields(
-      base,
-      compose([...included, change].map(({ fields }) => fields)),
-      isHidden,
-    )),
-  };
+  const fields = compose([...included, change].map((one) => one.fields));
+  const described = await describeFields(base, fields, isHidden);
+  const details = { name: change.name, id: change.id, ...described };
   if (format === undefined) return details;
   if (isHidden) throw forbidden(context, 'export a change set, which may contain passwords');
   return { ...details, text: formatChangeFile(change, included, format) };
@@ -205,16 +198,8 @@ async function publishNamed(
   if (!dryRun) await publish(context, offer);
   const [target] = laterOf(node);
   const all = [...included, offer];
-  const next =
-    target === undefined
-      ? null
-      : {
-          env: target.env,
-          operators: promotersOf(
-            target,
-            all.flatMap(({ authors }) => authors),
-          ),
-        };
+  const authors = all.flatMap((one) => one.authors);
+  const next = target ? { env: target.env, operators: promotersOf(target, authors) } : null;
   return {
     name,
     id: offer.change.id,

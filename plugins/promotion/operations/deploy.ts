@@ -24,7 +24,7 @@ import { refusal } from '../refusal.ts';
 import type { Source } from '../sources.ts';
 import { describeFields } from './diff.ts';
 import { MergedFile } from './merged-file.ts';
-import { fetchBlobs, obstacleQuestions, withExamples } from './questions.ts';
+import { fetchBlobs, withExamples, obstacleQuestion } from './questions.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 
 export type MergeParams = Omit<ParamsOf<(typeof commands)['change revert']>, 'names'>;
@@ -80,7 +80,7 @@ export async function deploy(
   const review = deployment.review(merged);
   const questions = [
     ...(review.questions ?? []),
-    ...obstacleQuestions(view, merged.obstacles, isViewer),
+    ...merged.obstacles.map((one) => obstacleQuestion(one, view.env, own, isViewer)),
     ...pins.questions,
     ...withExamples(objects.questions, source),
   ];

@@ -45,12 +45,9 @@ export function authorsOf(node: NodeApi, fields: Fields): readonly string[] {
       const paths = open.get(owner) ?? [];
       if (!paths.includes(path)) continue;
       authors.add(node.past.operatorOf(edit));
-      if (path === owner || paths.length === 1) open.delete(owner);
-      else
-        open.set(
-          owner,
-          paths.filter((one) => one !== path),
-        );
+      const rest = path === owner ? [] : paths.filter((one) => one !== path);
+      if (rest.length === 0) open.delete(owner);
+      else open.set(owner, rest);
     }
   }
   return [...authors].toSorted();

@@ -21,7 +21,7 @@ import {
 import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts';
 import type { Merged } from '../model/merge.ts';
 import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
-import { settingPut, type Offer, entryPut } from '../model/records.ts';
+import { settingPut, type Offer, entryPut, offerOf } from '../model/records.ts';
 import { confirmUntested, untestedIn } from '../rules/untested.ts';
 import { fileSource, localSource, openSource, type Source } from '../sources.ts';
 import { deploy, type Deployment, type MergeParams } from './deploy.ts';
@@ -78,7 +78,7 @@ export async function promote(
       puts: [
         ...[...pairs].map(([from, to]) => settingPut(to, 'sites', from)),
         ...(chosen.puts ?? []),
-        ...entryPuts(view, offers, { steps, sites, merged }),
+        ...entryPuts(view, offers, steps, sites, merged),
       ],
       questions: [
         ...supportQuestions(view, offers),
@@ -191,13 +191,8 @@ function permissionQuestions(
     : `${operator} may not change ${node.env}`;
   const names = offers.map(({ change }) => change.name).join(' ');
   const who = firstOf(promotersOf(node, authors)) || 'an operator who is not an author';
-  return [
-    blocker(
-      operator,
-      text,
-      `${who} can finish with \`trellis promote ${names} --env ${node.env}\``,
-    ),
-  ];
+  const todo = `${who} can finish with \`trellis promote ${names} --env ${node.env}\``;
+  return [blocker(operator, text, todo)];
 }
 
 /** Leaves out the fields that a later change has already brought, and finds the earlier changes that were left out. */
@@ -245,11 +240,9 @@ function rebuiltImages({ context, name }: Source, writes: Fields): readonly stri
 function entryPuts(
   view: EnvView,
   offers: readonly Offer[],
-  {
-    steps,
-    sites,
-    merged,
-  }: { steps: readonly Fields[]; sites: ReadonlyMap<string, string>; merged: Merged },
+  steps: readonly Fields[],
+  sites: ReadonlyMap<string, string>,
+  merged: Merged,
 ): readonly LeafPut[] {
   const values = new Map(snapshotOf(view));
   const local = [...ownValues(view)];
@@ -272,14 +265,9 @@ function entryPuts(
         before.set(image, values.get(image)!);
       values.set(path, to);
     }
-    const { change, origin, authors, publishedMs } = offer;
-    const seq = ledgerOf(view).nextSeq + index;
     return entryPut({
-      change,
-      origin,
-      authors,
-      publishedMs,
-      seq,
+      ...offerOf(offer),
+      seq: ledgerOf(view).nextSeq + index,
       action: 'promoted',
       before: Object.fromEntries(before),
       kept,
@@ -314,7 +302,9 @@ async function resume(
   const services = open.flatMap(({ change }) => servicesOf(view, change.fields));
   if (!dryRun && services.length > 0 && (given.wait || watchMs !== undefined))
     await waitForServices(context, { services, timeoutMs, watchMs: watchMs ?? watchMsDefault });
-  const nothing = {
+  return {
+    from,
+    to: node.env,
     changes: [],
     authors: [],
     fields: [],
@@ -322,15 +312,9 @@ async function resume(
     stays: [],
     values: [],
     questions: [],
-  };
-  const plan = proposal?.isNews === true ? proposal.answer : null;
-  return {
-    from,
-    to: node.env,
-    ...nothing,
     warnings: Object.keys(given.set).length === 0 ? warnings : [...warnings, ignoredSet],
     digest: digestOf([]),
-    plan,
+    plan: proposal?.isNews === true ? proposal.answer : null,
     hash: null,
     dryRun,
   };

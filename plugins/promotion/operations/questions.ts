@@ -34,22 +34,13 @@ export function withExamples(
   });
 }
 
-export function obstacleQuestions(
-  view: EnvView,
-  obstacles: readonly Obstacle[],
+/** `own` has the target's values of its local fields. */
+export function obstacleQuestion(
+  obstacle: Obstacle,
+  env: string,
+  own: ReadonlyMap<string, string>,
   isViewer: boolean,
-): readonly Question[] {
-  const own = obstacles.length === 0 ? null : ownValues(view);
-  return obstacles.map((one) => {
-    const shown: Obstacle =
-      one.kind === 'conflict'
-        ? { ...one, values: [own?.get(one.path) ?? one.values[0], one.values[1]] }
-        : one;
-    return obstacleQuestion(shown, view.env, isViewer);
-  });
-}
-
-function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Question {
+): Question {
   const subject = obstacle.path;
   const todo = `add --take, --keep or --stay ${subject}`;
   switch (obstacle.kind) {
@@ -74,7 +65,8 @@ function obstacleQuestion(obstacle: Obstacle, env: string, isViewer: boolean): Q
         todo,
       };
     case 'conflict': {
-      const { from, to } = fieldRow(subject, obstacle.values, isViewer);
+      const [before, after] = obstacle.values;
+      const { from, to } = fieldRow(subject, [own.get(subject) ?? before, after], isViewer);
       const [current, wanted] = [formatValue(from), formatValue(to)];
       // Values that are hidden or shortened can look the same.
       const text =

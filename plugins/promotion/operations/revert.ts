@@ -8,7 +8,7 @@ import type { PromoteAnswer } from '../answers.ts';
 import { imagePathOf, renamed, where, type Fields, type Transition } from '../model/fields.ts';
 import { baselineOf, ledgerOf } from '../model/ledger.ts';
 import { ownerOf, isCovered } from '../model/paths.ts';
-import { entryPut, type Entry } from '../model/records.ts';
+import { entryPut, type Entry, offerOf } from '../model/records.ts';
 import { localSource } from '../sources.ts';
 import { deploy, type MergeParams } from './deploy.ts';
 import { findOffer } from './select.ts';
@@ -35,16 +35,7 @@ export async function revert(
   // Where a change was published it stays published, and its opposite waits to be promoted like any other edit.
   const puts = offers
     .filter(({ action }) => action === 'promoted')
-    .map((entry) =>
-      entryPut({
-        change: entry.change,
-        origin: entry.origin,
-        authors: entry.authors,
-        publishedMs: entry.publishedMs,
-        seq: nextSeq,
-        action: 'reverted',
-      }),
-    );
+    .map((entry) => entryPut({ ...offerOf(entry), seq: nextSeq, action: 'reverted' }));
   return await deploy(context, given, {
     source: localSource(context, node.env, offers),
     offers,
@@ -87,19 +78,13 @@ function refuseIntermediate(
   const { active, sites } = ledgerOf(view);
   for (const entry of reverted)
     for (const other of active) {
-      if (
-        other.batch === undefined ||
-        other.batch !== entry.batch ||
-        other.seq > entry.seq ||
-        reverted.includes(other)
-      )
-        continue;
+      const isSameBatch = other.batch !== undefined && other.batch === entry.batch;
+      if (!isSameBatch || other.seq > entry.seq || reverted.includes(other)) continue;
       const earlier = renamed(other.change.fields, sites);
-      const path = opposite(view, entry)
-        .entries()
-        .find(
-          ([one, [from]]) => from !== null && earlier.has(one) && !isCovered(one, decided),
-        )?.[0];
+      const [path] = where(
+        opposite(view, entry),
+        (one, [from]) => from !== null && earlier.has(one) && !isCovered(one, decided),
+      ).keys();
       if (path !== undefined)
         throw new ClusterError('CONFLICT', {
           reason: `${path} would return to its value from ${other.change.name}, which was promoted together with ${entry.change.name} and never ran in ${view.env}`,

@@ -40,12 +40,11 @@ export async function seedEnvironment(
     keep: new Set(),
     dependencyOf: () => undefined,
   });
-  const notes =
-    left.size === 0
-      ? []
-      : [
-          `not copied, because they need their own domain or variables: ${firstOf([...left], 10)}; apply them with --env ${node.env}`,
-        ];
+  const notes: string[] = [];
+  if (left.size > 0)
+    notes.push(
+      `not copied, because they need their own domain or variables: ${firstOf([...left], 10)}; apply them with --env ${node.env}`,
+    );
   if (writes.size === 0) return notes;
   const newId = objectIds(context, node);
   const objects = new MergedFile(view, writes, {}, newId);
@@ -71,17 +70,10 @@ export async function seedEnvironment(
   );
   const missing = objects
     .values()
-    .rows.filter(({ state }) => state === 'missing' || state === 'generated');
-  return [
-    `copied ${count(files.file.services.length, 'service')} from ${from}`,
-    ...notes,
-    ...(missing.length === 0
-      ? []
-      : [
-          `${node.env} has no value for ${firstOf(
-            missing.map(({ name }) => name),
-            10,
-          )}; set them with \`trellis config set\` or \`trellis secret put\`, or apply their file`,
-        ]),
-  ];
+    .rows.flatMap(({ name, state }) => (['missing', 'generated'].includes(state) ? name : []));
+  if (missing.length > 0)
+    notes.push(
+      `${node.env} has no value for ${firstOf(missing, 10)}; set them with \`trellis config set\` or \`trellis secret put\`, or apply their file`,
+    );
+  return [`copied ${count(files.file.services.length, 'service')} from ${from}`, ...notes];
 }

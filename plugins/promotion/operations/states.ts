@@ -16,6 +16,8 @@ import {
 import { ledgerOf } from '../model/ledger.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
+import type { ConfigFile } from '../../../crdt/files/model.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
 
 /** From worst to best. A change has the worst state of its parts. */
 const ranking: readonly ChangeState[] = ['reverted', 'failed', 'saved', 'deploying', 'deployed'];
@@ -56,18 +58,10 @@ export function rolloutFields(node: NodeApi): ReadonlyMap<string, 'failed' | 'de
         .filter((one) => one.name === file.name)
         .map((one) => ({ ...file, ...one })),
     );
-    const before = isFirst
-      ? new Map()
-      : snapshotOfLists(
-          view,
-          { services: [former], configFiles: formerFiles },
-          formerImage === null ? [] : [formerImage],
-        );
-    const after = snapshotOfLists(
-      view,
-      { services: [service], configFiles: files },
-      [view.images.get(service.image) ?? []].flat(),
-    );
+    const snapshotWith = (version: Service, configFiles: ConfigFile[], image?: ImageEntry | null) =>
+      snapshotOfLists(view, { services: [version], configFiles, images: image ? [image] : [] });
+    const before = isFirst ? new Map() : snapshotWith(former, formerFiles, formerImage);
+    const after = snapshotWith(service, files, view.images.get(service.image));
     for (const path of difference(before, after).keys())
       found.set(path, state === 'back' || state === 'halted' ? 'failed' : 'deploying');
   }
@@ -76,16 +70,12 @@ export function rolloutFields(node: NodeApi): ReadonlyMap<string, 'failed' | 'de
 
 function snapshotOfLists(
   view: EnvView,
-  lists: Partial<ObjectLists>,
-  images: readonly ImageEntry[] = [],
+  { images = [], ...lists }: Partial<ObjectLists> & Pick<PlanInputs, 'images'> = {},
 ): Snapshot {
-  const sections = objectKinds.map(
-    (kind) =>
-      [
-        tableOf(kind).section,
-        new Map(listedIn(lists, kind).map((one) => [one.name, one])),
-      ] as const,
-  );
+  const sections = objectKinds.map((kind): [string, unknown] => [
+    tableOf(kind).section,
+    new Map(listedIn(lists, kind).map((one) => [one.name, one])),
+  ]);
   return snapshotOf({
     ...view,
     ...Object.fromEntries(sections),
@@ -97,11 +87,8 @@ function snapshotOfLists(
 export function stateFinder(node: NodeApi): (fields: Fields) => ChangeState {
   const view = node.envView();
   const rolling = rolloutFields(node);
-  const [active, wanted] = [node.committedPlan()?.inputs, node.planInputs()];
-  const [planned, next] = [
-    snapshotOfLists(view, active ?? {}, active?.images),
-    snapshotOfLists(view, wanted, wanted.images),
-  ];
+  const planned = snapshotOfLists(view, node.committedPlan()?.inputs);
+  const next = snapshotOfLists(view, node.planInputs());
   return (fields) => {
     const current = where(fields, (path, [, to]) =>
       equalLeaves(snapshotOf(view).get(path) ?? null, to),

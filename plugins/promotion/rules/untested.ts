@@ -40,11 +40,9 @@ export function untestedIn(
   if (previous === null) return neverHad(node, all);
   const names = siteNames(node.envView(), previous.envView(), sites);
   const there = renamed(all, names);
-  const [unknown, rolling, current] = [
-    neverHad(previous, there),
-    rolloutFields(previous),
-    snapshotOf(previous.envView()),
-  ];
+  const unknown = neverHad(previous, there);
+  const rolling = rolloutFields(previous);
+  const current = snapshotOf(previous.envView());
   const untested = where(all, (own, [, to]) => {
     const path = renamedPath(own, names);
     return (
