@@ -47,9 +47,7 @@ export class Attachment {
     const found = new Map(
       await Promise.all(copies.map(async (copy) => [copy.id, await this.#connect(copy)] as const)),
     );
-    const choice = chooseCopies(
-      new Map([...found].map(([id, one]) => [id, typeof one === 'string' ? null : one])),
-    );
+    const choice = chooseCopies(found);
     if ('missing' in choice) {
       const reasons = choice.missing.map((id) => found.get(id) ?? 'a copy was removed');
       throw new Error(

@@ -16,12 +16,12 @@ export type Choice =
     }
   | { readonly missing: readonly string[] };
 
-/** `replies` has an entry for each of the volume's copies, which is null if the copy is unreachable. */
-export function chooseCopies(replies: ReadonlyMap<string, CopyReply | null>): Choice {
-  const all = [...replies.keys()];
-  const [newest] = [...replies.values()]
-    .filter((reply) => reply !== null)
-    .toSorted((a, b) => b.generation - a.generation);
+/** `results` has an entry for each of the volume's copies, which is the reason if the copy is unreachable. */
+export function chooseCopies(results: ReadonlyMap<string, CopyReply | string>): Choice {
+  const all = [...results.keys()];
+  const replies = new Map<string, CopyReply>();
+  for (const [id, result] of results) if (typeof result !== 'string') replies.set(id, result);
+  const [newest] = [...replies.values()].toSorted((a, b) => b.generation - a.generation);
   const generation = (Math.floor((newest?.generation ?? 0) / generationStep) + 1) * generationStep;
   if (newest === undefined || newest.generation === 0) {
     const isFresh = all.every((id) => replies.get(id)?.isFresh === true);

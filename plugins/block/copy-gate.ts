@@ -27,12 +27,8 @@ export class CopyGate {
       throw new Error(`another host has opened the copy under epoch ${before.epoch}`);
     if (history !== undefined && history.generation >= state.generation) {
       const isAttached = history.attached.includes(state.id);
-      state = {
-        ...state,
-        ...history,
-        isFresh: false,
-        wasAttached: state.wasAttached || isAttached,
-      };
+      const wasAttached = state.wasAttached || isAttached;
+      state = { ...state, ...history, isFresh: false, wasAttached };
       if (!isAttached) this.#confirmedUntilMs = -Infinity;
       // Counting from an earlier reply keeps a delayed request from extending the time.
       else if (confirm?.ticket === this.#lastReply.ticket)

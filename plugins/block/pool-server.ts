@@ -59,19 +59,10 @@ export class PoolServer {
         const files = await this.#filesOf(pool);
         for (const copy of files.copies.values()) {
           const { id, volume, sizeBytes, epoch, isFresh, generation, attached } = copy;
+          const row = { id, volume, pool: name, sizeBytes, epoch, isFresh, generation, attached };
           const isExpired = this.#context.clock.wallMs() > copy.createdMs + unusedReservationMs;
           if (epoch === 0 && isExpired && !used.has(id)) await files.delete(id);
-          else
-            copies.push({
-              id,
-              volume,
-              pool: name,
-              sizeBytes,
-              epoch,
-              isFresh,
-              generation,
-              attached,
-            });
+          else copies.push(row);
         }
         if (!(await this.#targets.keep())) throw new Error('tgt is being installed or started');
         await this.#targets.retain((id) => used.has(id));

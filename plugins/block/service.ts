@@ -13,9 +13,16 @@ import type { OpenCopy } from './attachment.ts';
 import { chooseCopies } from './choose-copies.ts';
 import { formatSize } from './format.ts';
 import { createOptions } from './host/raid-array.ts';
-import { newId, pickPools, reserve } from './offers.ts';
+import { newId, pickPools, reserve, type CopiesWanted } from './offers.ts';
 import { blockKey, sizeOf } from './operations/common.ts';
-import { blockFactOf, blockPut, blockRecords, poolHost, type Volume } from './records.ts';
+import {
+  blockFactOf,
+  blockPut,
+  blockRecords,
+  poolHost,
+  type Volume,
+  type VolumeCopy,
+} from './records.ts';
 import { iscsiPort } from './schema.ts';
 import { volumeRow, volumeRows } from './status.ts';
 import { refuse } from '../../daemon/errors.ts';
@@ -75,22 +82,12 @@ export function planRootVolume(
     refuse(`a diskless host cannot have ${formatSize(sizeBytes)}`, 'choose a size from 8Gi to 4Ti');
   const excludes = (pool: string): string | null =>
     isNear(poolHost(node, pool)!) ? null : "it is outside the machine's subnet";
-  const first = pickPools(
-    node,
-    {
-      name,
-      sizeBytes,
-      count: source ? 1 : 2,
-      excludes: (pool) =>
-        source && !source.copies.has(pool) ? 'it has no complete copy to clone' : excludes(pool),
-    },
-    planned,
-  );
-  const rest = pickPools(
-    node,
-    { name, sizeBytes, count: 2 - first.length, beside: first, excludes },
-    planned,
-  );
+  const excludesFirst = (pool: string): string | null =>
+    source && !source.copies.has(pool) ? 'it has no complete copy to clone' : excludes(pool);
+  const pick = (wanted: Omit<CopiesWanted, 'name' | 'sizeBytes'>): VolumeCopy[] =>
+    pickPools(node, { name, sizeBytes, ...wanted }, planned);
+  const first = pick({ count: source ? 1 : 2, excludes: excludesFirst });
+  const rest = pick({ count: 2 - first.length, beside: first, excludes });
   const volume = { id: newId(), sizeBytes, copies: [...first, ...rest], machine };
   return {
     name,
@@ -101,12 +98,8 @@ export function planRootVolume(
       if (isSourceInUse)
         await (await tools.plugin(blockKey).load()).flush(source.host.id, source.volume.machine!);
       const cloneOf = source?.copies.get(first[0]!.pool);
-      await reserve(context, [name, volume], first, {
-        isNew: true,
-        isFresh: !source,
-        cloneOf,
-        isSourceInUse,
-      });
+      const how = { isNew: true, isFresh: !source, cloneOf, isSourceInUse };
+      await reserve(context, [name, volume], first, how);
       await reserve(context, [name, volume], rest, { isNew: true, isFresh: false });
     },
   };
@@ -154,13 +147,9 @@ export async function openRootVolume(context: HostContext, machine: string): Pro
   };
   const reasons = (replies: ReadonlyMap<string, OpenCopy | string>): string =>
     listed([...replies.values()].filter((one) => typeof one === 'string'));
-  const opened = await askAll(
-    volume.copies.map(({ id }) => id),
-    {},
-  );
-  const choice = chooseCopies(
-    new Map([...opened].map(([id, one]) => [id, typeof one === 'string' ? null : one])),
-  );
+  const ids = volume.copies.map(({ id }) => id);
+  const opened = await askAll(ids, {});
+  const choice = chooseCopies(opened);
   if ('missing' in choice) throw new Error(`no copy is known to be up to date: ${reasons(opened)}`);
   const copies = choice.sources.map((id) => ({ id, ...(opened.get(id) as OpenCopy) }));
   const isBlank = choice.isFresh && !copies.some(({ hasSuperblock }) => hasSuperblock);

@@ -60,21 +60,24 @@ export interface SegmentProbe extends OtherServers {
   readonly dns: readonly string[];
 }
 
+export const updateStates = [
+  'current',
+  'fetching',
+  'waiting',
+  'writing',
+  'draining',
+  'trial',
+  'rolled-back',
+  'failed',
+] as const;
+
 export interface SystemHostRow {
   readonly name: string;
   readonly partition: string;
   readonly running: string;
   /** The version on the other partition. */
   readonly other: string;
-  readonly state:
-    | 'current'
-    | 'fetching'
-    | 'waiting'
-    | 'writing'
-    | 'draining'
-    | 'trial'
-    | 'rolled-back'
-    | 'failed';
+  readonly state: (typeof updateStates)[number];
   readonly details: string;
 }
 

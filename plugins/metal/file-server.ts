@@ -32,10 +32,8 @@ export async function sendFile(
   let offset = asked < size ? asked : 0;
   if (offset > 0) response.setHeader('content-range', `bytes ${offset}-${size - 1}/${size}`);
   response.writeHead(offset > 0 ? 206 : 200, { 'content-length': size - offset });
-  const [buffer, closed] = [
-    Buffer.allocUnsafe(512 << 10),
-    new Promise((resolve) => response.once('close', resolve)),
-  ];
+  const buffer = Buffer.allocUnsafe(512 << 10);
+  const closed = new Promise((resolve) => response.once('close', resolve));
   while (!response.destroyed) {
     const { bytesRead } = await file.read(buffer, 0, buffer.length, offset);
     if (bytesRead === 0) break;

@@ -13,13 +13,6 @@ export function formatPackageChange({ name, from, to }: PackageChange): string {
 
 export function machineFacts(row: MachineRow): readonly (readonly [string, string])[] {
   const { mac, address, model, cpu, firmware, serial, uuid } = row;
-  return Object.entries({
-    MAC: mac,
-    address,
-    model,
-    CPU: cpu,
-    firmware,
-    serial,
-    UUID: uuid,
-  }).filter(([, value]) => value !== '');
+  const facts = { MAC: mac, address, model, CPU: cpu, firmware, serial, UUID: uuid };
+  return Object.entries(facts).filter(([, value]) => value !== '');
 }

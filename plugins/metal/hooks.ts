@@ -1,5 +1,5 @@
 /** Reports the problems of network boot and of systems, and adds disks and versions to `host show`. */
-import { recordPut, metalFactOf, metalRecords, versionName } from './records.ts';
+import { recordPut, metalFactOf, metalRecords, versionName, runningVersion } from './records.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { type Symptom, objectRefs } from '../../daemon/health/problem.ts';
@@ -22,8 +22,7 @@ function updateIn(node: NodeApi, state: 'failed' | 'running') {
 function outdated(node: NodeApi, nowMs: number): readonly Symptom[] {
   return [...node.envView().systems.values()].flatMap(({ name, maxAgeMs }) => {
     const hosts = envMembers(node).filter((host) => {
-      const status = metalFactOf(node, host).system;
-      const running = status?.[status.booted];
+      const running = runningVersion(node, host);
       return running?.system === name && nowMs - running.builtMs > maxAgeMs;
     });
     if (hosts.length === 0) return [];
@@ -66,15 +65,11 @@ export default defineHooks({
       find: (node) =>
         provisionersOf(node).flatMap(({ host }) => {
           const { error, warning } = metalFactOf(node, host).provisioner ?? {};
+          if (!error && !warning) return [];
           const text = `network boot on ${host.name}: ${error || warning}`;
-          return error || warning
-            ? {
-                subject: host.name,
-                objects: objectRefs('host', [host]),
-                text,
-                todo: 'remove the cause and run `trellis hw open` again, or run `trellis hw close`',
-              }
-            : [];
+          const todo =
+            'remove the cause and run `trellis hw open` again, or run `trellis hw close`';
+          return { subject: host.name, objects: objectRefs('host', [host]), text, todo };
         }),
     },
     { code: 'machine-conflict', severity: 'warn', find: duplicates },
@@ -132,12 +127,8 @@ export default defineHooks({
     })),
   beforeHostRemoval: (context, { meta }) => {
     const id = meta['machine'] ?? '';
-    return {
-      puts: metalRecords(context.node!.envView()).machines.has(id)
-        ? [recordPut('machine', id, null)]
-        : [],
-      warnings: [],
-    };
+    const isKnown = metalRecords(context.node!.envView()).machines.has(id);
+    return { puts: isKnown ? [recordPut('machine', id, null)] : [], warnings: [] };
   },
   hostDetails: (node, host) => {
     const disks = node.fact(inventoryTopic, host.node)?.value.disks ?? [];

@@ -9,25 +9,23 @@ import { kernelOptionPattern } from './schema.ts';
 import { parseAs } from '../../crdt/shapes.ts';
 import { defineFact, type Topic } from '../../crdt/facts/topic.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { slotFiles } from './constants.ts';
+import { updateStates } from './answers.ts';
 
-function fieldSchemas() {
-  const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
-  const hash = z
-    .string()
-    .regex(/^[0-9a-f]{64}$/)
-    .transform((one) => one as Hash);
-  const mac = z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/);
-  const label = z.string().regex(/^[a-z0-9-]{1,63}$/);
-  const time = z
-    .number()
-    .min(0)
-    .max(2 ** 47);
-  const events = z.object({ atMs: time, text }).array().max(20);
-  return { text, hash, mac, label, time, events };
-}
+const text = z.string().transform((one) => one.slice(0, 300).replaceAll(/\p{C}/gu, '?'));
+const hash = z
+  .string()
+  .regex(/^[0-9a-f]{64}$/)
+  .transform((one) => one as Hash);
+const mac = z.string().regex(/^[0-9a-f]{2}(:[0-9a-f]{2}){5}$/);
+const label = z.string().regex(/^[a-z0-9-]{1,63}$/);
+const time = z
+  .number()
+  .min(0)
+  .max(2 ** 47);
+const events = z.object({ atMs: time, text }).array().max(20);
 
 function machineSchemas() {
-  const { text, hash, mac, time, events } = fieldSchemas();
   const disk = z.object({
     name: text,
     id: text,
@@ -67,7 +65,6 @@ function machineSchemas() {
 }
 
 function systemSchemas() {
-  const { text, hash, label, time } = fieldSchemas();
   const version = z.object({
     system: label,
     number: z.int(),
@@ -78,39 +75,17 @@ function systemSchemas() {
     keep: text.array(),
     options: z.string().regex(kernelOptionPattern).array(),
     files: z.record(
-      z.enum([
-        'vmlinuz',
-        'initrd',
-        'root.squashfs',
-        'undionly.kpxe',
-        'snponly.efi',
-        'Packages',
-        'installed',
-      ]),
+      z.enum([...slotFiles, 'undionly.kpxe', 'snponly.efi', 'Packages', 'installed']),
       hash,
     ),
   });
-  const step = z.object({
-    updateMs: time,
-    state: z.enum([
-      'fetching',
-      'waiting',
-      'writing',
-      'draining',
-      'trial',
-      'current',
-      'rolled-back',
-      'failed',
-    ]),
-    details: text,
-  });
+  const step = z.object({ updateMs: time, state: z.enum(updateStates), details: text });
   const slot = version.pick({ system: true, number: true, builtMs: true });
   return { version, step, slot };
 }
 
 /** Created on first use, so that clusters without bare metal do not pay for them. */
 function createSchemas() {
-  const { text, hash, mac, label, time } = fieldSchemas();
   const { disk, report, sighting } = machineSchemas();
   const { version, step, slot } = systemSchemas();
   return {
@@ -234,6 +209,15 @@ export function recordPut<Kind extends RecordKind>(
 
 export function metalFactOf(node: NodeApi, host: HostView): MetalFact {
   return node.fact(metalTopic, host.node)?.value ?? {};
+}
+
+/** Returns the version that a host has booted, or null if it runs no Trellis system. */
+export function runningVersion(
+  node: NodeApi,
+  host: HostView,
+): NonNullable<MetalFact['system']>['a'] {
+  const status = metalFactOf(node, host).system;
+  return status?.[status.booted] ?? null;
 }
 
 export function versionName({ system, number }: Pick<SystemVersion, 'system' | 'number'>): string {

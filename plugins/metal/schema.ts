@@ -79,11 +79,8 @@ export function subnetError(text: string): string | null {
 }
 
 /** Returns why the range or the gateway does not fit the subnet, or null. */
-export function netbootError({
-  subnet,
-  range,
-  gateway,
-}: Partial<Omit<Netboot, 'isPrivate'>>): string | null {
+export function netbootError(spec: Partial<Omit<Netboot, 'isPrivate'>>): string | null {
+  const { subnet, range, gateway } = spec;
   if (subnet === undefined) return null;
   if (gateway !== undefined && !isInSpan(subnetSpan(subnet), gateway))
     return `gateway ${gateway} is outside ${subnet}`;

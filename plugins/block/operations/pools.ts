@@ -135,17 +135,14 @@ async function addPool(context: OperationContext, given: Params<'pool add'>): Pr
     blockPut('pools', name, { host: host.id, path: found.path, sizeBytes }),
   ];
   await save(context, `add pool ${name}`, put(wantedBytes ?? most), true);
-  if (given.dryRun)
-    return {
-      plan: [
-        ...(found.disk
-          ? [`format disk ${found.disk.id} of ${host.name} (${found.disk.contents})`]
-          : []),
-        known
-          ? `resize pool ${name} from ${formatSize(known.sizeBytes)} to ${formatSize(wantedBytes ?? most)}`
-          : `offer ${formatSize(wantedBytes ?? most)} in ${found.path} on ${host.name} as pool ${name}, which installs tgt`,
-      ],
-    };
+  if (given.dryRun) {
+    const offer = known
+      ? `resize pool ${name} from ${formatSize(known.sizeBytes)} to ${formatSize(wantedBytes ?? most)}`
+      : `offer ${formatSize(wantedBytes ?? most)} in ${found.path} on ${host.name} as pool ${name}, which installs tgt`;
+    if (!found.disk) return { plan: [offer] };
+    const { id, contents } = found.disk;
+    return { plan: [`format disk ${id} of ${host.name} (${contents})`, offer] };
+  }
   const sizeBytes = wantedBytes ?? Infinity;
   const { freeBytes } = await prepare({ fingerprint: found.disk?.fingerprint });
   await save(context, `add pool ${name}`, put(Math.floor(Math.min(sizeBytes, least + freeBytes))));
@@ -181,15 +178,9 @@ async function removePool(
           : 'start a host that uses it',
       );
     // An interrupted removal has already added the new copy.
-    const count = (node.envView().storage.get(name)?.copies ?? 2) - beside.length;
+    const count = Math.max(0, (node.envView().storage.get(name)?.copies ?? 2) - beside.length);
     const excludes = (other: string) => (other === pool ? 'it is being removed' : null);
-    const wanted = {
-      name,
-      sizeBytes: volume.sizeBytes,
-      count: Math.max(0, count),
-      beside,
-      excludes,
-    };
+    const wanted = { name, sizeBytes: volume.sizeBytes, count, beside, excludes };
     return { name, added: pickPools(node, wanted, planned) };
   });
   const lines = moves.flatMap(({ name, added }) =>

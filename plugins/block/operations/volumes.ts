@@ -124,11 +124,8 @@ async function repair(
     ? { id: newId(), sizeBytes: storage.sizeBytes!, copies: [] }
     : findVolume(node, name);
   const { state, copies } = volumeRow(node, name, before);
-  if (
-    state === 'detached' &&
-    copies.length > 0 &&
-    copies.every((one) => one.state === 'fresh' && one.isOnline)
-  )
+  const areFresh = copies.every((one) => one.state === 'fresh' && one.isOnline);
+  if (state === 'detached' && copies.length > 0 && areFresh)
     return { plan: [`${name} has not been used yet, and needs no repair`] };
   if (!isFresh && (state === 'waiting' || !copies.some((one) => one.state === 'complete')))
     refuse(

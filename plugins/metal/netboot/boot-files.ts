@@ -47,16 +47,13 @@ export function dhcpOptions(
 /** `options` has the addresses for DHCP options by their numbers, and is null unless this provisioner leases addresses. */
 export function netbootConfig(
   { netboot, link, index }: ProvisionerPlace,
-  {
-    dir,
-    isOpen,
-    options,
-  }: {
+  settings: {
     readonly dir: string;
     readonly isOpen: boolean;
     readonly options: Readonly<Record<number, readonly string[]>> | null;
   },
 ): string {
+  const { dir, isOpen, options } = settings;
   const netmask = netmaskOf(netboot.subnet);
   const [first, last] = rangeSpan(netboot.range ?? '');
   const third = (number: number): number => first + Math.floor(((last - first + 1) * number) / 3);

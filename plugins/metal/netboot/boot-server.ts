@@ -19,10 +19,10 @@ import {
   type Instruction,
   type MachineReport,
   type SystemVersion,
-  metalFactOf,
   metalRecords,
   parseMetal,
   versionName,
+  runningVersion,
 } from '../records.ts';
 import { neighbors } from './probe.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
@@ -37,12 +37,15 @@ const stages = {
   'root.squashfs': 'downloading the system',
 };
 
+type Client = Pick<Sighting, 'mac' | 'address'>;
+type Machine = Sighting & { heardMs: number; mustReboot?: true };
+
 export class BootServer {
   admission: Admission = { isOpen: false, macs: new Map(), pending: [], diskless: new Map() };
   /** The provisioners of the segment, this one first. */
   places: readonly ProvisionerPlace[] = [];
   readonly #context: HostContext;
-  readonly #machines = new Map<string, Sighting & { heardMs: number; mustReboot?: true }>();
+  readonly #machines = new Map<string, Machine>();
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -115,7 +118,7 @@ export class BootServer {
     return await sendFile(await blobs.fetch(hash, {}), request, response);
   }
 
-  #startAudit(client: Pick<Sighting, 'mac' | 'address'>, version: SystemVersion): string {
+  #startAudit(client: Client, version: SystemVersion): string {
     const { node, caPem: ca } = this.#context.member;
     this.#note(client, 'starting the hardware audit');
     const servers = this.places.map(({ host, address }) => ({
@@ -150,7 +153,7 @@ export class BootServer {
     else response.end(JSON.stringify(this.#instruct(client, report)));
   }
 
-  #instruct(client: Pick<Sighting, 'mac' | 'address'>, report: MachineReport): Instruction {
+  #instruct(client: Client, report: MachineReport): Instruction {
     const { mac } = client;
     if (!this.#isAdmitted(mac) && !this.#machines.has(mac)) return { action: 'closed' };
     const known = this.#entry(client);
@@ -164,11 +167,9 @@ export class BootServer {
     return { action: this.#isAdmitted(mac) ? 'wait' : 'closed', approval };
   }
 
-  #client({ socket }: IncomingMessage): Pick<Sighting, 'mac' | 'address'> | null {
-    const [address, subnet] = [
-      socket.remoteAddress?.replace('::ffff:', '') ?? '',
-      this.places[0]?.netboot.subnet,
-    ];
+  #client({ socket }: IncomingMessage): Client | null {
+    const address = socket.remoteAddress?.replace('::ffff:', '') ?? '';
+    const subnet = this.places[0]?.netboot.subnet;
     const mac = subnet && isInSpan(subnetSpan(subnet), address) && neighbors().get(address);
     return mac ? { mac, address } : null;
   }
@@ -183,16 +184,13 @@ export class BootServer {
     const { node } = this.#context.member;
     const { versions, machines } = metalRecords(node.envView());
     const host = membersByMac(node).get(mac);
-    const status = host && metalFactOf(node, host).system;
-    const wanted =
-      status?.[status.booted] ?? [...machines.values()].find((one) => one.mac === mac)?.version;
+    const running = host && runningVersion(node, host);
+    const wanted = running ?? [...machines.values()].find((one) => one.mac === mac)?.version;
     const own = versions.filter(({ system }) => system === wanted?.system);
     return own.find(({ number }) => number === wanted?.number) ?? own[0] ?? liveVersion(node);
   }
 
-  #entry(
-    client: Pick<Sighting, 'mac' | 'address'>,
-  ): Sighting & { heardMs: number; mustReboot?: true } {
+  #entry(client: Client): Machine {
     const heardMs = this.#context.clock.wallMs();
     const known = {
       changedMs: heardMs,
@@ -212,7 +210,7 @@ export class BootServer {
   }
 
   /** Records a step of a boot, which outdates the previous audit. */
-  #note(client: Pick<Sighting, 'mac' | 'address'>, step: string): Sighting {
+  #note(client: Client, step: string): Sighting {
     const known = this.#entry(client);
     const events = [...known.events, { atMs: known.heardMs, text: step }].slice(-8);
     this.#context.log.info('netboot.step', { mac: client.mac, step });

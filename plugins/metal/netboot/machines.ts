@@ -116,13 +116,8 @@ export function membersByMac(node: NodeApi): ReadonlyMap<string, HostView> {
     ...interfacesOf(node, host).map(({ mac }) => mac!),
     ...(machines.get(host.meta['machine'] ?? '')?.macs ?? []),
   ];
-  return new Map(
-    node
-      .allHosts()
-      .flatMap((host) =>
-        host.liveness === 'left' ? [] : macsOf(host).map((mac) => [mac, host] as const),
-      ),
-  );
+  const members = node.allHosts().filter(({ liveness }) => liveness !== 'left');
+  return new Map(members.flatMap((host) => macsOf(host).map((mac) => [mac, host] as const)));
 }
 
 export interface Admission {
@@ -153,16 +148,13 @@ export function admissionOf(node: NodeApi, nowMs: number): Admission {
     for (const mac of one.macs) macs.set(mac, 'ignored');
     macs.set(one.mac, isWrittenSince(one.atMs, one.mac) ? 'ignored' : 'named');
   }
-  const diskless = new Map(
-    knownMachines(node).flatMap((one) => {
-      const { approval, host, mac } = one;
-      if (!approval?.volume || !(host ?? pending.includes(approval))) return [];
-      macs.set(mac, 'named');
-      return [
-        [mac, { ...one, isInstalled: !!host || isWrittenSince(approval.atMs, mac) }] as const,
-      ];
-    }),
-  );
+  const diskless = new Map<string, KnownMachine & { isInstalled: boolean }>();
+  for (const one of knownMachines(node)) {
+    const { approval, host, mac } = one;
+    if (!approval?.volume || !(host ?? pending.includes(approval))) continue;
+    macs.set(mac, 'named');
+    diskless.set(mac, { ...one, isInstalled: !!host || isWrittenSince(approval.atMs, mac) });
+  }
   for (const one of rescues.values())
     if (one.untilMs > nowMs && !one.macs.some((mac) => isWrittenSince(one.atMs, mac)))
       for (const mac of one.macs) macs.set(mac, 'rescue');
@@ -200,11 +192,9 @@ function stateOf(
 export function machineRow(machine: KnownMachine, nowMs: number): MachineRow {
   const { id, mac, sighting, approval, host } = machine;
   const report = sighting?.report;
-  const joined =
-    host?.joinedAtWallMs === undefined
-      ? []
-      : [{ atMs: host.joinedAtWallMs, text: 'joined the cluster' }];
-  const events = [...(sighting?.events ?? []), ...(report?.events ?? []), ...joined];
+  const events = [...(sighting?.events ?? []), ...(report?.events ?? [])];
+  if (host?.joinedAtWallMs !== undefined)
+    events.push({ atMs: host.joinedAtWallMs, text: 'joined the cluster' });
   return {
     id,
     mac,

@@ -84,10 +84,8 @@ export class Provisioner {
           status.warning = `only machines named with --mac are answered, because ${listed(bootServers)} answers network boots too`;
         admission = { ...admission, isOpen: admission.isOpen && bootServers.length === 0 };
         this.server.admission = admission;
-        status.isServing = await this.#serve(
-          place,
-          range !== undefined && addressServers.length === 0,
-        );
+        const isLeasing = range !== undefined && addressServers.length === 0;
+        status.isServing = await this.#serve(place, isLeasing);
       } else {
         this.server.admission = admission;
         await this.remove();
@@ -116,13 +114,8 @@ export class Provisioner {
     const { addressServers = [], bootServers = [] } = this.#probed ?? {};
     const inside = addresses.filter((one) => isInSpan(subnetSpan(place.netboot.subnet), one));
     const used = addresses.length === 0 ? [] : await addressesInUse(inside, this.#context.timers);
-    return {
-      addressServers,
-      bootServers,
-      used,
-      gateways: this.#network.gateways,
-      dns: dhcpOptions(this.#context.member.node, this.#network)[6]!,
-    };
+    const dns = dhcpOptions(this.#context.member.node, this.#network)[6]!;
+    return { addressServers, bootServers, used, gateways: this.#network.gateways, dns };
   }
 
   /** Stops answering. A provisioner without a daemon could not close the window, so this also runs when the daemon stops. */
@@ -162,19 +155,12 @@ export class Provisioner {
       this.server.respond(request, response),
     );
     const hosts = dhcpHosts(admission);
-    await writeIfChanged(
-      join(dir, 'tftp/boot.ipxe'),
-      chainScript(places.map(({ address }) => address)),
-      0o644,
-    );
+    const script = chainScript(places.map(({ address }) => address));
+    await writeIfChanged(join(dir, 'tftp/boot.ipxe'), script, 0o644);
     await writeIfChanged(join(dir, 'hosts'), hosts, 0o644);
-    const state = await this.#dnsmasq.keep(
-      netbootConfig(place, {
-        dir,
-        isOpen: admission.isOpen,
-        options: isLeasing ? dhcpOptions(member.node, this.#network) : null,
-      }),
-    );
+    const options = isLeasing ? dhcpOptions(member.node, this.#network) : null;
+    const config = netbootConfig(place, { dir, isOpen: admission.isOpen, options });
+    const state = await this.#dnsmasq.keep(config);
     const pid = await this.#dnsmasq.pid();
     if (state !== 'running' || pid === null) return false;
     if (this.#loaded.hosts !== hosts) sendSignal(pid, 'SIGHUP');

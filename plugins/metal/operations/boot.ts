@@ -159,14 +159,8 @@ function setupOf(
         { object: known.id, pointer: '/isPrivate', value: isPrivate ?? null },
       ]
     : creationPuts(context, 'netboot', spec);
-  const setup = isChanged
-    ? {
-        lines: [
-          `answer network boots in ${subnet}${isPrivate ? ', trusting all its machines' : ''}${range ? `, and lease ${range}` : ''}`,
-        ],
-        puts,
-      }
-    : { lines: [], puts: [] };
+  const line = `answer network boots in ${subnet}${isPrivate ? ', trusting all its machines' : ''}${range ? `, and lease ${range}` : ''}`;
+  const setup = isChanged ? { lines: [line], puts } : { lines: [], puts: [] };
   if (subnet === known?.subnet && provisionersOf(node).length > 0) return setup;
   const role = known?.role ?? provisionerRole;
   if (!addresses.some(({ address }) => isInSpan(subnetSpan(subnet), address)))
@@ -193,20 +187,11 @@ async function open(
     );
   const { lines, puts, role } = setupOf(context, given);
   const names = [...node.envView().systems.keys()];
-  const unbuilt = liveVersion(node)
-    ? null
-    : names.includes('default')
-      ? 'default'
-      : (names[0] ?? 'default');
-  if (given.dryRun)
-    return {
-      plan: [
-        ...lines,
-        ...(unbuilt
-          ? [`build system ${unbuilt} from Debian's packages, which takes a few minutes`]
-          : []),
-      ],
-    };
+  const system = names.includes('default') ? 'default' : (names[0] ?? 'default');
+  const needsBuild = liveVersion(node) === undefined;
+  if (needsBuild)
+    lines.push(`build system ${system} from Debian's packages, which takes a few minutes`);
+  if (given.dryRun) return { plan: lines };
   if (puts.length > 0) await save(context, 'configure network boot', puts);
   if (role !== undefined)
     await context.remote(node.self.host, callOf('role/add', { roles: [role] }));
@@ -220,20 +205,14 @@ async function open(
   const plan = await Promise.all(
     online(node).map((place) => checkSegment(context, place, macs.length > 0)),
   );
-  if (unbuilt) await buildVersion(tools, context, { name: unbuilt, offline: false });
+  if (needsBuild) await buildVersion(tools, context, { name: system, offline: false });
   const untilMs = context.clock.wallMs() + given.forMs;
-  await save(
-    context,
-    'open network boot',
-    (macs.length > 0 ? macs : ['all']).map((key) => recordPut('window', key, { untilMs })),
-  );
+  const keys = macs.length > 0 ? macs : ['all'];
+  const windows = keys.map((key) => recordPut('window', key, { untilMs }));
+  await save(context, 'open network boot', windows);
   const hosts = await untilServing(context, untilMs);
-  return {
-    plan: [
-      ...new Set(plan),
-      `${listed(macs) || 'Unknown machines'} can boot from ${hosts} for ${formatDuration(given.forMs)}. Follow them with \`trellis hw ls\`.`,
-    ],
-  };
+  const next = `${listed(macs) || 'Unknown machines'} can boot from ${hosts} for ${formatDuration(given.forMs)}. Follow them with \`trellis hw ls\`.`;
+  return { plan: [...new Set(plan), next] };
 }
 
 function untilPlanned(context: OperationContext): Promise<true> {
@@ -251,10 +230,8 @@ async function checkSegment(
   place: ProvisionerPlace,
   hasMacs: boolean,
 ): Promise<string> {
-  const [{ addressServers, bootServers }, { subnet, range }] = [
-    await probeFrom(context, place),
-    place.netboot,
-  ];
+  const { addressServers, bootServers } = await probeFrom(context, place);
+  const { subnet, range } = place.netboot;
   if (range !== undefined && addressServers.length > 0)
     refuse(
       `${listed(addressServers)} already assigns addresses in ${subnet}`,
@@ -289,18 +266,15 @@ function untilServing(context: OperationContext, untilMs: number): Promise<strin
       name: host.name,
       ...metalFactOf(node, host).provisioner,
     }));
-    if (
-      all.length === 0 ||
-      !all.every((one) => one.seen?.includes(untilMs) && (one.isServing || one.error))
-    )
-      return null;
+    const isSettled = all.every(
+      (one) => one.seen?.includes(untilMs) && (one.isServing || one.error),
+    );
+    if (all.length === 0 || !isSettled) return null;
     const serving = all.flatMap(({ name, isServing }) => (isServing ? name : []));
-    return (
-      listed(serving) ||
-      refuse(
-        `${all[0]?.name} cannot answer network boots: ${all[0]?.error}`,
-        'remove the cause, or run `trellis hw close`',
-      )
+    if (serving.length > 0) return listed(serving);
+    refuse(
+      `${all[0]?.name} cannot answer network boots: ${all[0]?.error}`,
+      'remove the cause, or run `trellis hw close`',
     );
   };
   return until(context, {
@@ -332,21 +306,15 @@ async function rescue(
     recordPut('rescue', id, { atMs, untilMs: atMs + given.forMs, macs }),
   ]);
   await untilServing(context, atMs + given.forMs);
-  return {
-    plan: [
-      `Boot ${name} from the network within ${formatDuration(given.forMs)} to get a root shell on its console. \`trellis hw close\` ends the rescue.`,
-    ],
-  };
+  const next = `Boot ${name} from the network within ${formatDuration(given.forMs)} to get a root shell on its console. \`trellis hw close\` ends the rescue.`;
+  return { plan: [next] };
 }
 
 function machineList(tools: HostTools): Operation {
   return handle(commands['hw ls'], (context) => {
     const node = nodeOf(context);
-    const untilMs = Math.max(
-      ...metalRecords(node.envView())
-        .windows.values()
-        .map((one) => one.untilMs),
-    );
+    const { windows } = metalRecords(node.envView());
+    const untilMs = Math.max(...windows.values().map((one) => one.untilMs));
     const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
     return {
       openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,

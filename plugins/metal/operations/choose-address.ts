@@ -49,11 +49,8 @@ export async function networkFor(
   );
   while (free.length > 0) {
     const some = free.splice(0, 32);
-    const {
-      used,
-      gateways: [gateway],
-      dns,
-    } = await probeFrom(context, place, some);
+    const { used, gateways, dns } = await probeFrom(context, place, some);
+    const [gateway] = gateways;
     const address = some.find(
       (one) => one !== gateway && (!used.includes(one) || one === sighting?.address),
     );

@@ -17,17 +17,12 @@ export function chooseDisk(
   const all = disks.map(formatDisk).join('; ') || 'none';
   const find = (name: string | undefined): InspectedDisk | undefined => {
     if (name === undefined) return undefined;
+    const wanted = name.trim().toLowerCase();
     const found = disks.filter((one) =>
-      [one.id, one.name, `/dev/${one.name}`].some(
-        (text) => text.toLowerCase() === name.trim().toLowerCase(),
-      ),
+      [one.id, one.name, `/dev/${one.name}`].some((text) => text.toLowerCase() === wanted),
     );
-    return found.length === 1
-      ? found[0]
-      : refuse(
-          `${machine} has ${found.length || 'no'} disks named ${name}`,
-          `choose one of: ${all}`,
-        );
+    if (found.length === 1) return found[0];
+    refuse(`${machine} has ${found.length || 'no'} disks named ${name}`, `choose one of: ${all}`);
   };
   const [named, erased] = [find(given.disk), find(given.erase)];
   if (named && erased && named !== erased)
@@ -38,10 +33,8 @@ export function chooseDisk(
   const [smallest] = disks
     .filter(isDefaultDisk)
     .toSorted((a, b) => a.sizeBytes - b.sizeBytes || a.id.localeCompare(b.id));
-  const disk =
-    named ??
-    erased ??
-    smallest ??
+  const disk = named ?? erased ?? smallest;
+  if (disk === undefined)
     refuse(
       `${machine} has no empty internal disk of at least 16 GiB (its disks: ${all})`,
       'name a disk with --disk, or with --erase to destroy its data',

@@ -47,13 +47,8 @@ export function chooseTarget(
       ...(isEmpty ? [] : [`All data on ${id} is destroyed: ${contents}.`]),
       ...pools.map((one) => `The empty disk ${one} becomes a pool.`),
     ];
-    return {
-      disk: { id, fingerprint },
-      pools,
-      text: id,
-      untouched: untouched([id, ...pools]),
-      notes,
-    };
+    const disk = { id, fingerprint };
+    return { disk, pools, text: id, untouched: untouched([id, ...pools]), notes };
   }
   if (given.pools || (given.disk ?? given.erase) !== undefined)
     throw new ClusterError('USAGE', {

@@ -128,13 +128,7 @@ export async function revokeApproval(
   context: OperationContext,
   { approval, host }: KnownMachine,
 ): Promise<void> {
-  if (
-    approval !== undefined &&
-    host === undefined &&
-    context.clock.wallMs() < approval.atMs + approvalMs
-  )
-    await context.remote(
-      nodeOf(context).self.host,
-      callOf('invite/revoke', { id: approval.invite }),
-    );
+  if (approval === undefined || host !== undefined) return;
+  if (context.clock.wallMs() >= approval.atMs + approvalMs) return;
+  await context.remote(nodeOf(context).self.host, callOf('invite/revoke', { id: approval.invite }));
 }

@@ -52,13 +52,11 @@ async function install(
   if (ids.length !== 1 && (given.name ?? given.address ?? given.disk ?? given.erase) !== undefined)
     throw invalid('--name, --address, --disk and --erase need exactly one machine');
   const node = nodeOf(context);
-  if (next !== undefined && given.dryRun)
-    return {
-      machines: [],
-      plan: [
-        `The next ${count(next, 'machine')} with only empty disks will get ${versionName(findVersion(node, given.system ?? 'default'))} and join, without further confirmation.`,
-      ],
-    };
+  if (next !== undefined && given.dryRun) {
+    const version = versionName(findVersion(node, given.system ?? 'default'));
+    const line = `The next ${count(next, 'machine')} with only empty disks will get ${version} and join, without further confirmation.`;
+    return { machines: [], plan: [line] };
+  }
   const all: Installation[] = [];
   const batch = { tools, all, planned: new Map<string, number>() };
   for (const machine of new Map(
@@ -112,13 +110,10 @@ function nextEmpty(
         (diskless !== undefined || disks.some(isDefaultDisk))
       );
     });
-    const isOpen = metalRecords(node.envView())
-      .windows.values()
-      .some(({ untilMs }) => untilMs > nowMs);
-    return (
-      found ??
-      (isOpen ? null : refuse(`network boot is closed, with ${approved}`, 'run `trellis hw open`'))
-    );
+    if (found !== undefined) return found;
+    const { windows } = metalRecords(node.envView());
+    if (windows.values().some(({ untilMs }) => untilMs > nowMs)) return null;
+    refuse(`network boot is closed, with ${approved}`, 'run `trellis hw open`');
   };
   return until(context, {
     timeoutMs,
@@ -155,11 +150,8 @@ async function prepare(
     ...batch.all.map(({ approval }) => approval),
   ];
   const roles = (given.roles.length === 0 && previous?.roles) || rolesToGive(node, given.roles);
-  const taken = new Set(
-    [...envMembers(node).filter((one) => one.id !== previous?.id), ...others].map(
-      (one) => one.name,
-    ),
-  );
+  const members = envMembers(node).filter((one) => one.id !== previous?.id);
+  const taken = new Set([...members, ...others].map((one) => one.name));
   const numbered = Array.from(
     { length: taken.size + 1 },
     (_, index) => `${roles[0]?.slice(0, 58) ?? 'host'}-${String(index + 1).padStart(3, '0')}`,
@@ -179,25 +171,10 @@ async function prepare(
     ...target.notes,
     ...(previous ? [`The host ${previous.name} is removed, and its key revoked.`] : []),
   ];
-  return {
-    machine,
-    roles,
-    previous,
-    lines,
-    target,
-    approval: {
-      key,
-      mac,
-      macs,
-      name,
-      version,
-      hardware,
-      serial,
-      network,
-      disk: target.disk,
-      volume: target.volume && (given.clone ? 'clone' : 'new'),
-    },
-  };
+  const { disk } = target;
+  const volume: MachineApproval['volume'] = target.volume && (given.clone ? 'clone' : 'new');
+  const approval = { key, mac, macs, name, version, hardware, serial, network, disk, volume };
+  return { machine, roles, previous, lines, target, approval };
 }
 
 /** Fails as `trellis host remove` does, for example if the disk that would be erased has the only copy of some data. */
@@ -216,11 +193,9 @@ async function approve(
   { machine, approval, roles, previous, target: { volume } }: Installation,
 ): Promise<void> {
   const { member } = tools.plugin(metalKey);
-  const [{ node }, atMs, session] = [
-    member,
-    context.clock.wallMs(),
-    sessionOf(context, 'installing a machine').id,
-  ];
+  const { node } = member;
+  const atMs = context.clock.wallMs();
+  const session = sessionOf(context, 'installing a machine').id;
   const replaced = knownMachines(node).filter((one) => one.approval && one.mac === machine.mac);
   if (previous) await removePrevious(context, previous, { dryRun: false });
   for (const one of replaced) await revokeApproval(context, one);
@@ -239,14 +214,12 @@ async function approve(
     isProven: true,
     codeKey: unhex(approval.key)!,
   });
-  const [message, puts] = [
-    `install machine ${machine.id} as ${approval.name}`,
-    [
-      ...(previous ? [recordPut('rescue', previous.id, null)] : []),
-      ...replaced.map(({ id }) => recordPut('machine', id, null)),
-      recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
-      ...(volume ? [volume.put] : []),
-    ],
+  const message = `install machine ${machine.id} as ${approval.name}`;
+  const puts = [
+    ...(previous ? [recordPut('rescue', previous.id, null)] : []),
+    ...replaced.map(({ id }) => recordPut('machine', id, null)),
+    recordPut('machine', machine.id, { ...approval, atMs, invite: invite.id }),
+    ...(volume ? [volume.put] : []),
   ];
   await save(context, message, puts, true);
   await volume?.reserve();

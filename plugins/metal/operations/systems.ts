@@ -144,27 +144,17 @@ function mirrorCheck(tools: HostTools): Operation {
     );
     const rows: MirrorRow[] = [];
     for (const host of hosts.values()) {
+      const isAlive = host.liveness === 'alive';
       context.progress(
-        host.liveness === 'alive'
-          ? `checking ${host.name}`
-          : `skipping ${host.name}, which is not responding`,
+        isAlive ? `checking ${host.name}` : `skipping ${host.name}, which is not responding`,
       );
-      if (host.liveness === 'alive')
+      if (isAlive)
         rows.push(...(await runOn(context, host, callOf('mirror/check', { here: true }))));
     }
-    const lost = versions
-      .map(versionName)
-      .filter((version) => rows.every((row) => row.version !== version));
-    return [
-      ...rows,
-      ...lost.map((version) => ({
-        host: '',
-        version,
-        files: 0,
-        repaired: [],
-        missing: ['all files'],
-      })),
-    ];
+    for (const version of versions.map(versionName))
+      if (rows.every((row) => row.version !== version))
+        rows.push({ host: '', version, files: 0, repaired: [], missing: ['all files'] });
+    return rows;
   });
 }
 
@@ -185,9 +175,6 @@ const systemRemove: Operation = handle(commands['system rm'], async (context, { 
     ...versions.map((one) => recordPut('version', one, null)),
   ];
   await save(context, `remove system ${name}`, puts, dryRun);
-  return {
-    plan: [
-      `${dryRun ? 'remove' : 'Removed'} system ${name} with ${count(versions.length, 'version')}`,
-    ],
-  };
+  const verb = dryRun ? 'remove' : 'Removed';
+  return { plan: [`${verb} system ${name} with ${count(versions.length, 'version')}`] };
 });

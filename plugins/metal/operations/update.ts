@@ -21,7 +21,13 @@ import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { agentOf, findVersion, save } from './common.ts';
-import { metalFactOf, versionName, type SystemVersion, type SystemUpdate } from '../records.ts';
+import {
+  metalFactOf,
+  versionName,
+  type SystemVersion,
+  type SystemUpdate,
+  runningVersion,
+} from '../records.ts';
 import { latestSystemUpdate } from '../service.ts';
 import { systemStatus } from '../systems/status.ts';
 import type { MetalAnswer } from '../answers.ts';
@@ -74,26 +80,18 @@ function hostsToUpdate(
   version: SystemVersion,
   names: readonly string[],
 ): readonly HostView[] {
-  const runningOn = (host: HostView) => {
-    const status = metalFactOf(node, host).system;
-    return status?.[status.booted];
-  };
   const wanted =
     names.length > 0
       ? [...new Set(names.map((one) => findHost(node, one)))]
       : envMembers(node)
-          .filter((host) => runningOn(host)?.system === version.system)
+          .filter((host) => runningVersion(node, host)?.system === version.system)
           .toSorted((a, b) => a.name.localeCompare(b.name));
   const hosts = wanted.filter(
-    (host) => (runningOn(host) ?? notInstalled(host)).builtMs !== version.builtMs,
+    (host) => (runningVersion(node, host) ?? notInstalled(host)).builtMs !== version.builtMs,
   );
   const offline = hosts.find(({ liveness }) => liveness !== 'alive');
-  return offline
-    ? refuse(
-        `${offline.name} is not responding`,
-        'bring it back, or name the other hosts with --host',
-      )
-    : hosts;
+  if (offline === undefined) return hosts;
+  refuse(`${offline.name} is not responding`, 'bring it back, or name the other hosts with --host');
 }
 
 /** Lists what each host loses: local changes, and the uptime of instances that no other host can take. */
@@ -126,11 +124,8 @@ function unmovable(node: NodeApi, { id, name }: HostView): string | [] {
   const elsewhere = new Set(
     plan.placements.flatMap(({ host, serviceName }) => (host === id ? [] : serviceName)),
   );
-  const own = new Set(
-    node
-      .committedPlan()
-      ?.plan.placements.flatMap(({ host, serviceName }) => (host === id ? serviceName : [])),
-  );
+  const current = node.committedPlan()?.plan.placements ?? [];
+  const own = new Set(current.flatMap(({ host, serviceName }) => (host === id ? serviceName : [])));
   const services = [...own.difference(elsewhere)];
   return services.length === 0
     ? []
@@ -161,16 +156,10 @@ async function update(context: OperationContext, given: UpdateParams): Promise<M
     isNow: given.now,
     hosts: hosts.map((host) => ({ id: host.id, boot: hostFactOf(node, host)?.bootId ?? '' })),
   };
-  const what = `${firstOf(
-    hosts.map(({ name }) => name),
-    8,
-  )} to ${versionName(version)}`;
-  await save(
-    context,
-    `update ${what}`,
-    [{ object: system.id, pointer: '/update', value: JSON.stringify(request) }],
-    given.dryRun,
-  );
+  const names = hosts.map(({ name }) => name);
+  const what = `${firstOf(names, 8)} to ${versionName(version)}`;
+  const put = { object: system.id, pointer: '/update', value: JSON.stringify(request) };
+  await save(context, `update ${what}`, [put], given.dryRun);
   if (given.dryRun)
     return {
       plan: [
@@ -179,13 +168,8 @@ async function update(context: OperationContext, given: UpdateParams): Promise<M
         ...(await consequences(context, hosts, version)),
       ],
     };
-  return {
-    plan: [
-      given.wait
-        ? await untilUpdated(context, given.timeoutMs)
-        : `Updating ${what}. Follow it with \`trellis system ls\`.`,
-    ],
-  };
+  if (given.wait) return { plan: [await untilUpdated(context, given.timeoutMs)] };
+  return { plan: [`Updating ${what}. Follow it with \`trellis system ls\`.`] };
 }
 
 function untilUpdated(context: OperationContext, timeoutMs: number): Promise<string> {

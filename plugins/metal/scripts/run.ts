@@ -19,14 +19,11 @@ export function diskCommand(layout: string, ...args: readonly string[]): Promise
 
 /** Writes a version to a partition, whose overlay starts afresh at its next boot. `data` is the data partition's mount point. */
 export async function writeSlot(
-  {
-    layout,
-    data,
-    slot,
-  }: { readonly layout: string; readonly data: string; readonly slot: SystemSlot },
+  target: { readonly layout: string; readonly data: string; readonly slot: SystemSlot },
   version: SystemVersion,
   fetch: (hash: Hash) => Promise<string>,
 ): Promise<void> {
+  const { layout, data, slot } = target;
   const files: string[] = [];
   for (const name of slotFiles)
     files.push(name, await fetch(version.files[name]), version.files[name]);

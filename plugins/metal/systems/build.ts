@@ -133,11 +133,8 @@ async function copyInputs(
     .replace(/^ï»¿/, '')
     .replaceAll(/\r\n?/g, '\n');
   if (text.includes('\0')) refuse(`${script} is binary or UTF-16`, 'save it as UTF-8 text');
-  await writeFile(
-    join(dir, 'script'),
-    text.startsWith('#!') ? text : `#!/bin/sh -e\n${text}`,
-    'latin1',
-  );
+  const program = text.startsWith('#!') ? text : `#!/bin/sh -e\n${text}`;
+  await writeFile(join(dir, 'script'), program, 'latin1');
 }
 
 /** Returns the names of all installed packages, because apt might otherwise choose fewer. */

@@ -50,14 +50,10 @@ export class Partitions {
 
   /** Reboots into the other partition for a trial, or without `trialMs` into the committed one. */
   async reboot(trialMs?: number): Promise<void> {
-    if (trialMs !== undefined)
-      await diskCommand(
-        this.#layout,
-        'choose',
-        this.booted,
-        this.other,
-        String(Math.ceil(trialMs / 1_000)),
-      );
+    if (trialMs !== undefined) {
+      const seconds = String(Math.ceil(trialMs / 1_000));
+      await diskCommand(this.#layout, 'choose', this.booted, this.other, seconds);
+    }
     await runSlow('systemctl', 'reboot', '--check-inhibitors=no');
   }
 
@@ -71,14 +67,9 @@ export class Partitions {
 
   /** Whether an update to a version that also keeps these paths would drop what this host has written to `path`. */
   wouldDrop(path: string, keep: readonly string[]): boolean {
-    if (
-      isKept(path, keep) ||
-      routine.test(path) ||
-      !existsSync(join(dataMount, this.booted, 'upper', path))
-    )
-      return false;
-    const { type } = statfsSync(path);
-    return type === overlayType;
+    if (isKept(path, keep) || routine.test(path)) return false;
+    const isWritten = existsSync(join(dataMount, this.booted, 'upper', path));
+    return isWritten && statfsSync(path).type === overlayType;
   }
 
   async changes(keep: readonly string[]): Promise<Pick<SystemChanges, 'packages' | 'files'>> {

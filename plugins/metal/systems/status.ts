@@ -57,14 +57,10 @@ export function systemStatus(node: NodeApi): SystemUpdateStatus {
     });
   if (update === null || included.length === 0)
     return { state: 'none', summary: 'no update is in progress', hosts };
-  const [failed, done] = [
-    included.find(hasFailed),
-    included.filter(({ state }) => state === 'current').length,
-  ];
-  const [what, progress] = [
-    `the update to ${versionName(update.version)}`,
-    `${done} of ${count(included.length, 'host')} done`,
-  ];
+  const failed = included.find(hasFailed);
+  const done = included.filter(({ state }) => state === 'current').length;
+  const what = `the update to ${versionName(update.version)}`;
+  const progress = `${done} of ${count(included.length, 'host')} done`;
   if (failed !== undefined)
     return {
       state: 'failed',

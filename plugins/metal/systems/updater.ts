@@ -75,10 +75,8 @@ export class Updater {
     const update = activeUpdate(node);
     const own = step?.updateMs === update?.atMs ? step : null;
     if (own && (own.state === 'current' || hasFailed(own))) return;
-    if (
-      !update?.hosts.some(({ id }) => id === node.self.host) ||
-      systemStatus(node).state !== 'running'
-    ) {
+    const isIncluded = update?.hosts.some(({ id }) => id === node.self.host);
+    if (!update || !isIncluded || systemStatus(node).state !== 'running') {
       if (step && isUpdating(step)) await this.#set(step.updateMs, 'waiting');
       return;
     }
@@ -107,13 +105,8 @@ export class Updater {
     if (remaining !== null) this.#sinceMs = clock.monotonicMs();
     if (clock.monotonicMs() - this.#sinceMs < settleMs)
       return await this.#set(atMs, 'draining', remaining ?? '');
-    await state.save({
-      trial: {
-        slot: partitions.other,
-        fromBoot: partitions.bootId,
-        baseline: await readiness.baseline(),
-      },
-    });
+    const baseline = await readiness.baseline();
+    await state.save({ trial: { slot: partitions.other, fromBoot: partitions.bootId, baseline } });
     await this.#set(atMs, 'trial', rebooting);
     await partitions.reboot(update.trialMs);
     this.#isRebooting = true;
@@ -142,14 +135,10 @@ export class Updater {
       await partitions.commit();
       return await this.#set(updateMs, 'draining');
     }
-    if (partitions.booted !== slot)
-      return await this.#set(
-        updateMs,
-        'rolled-back',
-        details === rebooting
-          ? 'the new system did not start the daemon'
-          : details || 'it restarted during its trial',
-      );
+    if (partitions.booted !== slot) {
+      const reason = details === rebooting ? 'the new system did not start the daemon' : details;
+      return await this.#set(updateMs, 'rolled-back', reason || 'it restarted during its trial');
+    }
     const isDue = clock.monotonicMs() - this.#sinceMs >= healthyMs;
     // Without a deadline, the partition was committed just before a power cut.
     const isCommitted = partitions.trialLeftMs() === Infinity;
@@ -163,11 +152,8 @@ export class Updater {
     if (problem !== null) this.#sinceMs = clock.monotonicMs();
     if (problem !== null && isDue) this.#failedTest = problem;
     const isLate = partitions.trialLeftMs() < shutdownMs;
-    await this.#set(
-      updateMs,
-      'trial',
-      problem ?? this.#failedTest ?? (isLate ? 'it was not healthy for a whole minute' : ''),
-    );
+    const lateReason = isLate ? 'it was not healthy for a whole minute' : '';
+    await this.#set(updateMs, 'trial', problem ?? this.#failedTest ?? lateReason);
     if (!isLate) return;
     await partitions.reboot();
     this.#isRebooting = true;
@@ -182,13 +168,10 @@ export class Updater {
     if (name === 'failed') report(step);
     await state.save({ step });
     report(step);
-    if (name === 'current' || hasFailed(step))
-      node.emit({
-        kind: `system.${name}`,
-        severity: hasFailed(step) ? 'warn' : 'info',
-        text: hasFailed(step)
-          ? `the system update failed: ${step.details}`
-          : 'the system update is complete',
-      });
+    const kind = `system.${name}`;
+    if (name === 'current')
+      node.emit({ kind, severity: 'info', text: 'the system update is complete' });
+    else if (hasFailed(step))
+      node.emit({ kind, severity: 'warn', text: `the system update failed: ${step.details}` });
   }
 }
