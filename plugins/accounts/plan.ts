@@ -35,14 +35,8 @@ export default definePlanHooks({
   warnings: (before, after) => {
     const [had, has] = [hostsWithRootKey(before), hostsWithRootKey(after)];
     const lost = after.hosts.flatMap(({ name }) => (had.has(name) && !has.has(name) ? name : []));
-    return [
-      ...unusableWarnings(before, after),
-      ...(lost.length === 0
-        ? []
-        : [
-            `no key that Trellis manages will have root access to ${listed(lost)}: make sure that you can log in another way`,
-          ]),
-    ];
+    const lockout = `no key that Trellis manages will have root access to ${listed(lost)}: make sure that you can log in another way`;
+    return [...unusableWarnings(before, after), ...(lost.length === 0 ? [] : [lockout])];
   },
 });
 

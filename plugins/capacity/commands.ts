@@ -1,4 +1,4 @@
-import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
+import { command, edited, section, typed, type ViewContext } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
   changes,
@@ -11,6 +11,20 @@ import { table } from '../../daemon/cli/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { CapacityAnswer } from './answers.ts';
 import { serviceColumns, serviceCells, describeProvider, roleNotes } from './format.ts';
+
+function capacityView({ services, roles }: CapacityAnswer, { style }: ViewContext): string {
+  const titles = serviceColumns.map((one) => one.toUpperCase());
+  const parts = services.length === 0 ? [] : [table(titles, services.map(serviceCells), style)];
+  for (const role of roles) {
+    const title = `role ${role.role}: ${describeProvider(role)}`;
+    const machines = role.machines.map(
+      ({ name, state, reason, todo }) => `${name} is ${state}: ${reason}${todo && `; ${todo}`}`,
+    );
+    parts.push([title, ...roleNotes(role), ...machines].join('\n  '));
+  }
+  if (parts.length > 0) return parts.join('\n\n');
+  return 'Nothing scales automatically. See `trellis help file services.scale` and `trellis help file roles.provider`.';
+}
 
 export default section('services', {
   'service move': command({
@@ -54,29 +68,7 @@ export default section('services', {
     ...reads,
     examples: ['trellis capacity show'],
     answer: typed<CapacityAnswer>(),
-    view: ({ services, roles }, { style }) =>
-      [
-        ...(services.length === 0
-          ? []
-          : [
-              table(
-                serviceColumns.map((one) => one.toUpperCase()),
-                services.map(serviceCells),
-                style,
-              ),
-            ]),
-        ...roles.map((role) =>
-          [
-            `role ${role.role}: ${describeProvider(role)}`,
-            ...roleNotes(role).map((note) => `  ${note}`),
-            ...role.machines.map(
-              ({ name, state, reason, todo }) =>
-                `  ${name} is ${state}: ${reason}${todo && `; ${todo}`}`,
-            ),
-          ].join('\n'),
-        ),
-      ].join('\n\n') ||
-      'Nothing scales automatically. See `trellis help file services.scale` and `trellis help file roles.provider`.',
+    view: capacityView,
   }),
   'capacity authorize': command({
     summary: 'Allow the vault hosts to add rented machines to the cluster (experimental)',

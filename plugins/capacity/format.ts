@@ -10,26 +10,13 @@ export const serviceColumns = [
   'Details',
 ];
 
-export function serviceCells({
-  service,
-  instances,
-  min,
-  max,
-  wanted,
-  load,
-  details,
-}: ScaledService): string[] {
+export function serviceCells(row: ScaledService): string[] {
+  const { service, instances, min, max, wanted, load, details } = row;
   return [service, String(instances), `${min}-${max}`, String(wanted), load, details];
 }
 
-export function describeProvider({
-  machines,
-  max,
-  size,
-  provider,
-  price,
-  manager,
-}: RentingRole): string {
+export function describeProvider(role: RentingRole): string {
+  const { machines, max, size, provider, price, manager } = role;
   if (manager === null) return `up to ${max} ${size} at ${provider}`;
   return `${machines.length} of at most ${max} ${size} at ${provider}${price && `, each ${price}`}, managed by ${manager}`;
 }

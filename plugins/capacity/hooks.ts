@@ -89,16 +89,11 @@ export default defineHooks({
       for (const { name } of providerRoles(node))
         refuseWhileRenting(node, name, 'remove the last permanent host');
   },
-  hostNotes: (_, host) =>
-    isRented(host)
-      ? [
-          {
-            label: 'rented',
-            text: `${host.name} is rented from ${host.meta[providerKey]}`,
-            todo: 'run `trellis capacity show` to see why',
-          },
-        ]
-      : [],
+  hostNotes: (_, host) => {
+    if (!isRented(host)) return [];
+    const text = `${host.name} is rented from ${host.meta[providerKey]}`;
+    return [{ label: 'rented', text, todo: 'run `trellis capacity show` to see why' }];
+  },
   roleDetails: (node, name) => {
     const { includes } = node.envView().roles.get(name) ?? {};
     const row = rentingRoles(node).find(({ role }) => role === name);

@@ -82,11 +82,8 @@ async function move(
     ),
   });
   const moves = { reason: 'an operator requested the move', into };
-  const answer = await editAndPlan(
-    context,
-    { ...given, moves, actions: [] },
-    { message: `move ${instanceOf(placement)} to ${to.name}`, puts: [] },
-  );
+  const edit = { message: `move ${instanceOf(placement)} to ${to.name}`, puts: [] };
+  const answer = await editAndPlan(context, { ...given, moves, actions: [] }, edit);
   if (given.wait && !given.dryRun && service.isEnabled)
     await waitForMove(context, instanceOf(placement), to, given.timeoutMs);
   return { ...answer, needsConfirmation: service.relocatable !== 'yes' };
@@ -118,11 +115,8 @@ function split(context: OperationContext, given: Given<'service split'>): Promis
   const service = findService(node, given.service);
   const { role = service.name } = given;
   const old = view.roles.get(service.role);
-  if (
-    view.roles.has(role) ||
-    role === 'lb' ||
-    node.hosts().some(({ roles }) => roles.includes(role))
-  )
+  const isGiven = node.hosts().some(({ roles }) => roles.includes(role));
+  if (view.roles.has(role) || role === 'lb' || isGiven)
     refuse(`role ${role} already exists`, 'choose a new name with --role');
   if (old?.isDedicated)
     refuse(
@@ -145,23 +139,17 @@ function split(context: OperationContext, given: Given<'service split'>): Promis
   const sites = names
     .flatMap((name) => sitesOf(inputs, name))
     .filter((one) => one.role === service.role);
+  const moved = [...services, ...(storage ? [storage] : [])];
   const puts: LeafPut[] = [
     ...newRolePuts(objectIds(context, node)('role', role), { name: role }),
     ...hosts.map((host) => hostRolePut(host, role, true)),
-    ...[...services, ...(storage ? [storage] : [])].map(({ id }) => ({
-      object: id,
-      pointer: '/role',
-      value: role,
-    })),
+    ...moved.map(({ id }) => ({ object: id, pointer: '/role', value: role })),
     ...sites.map(({ site }) => ({ object: site.id, pointer: '/lb', value: service.role })),
   ];
   const actions = [
     `create role ${role} on ${listed(hosts.map(({ name }) => name)) || 'no host'}`,
     `move ${listed([...names, ...(storage ? [`storage ${storage.name}`] : [])])} from role ${service.role} to ${role}`,
   ];
-  return editAndPlan(
-    context,
-    { ...given, actions },
-    { message: `split ${service.name} into role ${role}`, puts },
-  );
+  const message = `split ${service.name} into role ${role}`;
+  return editAndPlan(context, { ...given, actions }, { message, puts });
 }

@@ -37,10 +37,8 @@ export function capacityOperations(tools: HostTools): readonly Operation[] {
       },
       run: async (_, given) => {
         const provider = given.provider as Provider;
-        const client = (await import('./renting/manager.ts')).providerClient(
-          tools.plugin(contextKey),
-          provider,
-        );
+        const { providerClient } = await import('./renting/manager.ts');
+        const client = providerClient(tools.plugin(contextKey), provider);
         if (client === null)
           throw new ClusterError('CONFLICT', {
             reason: `the vault has no value for secret ${provider.secret}`,
@@ -57,10 +55,8 @@ export function capacityOperations(tools: HostTools): readonly Operation[] {
       const roles = given.roles?.length
         ? given.roles
         : all.flatMap(({ name, provider }) => (provider ? name : []));
-      const hosts =
-        roles.length === 0
-          ? []
-          : await authorize(context, tools.plugin(contextKey), roles, given.revoke);
+      if (roles.length === 0) return { roles, hosts: [] };
+      const hosts = await authorize(context, tools.plugin(contextKey), roles, given.revoke);
       return { roles, hosts };
     }),
   ];
@@ -88,32 +84,23 @@ async function authorize(
       (one) => one.issuers!.map(hex).join() === keys.join() && !isGrantorRemoved(roster, one),
     );
     if (current === undefined && !isRevoking) {
-      const terms = {
+      const { record } = createInvite({
+        clusterId: node.clusterId,
+        session,
+        sign,
+        nowWallMs: context.clock.wallMs(),
         env: node.env,
         roles: [role],
         uses: 1,
         ttlMs: 0,
         isProven: true,
         rental: { issuers: keys.map((key) => unhex(key)!) },
-      };
-      await member.keep(
-        createInvite({
-          clusterId: node.clusterId,
-          session,
-          sign,
-          nowWallMs: context.clock.wallMs(),
-          ...terms,
-        }).record,
-      );
+      });
+      await member.keep(record);
     }
+    const signer = { by: session, reason: 'replaced', sign };
     for (const { id } of grants.filter((one) => one !== current))
-      await member.keep(
-        createRevocation(
-          roster,
-          { subject: 'invite', id },
-          { by: session, reason: 'replaced', sign },
-        ),
-      );
+      await member.keep(createRevocation(roster, { subject: 'invite', id }, signer));
   }
   return hosts.map(({ name }) => name);
 }

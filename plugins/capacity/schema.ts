@@ -54,11 +54,7 @@ function providerError(
 }
 
 function checkFile(
-  {
-    services,
-    roles,
-    sites = [],
-  }: {
+  file: {
     readonly services: readonly ServiceSpec[];
     readonly roles: readonly RoleSpec[];
     readonly sites?: readonly Sites[];
@@ -67,6 +63,7 @@ function checkFile(
   errors: FileErrors,
   existing?: Existing,
 ): void {
+  const { services, roles, sites = [] } = file;
   const report = reporterFor(tree, errors);
   const served = new Set(
     [...sites, ...(existing?.sites?.values() ?? [])].map(({ service }) => service),

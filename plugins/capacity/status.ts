@@ -28,25 +28,19 @@ export function rentingRoles(node: NodeApi): readonly RentingRole[] {
 }
 
 export function rentingProblems(node: NodeApi): readonly Symptom[] {
-  return rentingRoles(node).flatMap(({ role, problem, isStopped, machines, price }) => [
-    ...(problem === null
-      ? []
-      : [
-          {
-            subject: role,
-            text: `role ${role}: ${problem.text}`,
-            todo: problem.todo,
-            ...(isStopped && { code: 'renting-stopped', holdMs: 0 }),
-          },
-        ]),
-    ...machines
+  return rentingRoles(node).flatMap(({ role, problem, isStopped, machines, price }) => {
+    const stuck = machines
       .filter(({ todo }) => todo !== '')
       .map(({ name, reason, todo }) => ({
         subject: `machine ${name}`,
         text: `${name} is still rented${price && ` for ${price}`}: ${reason}`,
         todo,
-      })),
-  ]);
+      }));
+    if (problem === null) return stuck;
+    const { text, todo } = problem;
+    const stopped = isStopped && { code: 'renting-stopped', holdMs: 0 };
+    return [{ subject: role, text: `role ${role}: ${text}`, todo, ...stopped }, ...stuck];
+  });
 }
 
 /** Lists the machines that a role may still be paying for. */

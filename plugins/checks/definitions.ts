@@ -64,22 +64,12 @@ export function isOnHost(
 export function runnersOf(check: HostCheck, members: readonly HostView[]): readonly HostView[] {
   const hosts = members.filter((host) => isOnHost(check, host));
   if (check.form !== 'url') return hosts;
-  return firstByHash(
-    check.id,
-    hosts.filter(({ liveness }) => liveness !== 'dead'),
-    probersMax,
-  );
-}
-
-/** Chooses hosts by rendezvous hashing, so that all hosts agree. */
-function firstByHash(key: string, hosts: readonly HostView[], count: number): readonly HostView[] {
-  const weighted = hosts.map((host) => ({
-    host,
-    weight: pairWeight(hash32(key), hash32(host.id)),
-  }));
-  return weighted
+  // Rendezvous hashing makes all hosts agree.
+  return hosts
+    .filter(({ liveness }) => liveness !== 'dead')
+    .map((host) => ({ host, weight: pairWeight(hash32(check.id), hash32(host.id)) }))
     .toSorted((a, b) => a.weight - b.weight)
-    .slice(0, count)
+    .slice(0, probersMax)
     .map(({ host }) => host);
 }
 

@@ -10,15 +10,8 @@ export type Listing = ReadonlyMap<string, string>;
 /** Joins the values of items with the same name, so that one cannot hide another. */
 export function listingOf(items: Iterable<readonly [string, string]>): Listing {
   const groups = [...Map.groupBy(items, ([name]) => name)].toSorted(([a], [b]) => (a < b ? -1 : 1));
-  return new Map(
-    groups.map(([name, own]) => [
-      name,
-      own
-        .map(([, value]) => value)
-        .toSorted()
-        .join(', '),
-    ]),
-  );
+  const valuesOf = (own: (readonly [string, string])[]): string[] => own.map(([, value]) => value);
+  return new Map(groups.map(([name, own]) => [name, valuesOf(own).toSorted().join(', ')]));
 }
 
 export function encodeListing(listing: Listing): Uint8Array {

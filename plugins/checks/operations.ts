@@ -107,13 +107,8 @@ function listChecks(context: OperationContext, onHost: string | undefined): Chec
     // A URL check passes while only a minority of its hosts fails.
     const worst = hosts.find(({ state }) => state !== 'failing' || failing.length > 0) ?? hosts[0];
     const state = worst?.state ?? (check.enabled === false ? 'disabled' : 'skipped');
-    return {
-      name: check.name,
-      form: check.form,
-      state,
-      isRequired: check.required === true,
-      hosts,
-    };
+    const { name, form, required } = check;
+    return { name, form, state, isRequired: required === true, hosts };
   });
   const systems = checkingHosts(node)
     .filter(isSelected)

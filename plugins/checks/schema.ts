@@ -37,11 +37,8 @@ function checkFile(
           ['checks', name, 'min', key],
           `the check can never pass, because max.${key} is lower`,
         );
-    if (
-      role !== undefined &&
-      existing?.hasRole?.(role) === false &&
-      !keysIn(tree, 'roles').includes(role)
-    )
+    const isUnknown = role !== undefined && existing?.hasRole?.(role) === false;
+    if (isUnknown && !keysIn(tree, 'roles').includes(role))
       report(['checks', name, 'role'], `there is no role ${role}`);
     if (timeZone !== undefined && existing?.isTimeZone?.(timeZone) === false)
       report(['checks', name, 'timeZone'], `there is no time zone ${timeZone}`);

@@ -6,11 +6,10 @@ import {
   editFlags,
   hostFlag,
   labelFlags,
-  mutation,
   reads,
   rolloutFlags,
   stringFlag,
-  waitTimeLimitMs,
+  changes,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { changeText, fileDetails, fileTable, valueDetails, valueTable } from './cli/views.ts';
@@ -18,11 +17,6 @@ import type { FileDetails, FileRow, ValueRow } from './operations/files-answers.
 
 const valueName = { name: 'NAME', param: 'name', complete: 'value', min: 1, max: 128 } as const;
 const fileName = { name: 'NAME', param: 'name', complete: 'config-file', min: 1, max: 63 } as const;
-
-const changes = {
-  ...mutation('operator'),
-  timeLimitMs: waitTimeLimitMs,
-} as const;
 
 export default section('desired state', {
   'config ls': command({

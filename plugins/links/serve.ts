@@ -96,12 +96,8 @@ async function checkPublished(
     if (referencedBlobs(blobs, [query.root as Hash]).has(query.hash as Hash)) return null;
   }
   const reason = `${query.hash.slice(0, 12)} is not an image or file of a published change`;
-  return new ClusterError('LINK_REFUSED', {
-    from,
-    to,
-    reason,
-    todo: 'run `trellis change publish` in that cluster',
-  });
+  const todo = 'run `trellis change publish` in that cluster';
+  return new ClusterError('LINK_REFUSED', { from, to, reason, todo });
 }
 
 async function* contentOf(

@@ -166,13 +166,8 @@ export class LogAgent implements Logs {
     const [lines, unread] = [[] as FoundLine[], new Set<string>()];
     let before = idAt(untilMs);
     while (before !== '' && lines.length < limit) {
-      const filter = {
-        ...rest,
-        series: [series],
-        before,
-        limit: Math.min(pageLinesMax, limit - lines.length),
-      };
-      const page = await gather(node, ask, filter, hosts);
+      const range = { before, limit: Math.min(pageLinesMax, limit - lines.length) };
+      const page = await gather(node, ask, { ...rest, series: [series], ...range }, hosts);
       lines.push(...page.lines);
       for (const { kind, host } of page.notices) if (kind === 'unread') unread.add(host);
       before = page.next;
@@ -207,12 +202,9 @@ export class LogAgent implements Logs {
   #onDaemonEvent({ level, event, values, atMs }: LoggedEvent): void {
     const { text, eventSeverity } = values;
     const isEvent = eventSeverity !== undefined;
+    const eventLevel = eventSeverity === 'alarm' ? 'error' : level;
     const line: NewLine = isEvent
-      ? {
-          source: `event/${event}`,
-          level: eventSeverity === 'alarm' ? 'error' : level,
-          text: String(text),
-        }
+      ? { source: `event/${event}`, level: eventLevel, text: String(text) }
       : { source: 'trellis', level, text: formatEvent(event, values) };
     // Masking and the listeners read the node, which may be in the middle of a change.
     queueMicrotask(() => this.append(isEvent ? 'records' : 'system', { ...line, atMs }));
@@ -276,19 +268,14 @@ export class LogAgent implements Logs {
   }
 
   async #collect(collector: ContainerCollector, signal: AbortSignal): Promise<void> {
-    const { timers } = this.#context;
+    const { timers, member } = this.#context;
     let isReported = false;
     for (; !signal.aborted; await timers.pause(timers.aligned(pollMs), signal)) {
       const files = this.#context.find(dockerKey)?.logFiles() ?? null;
       if (files === null) continue;
       if ('hiddenDir' in files) {
-        const reason = `the output of containers is not stored, because the daemon cannot read ${files.hiddenDir}`;
-        if (!isReported)
-          this.#context.member.node.emit({
-            kind: 'logs.not-collected',
-            severity: 'warn',
-            text: reason,
-          });
+        const text = `the output of containers is not stored, because the daemon cannot read ${files.hiddenDir}`;
+        if (!isReported) member.node.emit({ kind: 'logs.not-collected', severity: 'warn', text });
         isReported = true;
         continue;
       }

@@ -89,22 +89,19 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
   const services = seen.services.map((one) => ({ ...one, labels: { service: one.row.name } }));
   const isUp = { up: 1, down: 0, unknown: null };
   const findings = findingsIn(seen).filter((one) => !isInformational(one));
+  const ofHosts = (field: 'host' | 'capacity'): Rows<Record<string, number>> =>
+    facts.map(({ host, fact }) => [{ host }, fact[field]]);
+  const ofServices: Rows<Record<string, number>> = facts.flatMap(({ host, fact }) =>
+    Object.entries(fact.services).map(([service, values]) => [{ host, service }, values] as const),
+  );
   return [
     gauge(
       'host_up',
       'Whether the host is reachable.',
       hosts.map((one) => [{ host: one.name }, Number(names.has(one.node))]),
     ),
-    ...usage(
-      'host',
-      'that the host uses',
-      facts.map(({ host, fact }) => [{ host }, fact.host]),
-    ),
-    ...usage(
-      'host_capacity',
-      'that the host has',
-      facts.map(({ host, fact }) => [{ host }, fact.capacity]),
-    ),
+    ...usage('host', 'that the host uses', ofHosts('host')),
+    ...usage('host_capacity', 'that the host has', ofHosts('capacity')),
     gauge(
       'service_up',
       'Whether the service has a healthy instance.',
@@ -117,15 +114,7 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
         services.map(({ labels, row }) => [labels, row[field]]),
       ),
     ),
-    ...usage(
-      'service',
-      'that the service uses on a host',
-      facts.flatMap(({ host, fact }) =>
-        Object.entries(fact.services).map(
-          ([service, values]) => [{ host, service }, values] as const,
-        ),
-      ),
-    ),
+    ...usage('service', 'that the service uses on a host', ofServices),
     gauge(
       'findings',
       'Number of unacknowledged findings.',

@@ -34,14 +34,9 @@ export async function readHistory(
   const fineFromMs = periodMs > fineMsMax ? endMs - 2 * stepMs : startMs;
   const steps = Array.from({ length }, () => ({ records: [] as Found[], upMs: 0, downMs: 0 }));
   const unread = new Set<string>();
+  const query = { series: 'records', limit: recordsMax, ...(hosts && { hosts }) } as const;
   const search = (sources: readonly string[], sinceMs: number) =>
-    logs.search({
-      series: 'records',
-      sources,
-      sinceMs,
-      limit: recordsMax,
-      ...(hosts && { hosts }),
-    });
+    logs.search({ ...query, sources, sinceMs });
   const read = async (resolution: Resolution, sinceMs: number, untilMs: number): Promise<void> => {
     const sources = [object, observer].map((one) => sourceOf(resolution, one));
     const found = await search(sources, sinceMs);
@@ -51,10 +46,8 @@ export async function readHistory(
     const records = found.lines
       .flatMap(parseRecord)
       .filter(({ from }) => from >= sinceMs && from < untilMs);
-    for (const [from, group] of Map.groupBy(
-      records,
-      (one) => one.from - (one.from % resolutions[resolution]),
-    )) {
+    const groups = Map.groupBy(records, ({ from }) => from - (from % resolutions[resolution]));
+    for (const [from, group] of groups) {
       const step = steps[Math.floor((from - startMs) / stepMs)]!;
       const { upMs, downMs } = availabilityOf(group);
       step.records.push(...group);

@@ -69,15 +69,8 @@ function specOf(node: NodeApi, given: AddParams): ChannelSpec {
   const wrong = [...to, from].find((one) => one !== undefined && !isMailAddress(one));
   if (wrong !== undefined)
     refuse(`'${wrong}' is not a single mail address such as ops@example.com`);
-  const fields = {
-    type,
-    to: to.length > 0 ? [...new Set(to)] : undefined,
-    from,
-    severity,
-    afterMs,
-    repeatMs,
-    role,
-  };
+  const recipients = to.length > 0 ? [...new Set(to)] : undefined;
+  const fields = { type, to: recipients, from, severity, afterMs, repeatMs, role };
   const spec = {
     name,
     ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
@@ -96,10 +89,9 @@ async function add(
   const spec = specOf(node, given);
   const known = node.envView().channels.get(name);
   const object = known?.id ?? objectIds(context, node)('channel', name);
+  const previous = known === undefined ? [] : [...objectToLeaves('channel', known).keys()];
   const leaves = new Map([
-    ...[...(known === undefined ? [] : objectToLeaves('channel', known).keys())].map(
-      (one) => [one, null] as const,
-    ),
+    ...previous.map((pointer) => [pointer, null] as const),
     ...objectToLeaves('channel', { ...spec, source: commandSource }),
   ]);
   const puts = [
@@ -112,21 +104,17 @@ async function add(
   const options = { dryRun, wait: false, timeoutMs: 0, actions: [edit.message] };
   if (dryRun) return await editAndPlan(context, options, edit);
   tryDocument(context, edit);
+  const secret = secretOf(spec);
+  const hasRelay = type === 'mail' && mailRelays(node).length > 0;
   if (secretValue !== '')
-    await context.remote(
-      node.self.host,
-      callOf('secret/put', { name: secretOf(spec), secretValue }),
-    );
-  else if (
-    !node.envView().secrets.has(secretOf(spec)) &&
-    (type !== 'mail' || mailRelays(node).length === 0)
-  )
+    await context.remote(node.self.host, callOf('secret/put', { name: secret, secretValue }));
+  else if (!node.envView().secrets.has(secret) && !hasRelay)
     refuse(
       `the channel needs a URL such as ${urlExamples[type]}; enter it at the prompt or on standard input`,
     );
   const answer = {
     ...(await editAndPlan(context, options, edit)),
-    ...(secretValue !== '' && { storedIn: secretOf(spec) }),
+    ...(secretValue !== '' && { storedIn: secret }),
   };
   if (given.noTest) return answer;
   if (activeChannels(node).some((one) => one.name === name))

@@ -93,12 +93,8 @@ export class ChannelQueue {
     known: ReadonlyMap<string, Entry>,
     input: QueueInput,
   ): readonly Item[] {
-    for (const one of due)
-      if (
-        one.reason === 'new' &&
-        !this.#undelivered.has(one.id) &&
-        this.#undelivered.size < input.openMax
-      )
+    for (const one of due.filter(({ reason }) => reason === 'new'))
+      if (!this.#undelivered.has(one.id) && this.#undelivered.size < input.openMax)
         this.#undelivered.set(one.id, { ...one, isResolved: true, reason: 'missed', todo: '' });
     // If another sender got through in the meantime, this host was probably the one that was cut off.
     for (const { id, sinceMs, sentMs } of this.#undelivered.values()) {

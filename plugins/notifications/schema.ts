@@ -119,11 +119,8 @@ function checkFile(
     existing.secrets?.has(name) === true || keysIn(tree, 'secrets').includes(name);
   for (const one of channels) {
     const { name, role, type, secret } = one;
-    if (
-      role !== undefined &&
-      existing.hasRole?.(role) === false &&
-      !keysIn(tree, 'roles').includes(role)
-    )
+    const isUnknown = role !== undefined && existing.hasRole?.(role) === false;
+    if (isUnknown && !keysIn(tree, 'roles').includes(role))
       report(['channels', name, 'role'], `there is no role ${role}`);
     if ((type !== 'mail' || secret !== undefined) && !hasSecret(secretOf(one)))
       report(

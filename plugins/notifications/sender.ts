@@ -80,8 +80,12 @@ export class Sender {
   }
 
   /** Sends a test message. Returns why that failed, or null. */
-  async test(channel: Channel): Promise<string | null> {
-    const failure = await this.#deliver(channel, testMessage(this.#origin(channel)));
+  test(channel: Channel): Promise<string | null> {
+    return this.#sendOnce(channel, testMessage(this.#origin(channel)));
+  }
+
+  async #sendOnce(channel: Channel, message: Message): Promise<string | null> {
+    const failure = await this.#deliver(channel, message);
     this.#record(this.#stateOf(channel.id), failure);
     return failure?.reason ?? null;
   }
@@ -110,28 +114,20 @@ export class Sender {
   #tick(): void {
     const { node, clock } = this.#ports;
     const channels = activeChannels(node);
+    const openMax = Math.min(100, Math.floor(entriesMax / channels.length));
     let findings: readonly Finding[] | null = null;
     const news = channels.length === 0 ? [] : this.#newAnnouncements();
     for (const channel of channels) {
       const position = onlineSenders(node, channel).findIndex(({ id }) => id === node.self.host);
       if (position < 0) continue;
-      if (
-        position === 0 &&
-        news.length > 0 &&
-        channel.type !== 'heartbeat' &&
-        channel.severity === 'warn'
-      )
-        void this.#deliver(channel, plainMessage(this.#origin(channel), news)).then((failure) =>
-          this.#record(this.#stateOf(channel.id), failure),
-        );
-      if (channel.type === 'heartbeat') this.#beat(channel, position * turnMs);
-      else if ((findings ??= this.#ports.findings()) !== null)
-        this.#notify(
-          channel,
-          findings,
-          position * turnMs,
-          Math.min(100, Math.floor(entriesMax / channels.length)),
-        );
+      if (channel.type === 'heartbeat') {
+        this.#beat(channel, position * turnMs);
+        continue;
+      }
+      if (position === 0 && news.length > 0 && channel.severity === 'warn')
+        void this.#sendOnce(channel, plainMessage(this.#origin(channel), news));
+      findings ??= this.#ports.findings();
+      if (findings !== null) this.#notify(channel, findings, position * turnMs, openMax);
     }
     for (const [id, { usedMs }] of this.#states)
       if (clock.monotonicMs() - usedMs > handoverMs) this.#states.delete(id);
@@ -212,11 +208,8 @@ export class Sender {
     const failure = await this.#deliver(channel, { ...this.#origin(channel), items, isAtLimit });
     state.isSending = false;
     if (failure !== null) {
-      const backoffMs = backoff(
-        ++state.failures,
-        5_000,
-        items.length === 0 ? heartbeatMs : 300_000,
-      );
+      const maxMs = items.length === 0 ? heartbeatMs : 300_000;
+      const backoffMs = backoff(++state.failures, 5_000, maxMs);
       state.retryAtMs =
         clock.monotonicMs() + Math.max(backoffMs, Math.min(hourMs, failure.retryAfterMs ?? 0));
       log.warn('notification.not-delivered', { channel: channel.name, reason: failure.reason });

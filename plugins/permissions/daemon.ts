@@ -62,11 +62,8 @@ export default definePlugin({
           pointer: grantPointer(given.project, claim),
           value: verb === 'grant' || null,
         }));
-        const message =
-          `project ${given.project}: ${verb} ${firstOf(claims.map((one) => one.join(' ')))}`.slice(
-            0,
-            400,
-          );
+        const names = firstOf(claims.map((one) => one.join(' ')));
+        const message = `project ${given.project}: ${verb} ${names}`.slice(0, 400);
         return editAndPlan(context, { ...given, noPlan: true }, { message, puts });
       }),
     ),

@@ -66,11 +66,8 @@ export class Limits {
   }
 
   /** Checks the service, instance or project that a command selects. At least one is needed. */
-  selection({
-    service,
-    project,
-    instance,
-  }: Partial<Record<'service' | 'project' | 'instance', string | undefined>>): void {
+  selection(given: Partial<Record<'service' | 'project' | 'instance', string | undefined>>): void {
+    const { service, project, instance } = given;
     if (project !== undefined) this.project(project);
     const typed = service === undefined ? undefined : serviceNamed(this.node, service);
     const running = this.node.hosts().flatMap((host) => instancesOf(this.node, host).instances);

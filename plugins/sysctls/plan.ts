@@ -6,12 +6,8 @@ export default definePlanHooks({
     const own = inputs.hosts.find(({ id }) => id === self)?.roles ?? [];
     const sysctls = inputs.roles
       .filter(({ name }) => own.includes(name))
-      .flatMap((role) =>
-        Object.entries(role.sysctls ?? {}).map(([name, value]) => ({
-          name,
-          value,
-          role: role.name,
-        })),
+      .flatMap(({ name: role, sysctls: values = {} }) =>
+        Object.entries(values).map(([name, value]) => ({ name, value, role })),
       );
     return sysctls.length === 0 ? {} : { sysctls };
   },

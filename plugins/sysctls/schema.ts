@@ -21,26 +21,16 @@ function isValid([name, value]: readonly [string, string]): boolean {
 
 const map = textMap((node, path, errors) => {
   const pairs = longPairs(node);
+  const mapRule = `must be a map of at most ${sysctlsMax} kernel parameters`;
+  const entryRule = 'must be a parameter with a one-line value, such as vm.swappiness: 10';
   if (pairs.kind !== 'map' || pairs.entries.length > sysctlsMax)
-    return reportInvalid(
-      node,
-      path,
-      errors,
-      `must be a map of at most ${sysctlsMax} kernel parameters`,
-    );
+    return reportInvalid(node, path, errors, mapRule);
   return Object.fromEntries(
     pairs.entries.flatMap(({ key, value }) => {
       const text = scalarText(value, join(path, key), errors)?.trim();
       if (text === undefined) return [];
       if (isValid([key.trim(), text])) return [[key.trim(), text]];
-      return (
-        reportInvalid(
-          value,
-          join(path, key),
-          errors,
-          'must be a parameter with a one-line value, such as vm.swappiness: 10',
-        ) ?? []
-      );
+      return reportInvalid(value, join(path, key), errors, entryRule) ?? [];
     }),
   );
 });

@@ -63,12 +63,10 @@ export class TaskProcess {
   /** The record is on disk before the command starts, so that a repeated call finds it even after a power failure. */
   static async create(dir: string, saved: SavedTask): Promise<TaskProcess> {
     await writeFileAtomic(join(dir, taskState.name), JSON.stringify(saved));
-    const [text, path] = [
-      saved.text
-        ?.replace(/^\uFEFF/, '')
-        .replaceAll(saved.text.includes('\n') ? '\r\n' : '\r', '\n'),
-      join(dir, 'script'),
-    ];
+    const text = saved.text
+      ?.replace(/^\uFEFF/, '')
+      .replaceAll(saved.text.includes('\n') ? '\r\n' : '\r', '\n');
+    const path = join(dir, 'script');
     if (text !== undefined) await writeFile(path, text);
     const words = text === undefined ? saved.cmd : [...interpreterOf(text), path, ...saved.cmd];
     await writeFile(join(dir, 'run'), supervisorScript(dir, saved, words));

@@ -94,10 +94,8 @@ export class TaskRunner implements Tasks {
       if (this.#damaged.has(id)) this.#open(id, this.#damaged.get(id)!);
       if (!this.#tasks.has(id)) await this.#startNew(this.#record(command, by, id));
       const task = this.get(id);
-      if (
-        JSON.stringify([task.command().cmd, task.command().text]) ===
-        JSON.stringify([command.cmd, command.text])
-      )
+      const { cmd, text } = task.command();
+      if (JSON.stringify([cmd, text]) === JSON.stringify([command.cmd, command.text]))
         return task.status();
       refuse(`task ${id} ran a different command`, 'choose another ID');
     });

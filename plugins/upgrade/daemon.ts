@@ -4,6 +4,7 @@ import { upgradeTopic } from './builds.ts';
 import { UpgradeAgent } from './agent/agent.ts';
 import { upgradeOperations } from './operations/upgrade.ts';
 import { bundlesInUse } from './status.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: upgradeOperations,
@@ -11,18 +12,7 @@ export default definePlugin({
   host: (context) => ({
     plugin: {
       name: upgradeTopic,
-      start: (own) => {
-        const agent = new UpgradeAgent(context, own);
-        return Promise.resolve({
-          // A reconcile follows the end of the startup wait, which no change of the node announces.
-          reconcile: () => {
-            agent.wake();
-            return Promise.resolve({ changes: [], failures: [] });
-          },
-          stop: () => Promise.resolve(agent.stop()),
-          purge: () => agent.purge(),
-        });
-      },
+      start: (own) => backgroundPlugin(upgradeTopic, new UpgradeAgent(context, own)).start(own),
     },
   }),
 });

@@ -42,11 +42,8 @@ export function upgradeStatus(node: NodeApi): UpgradeStatus {
   const isOutdated = members.some(
     ({ host, fact }) => upgrade.targets.has(host.id) && (fact?.step?.atMs ?? 0) > upgrade.atMs,
   );
-  const overall = describe(
-    node,
-    { ...upgrade, isCanceled: upgrade.isCanceled || isOutdated },
-    included,
-  );
+  const isCanceled = upgrade.isCanceled || isOutdated;
+  const overall = describe(node, { ...upgrade, isCanceled }, included);
   const settled = (row: UpgradeRow): UpgradeRow =>
     overall.state !== 'running' && ['preparing', 'waiting'].includes(row.state)
       ? { ...row, state: 'unchanged', details: '' }

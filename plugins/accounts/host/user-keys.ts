@@ -22,12 +22,8 @@ export function ownKeysFile({ name, uid, home }: User, settings: Settings): stri
   const tokens: Readonly<Record<string, string>> = { h: home, u: name, U: String(uid) };
   const file = (settings.get('authorizedkeysfile') ?? [])
     .filter((one) => one !== 'none')
-    .map((one) =>
-      resolve(
-        home,
-        one.replaceAll(/%(.)/g, (_, key: string) => tokens[key] ?? key),
-      ),
-    )
+    .map((one) => one.replaceAll(/%(.)/g, (_, key: string) => tokens[key] ?? key))
+    .map((one) => resolve(home, one))
     .find((one) => one.startsWith(`${resolve(home)}/`));
   if (file !== undefined) return file;
   throw hostError(

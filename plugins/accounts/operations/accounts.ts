@@ -5,6 +5,7 @@ import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { count } from '../../../crdt/listed.ts';
+import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
@@ -110,10 +111,7 @@ async function remove(
   const hosts = hostsWith(node, account);
   const key = given.key === undefined ? null : findKey(account, given.key);
   const answer = await (key === null
-    ? change(context, given, `remove account ${name}`, [
-        { object: account.id, pointer: '/deleted', value: true },
-        { object: 'names', pointer: pointerOf('account', name), value: null },
-      ])
+    ? change(context, given, `remove account ${name}`, removalPuts(node.envView(), 'account', name))
     : change(
         context,
         given,
@@ -219,14 +217,9 @@ function rowsOf(node: NodeApi): readonly AccountRow[] {
 
 /** Returns the IDs of the sshd processes that serve a user. Their titles look like 'sshd: anna@pts/0'. */
 function sessionPids(name: string): readonly number[] {
+  const title = /^sshd(?:-session)?: ([^\s@\0]+)(?:@| *\0| *$)/;
   return readdirSync('/proc')
     .filter((pid) => /^\d+$/.test(pid))
-    .filter(
-      (pid) => /^sshd(?:-session)?: ([^\s@\0]+)(?:@| *\0| *$)/.exec(titleOf(pid))?.[1] === name,
-    )
+    .filter((pid) => title.exec(readTextOrEmpty(`/proc/${pid}/cmdline`))?.[1] === name)
     .map(Number);
-}
-
-function titleOf(pid: string): string {
-  return readTextOrEmpty(`/proc/${pid}/cmdline`);
 }

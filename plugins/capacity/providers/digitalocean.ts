@@ -6,45 +6,35 @@ import type { Timers } from '../../timers.ts';
 
 const links = z.object({ pages: z.object({ next: z.string().optional() }).optional() }).optional();
 
+const sizeSchema = z.object({
+  slug: z.string(),
+  vcpus: z.number(),
+  memory: z.number(),
+  disk: z.number(),
+  price_hourly: z.number(),
+  regions: z.array(z.string()),
+});
 const sizes = z
-  .object({
-    links,
-    sizes: z.array(
-      z.object({
-        slug: z.string(),
-        vcpus: z.number(),
-        memory: z.number(),
-        disk: z.number(),
-        price_hourly: z.number(),
-        regions: z.array(z.string()),
-      }),
-    ),
-  })
+  .object({ links, sizes: z.array(sizeSchema) })
   .transform((page) => ({ items: page.sizes, hasMore: page.links?.pages?.next !== undefined }));
 
-const droplets = z
-  .object({
-    links,
-    droplets: z.array(
-      z.object({
-        id: z.number(),
-        name: z.string(),
-        tags: z.array(z.string()),
-        created_at: z.string(),
-      }),
+const dropletSchema = z.object({
+  id: z.number(),
+  name: z.string(),
+  tags: z.array(z.string()),
+  created_at: z.string(),
+});
+const droplets = z.object({ links, droplets: z.array(dropletSchema) }).transform((page) => ({
+  items: page.droplets.map(({ id, name, tags, created_at: createdAt }) => ({
+    id: String(id),
+    name,
+    labels: Object.fromEntries(
+      tags.map((tag) => tag.split(':')).map(([key = '', value = '']) => [key, value]),
     ),
-  })
-  .transform((page) => ({
-    items: page.droplets.map(({ id, name, tags, created_at: createdAt }) => ({
-      id: String(id),
-      name,
-      labels: Object.fromEntries(
-        tags.map((tag) => tag.split(':')).map(([key = '', value = '']) => [key, value]),
-      ),
-      createdAt,
-    })),
-    hasMore: page.links?.pages?.next !== undefined,
-  }));
+    createdAt,
+  })),
+  hasMore: page.links?.pages?.next !== undefined,
+}));
 
 export function digitalocean(
   { token, region = '', options }: ProviderSettings,

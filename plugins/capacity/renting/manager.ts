@@ -119,18 +119,12 @@ export class Manager {
         };
       },
       needs: (size, starting) => {
-        const key = JSON.stringify([
-          node.committedPlan()?.pointerHash,
-          node.hosts(),
-          size,
-          starting,
-        ]);
+        const plan = node.committedPlan()?.pointerHash;
+        const key = JSON.stringify([plan, node.hosts(), size, starting]);
         if (managed.needs?.key !== key) {
           const inputs = activeInputs(node);
-          managed.needs = {
-            key,
-            value: needsOf({ inputs, plan: makePlan(inputs) }, role, size, starting),
-          };
+          const value = needsOf({ inputs, plan: makePlan(inputs) }, role, size, starting);
+          managed.needs = { key, value };
         }
         return managed.needs.value;
       },
@@ -195,17 +189,14 @@ export class Manager {
     const { member, store } = this.#context;
     const { keyPair } = store.identity;
     const host = member.roster.membersEver().find(({ record }) => record.invite === invite);
-    return member.keepMember(
-      createRevocation(
-        member.roster,
-        host ? { subject: 'member', id: host.node } : { subject: 'invite', id: invite },
-        {
-          by: 'self',
-          issuer: keyPair.publicKey,
-          reason: 'its machine does not exist',
-          sign: (bytes) => keyPair.sign(bytes),
-        },
-      ),
-    );
+    const subject = host ? 'member' : 'invite';
+    const revoked = { subject, id: host?.node ?? invite } as const;
+    const record = createRevocation(member.roster, revoked, {
+      by: 'self',
+      issuer: keyPair.publicKey,
+      reason: 'its machine does not exist',
+      sign: (bytes) => keyPair.sign(bytes),
+    });
+    return member.keepMember(record);
   }
 }

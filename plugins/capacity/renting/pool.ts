@@ -81,22 +81,14 @@ export class Pool {
     const { shortage } = needs;
     const isDue = this.#lasted(cluster, shortage !== null, 'shortage') >= (shortage?.waitMs ?? 0);
     // Machines that are still starting may fail too.
-    if (
-      shortage !== null &&
-      isDue &&
-      failures.length + starting < failuresMax &&
-      this.#error === '' &&
-      cluster.isAuthorized
-    )
+    const isReliable = failures.length + starting < failuresMax && this.#error === '';
+    if (shortage !== null && isDue && isReliable && cluster.isAuthorized)
       await this.#attempt(() => this.#rent(cluster, shortage.reason, machines));
     const isStopped = failures.length >= failuresMax;
     const text = this.#error || (shortage === null ? '' : this.#rejection);
     const todo = "check the role's `provider`, its secret and the account; Trellis keeps trying";
-    const problem = isStopped
-      ? stoppedProblem(cluster.role, failures)
-      : text === ''
-        ? null
-        : { text, todo };
+    const temporary = text === '' ? null : { text, todo };
+    const problem = isStopped ? stoppedProblem(cluster.role, failures) : temporary;
     return {
       price: this.#size ? formatPrice(this.#size) : '',
       machines,
@@ -178,11 +170,8 @@ export class Pool {
       if (machine) unknown.delete(machine);
       if (rental.state === 'member') {
         const isSurplus = members.length - members.indexOf(rental) > cluster.provider.max;
-        const verdict = this.#reviewMember(
-          cluster,
-          rental,
-          isSurplus ? null : (needs.uses.get(rental.host) ?? 'it no longer has the role'),
-        );
+        const use = needs.uses.get(rental.host) ?? 'it no longer has the role';
+        const verdict = this.#reviewMember(cluster, rental, isSurplus ? null : use);
         if (verdict.state === 'releasing') this.#releasing = rental.id;
         else if (this.#releasing === rental.id) this.#releasing = '';
         return verdict;
@@ -198,14 +187,8 @@ export class Pool {
       const verdict = verdictOf(rental);
       return verdict === null ? [] : { name: rental.name, host: rental.host, todo: '', ...verdict };
     });
-    return [
-      ...known,
-      ...[...unknown].map(({ name }) => ({
-        name: name.replace(cluster.namePrefix, ''),
-        host: '',
-        ...orphan,
-      })),
-    ];
+    const orphans = [...unknown].map(({ name }) => name.replace(cluster.namePrefix, ''));
+    return [...known, ...orphans.map((name) => ({ name, host: '', ...orphan }))];
   }
 
   /** `use` says why the host is needed. It is '' if it is not, and null if the role has more machines than it may. */

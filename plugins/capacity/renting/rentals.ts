@@ -65,15 +65,9 @@ export function rentalsOf(
   };
   return invitesFor(roster, env, role).flatMap((invite) => {
     const { id, issued, hostName: name = '', expiresAt } = invite;
+    if (!issued) return [];
     const member = members.get(id);
-    return issued
-      ? {
-          id,
-          name,
-          startedMs: expiresAt - joinMsMax,
-          host: member?.host ?? '',
-          state: stateOf(invite, member),
-        }
-      : [];
+    const startedMs = expiresAt - joinMsMax;
+    return { id, name, startedMs, host: member?.host ?? '', state: stateOf(invite, member) };
   });
 }

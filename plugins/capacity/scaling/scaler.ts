@@ -43,15 +43,11 @@ export class Scaler {
     node.commitPlan(null, { inputs, plan: makePlan(inputs) }, (result) => {
       for (const { service, instances, next, load } of changes) {
         const what = `${service} from ${instances} to ${next} instances`;
-        node.emit(
-          result instanceof ClusterError
-            ? {
-                kind: 'scale.failed',
-                severity: 'warn',
-                text: `could not scale ${what}: ${result.message}`,
-              }
-            : { kind: 'scale.changed', severity: 'info', text: `scaled ${what}: ${load}` },
-        );
+        if (result instanceof ClusterError) {
+          const text = `could not scale ${what}: ${result.message}`;
+          node.emit({ kind: 'scale.failed', severity: 'warn', text });
+        } else
+          node.emit({ kind: 'scale.changed', severity: 'info', text: `scaled ${what}: ${load}` });
       }
     });
   }

@@ -103,14 +103,10 @@ export class CheckAgent {
   readonly onReconcile = (): void => this.tick();
 
   tick(): void {
-    const { member, clock } = this.#context;
+    const { member, clock, timers } = this.#context;
     const { node, bootId: boot } = member;
-    if (
-      this.#context.timers.stopped.aborted ||
-      node.exclusion() !== null ||
-      node.committedPlan()?.isAccepted === false
-    )
-      return;
+    const isRejected = node.committedPlan()?.isAccepted === false;
+    if (timers.stopped.aborted || node.exclusion() !== null || isRejected) return;
     const [all, hosts] = [checksOf(node), checkingHosts(node)];
     const own = all.filter((check) =>
       runnersOf(check, hosts).some(({ id }) => id === node.self.host),
@@ -228,11 +224,8 @@ export class CheckAgent {
         return await failedUnits(signal);
       case 'doctor': {
         const { checks } = await this.#context.selfTest();
-        return outcomeOf(
-          checks.flatMap(({ result, name, detail, todo }) =>
-            result === 'fail' ? `${name}: ${detail} (${todo})` : [],
-          ),
-        );
+        const failures = checks.filter(({ result }) => result === 'fail');
+        return outcomeOf(failures.map(({ name, detail, todo }) => `${name}: ${detail} (${todo})`));
       }
     }
   }
@@ -243,11 +236,8 @@ export class CheckAgent {
       if (!this.#watch.add(check, line, before.state === 'failing')) continue;
       const ranMs = Math.floor(this.#context.clock.wallMs());
       const matchedMs = Math.min(ranMs, Math.max(line.atMs, before.matchedMs));
-      this.#record(check, logOutcome(check, ranMs - matchedMs), {
-        matchedMs,
-        ranMs,
-        version: check.version,
-      });
+      const outcome = logOutcome(check, ranMs - matchedMs);
+      this.#record(check, outcome, { matchedMs, ranMs, version: check.version });
     }
   }
 

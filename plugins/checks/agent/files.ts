@@ -15,12 +15,8 @@ export async function listFiles(
   if (missing?.includes('*'))
     return failed(`${missing} does not exist; only \`except\` supports wildcards`);
   if (missing !== undefined) return failed(`${missing} does not exist`);
-  const skipped = ['/proc', '/sys', ...except].flatMap((path) => [
-    '-path',
-    path.replaceAll(/[\\?[]/g, '\\$&'),
-    '-prune',
-    '-o',
-  ]);
+  const patterns = ['/proc', '/sys', ...except].map((path) => path.replaceAll(/[\\?[]/g, '\\$&'));
+  const skipped = patterns.flatMap((pattern) => ['-path', pattern, '-prune', '-o']);
   const find = (...action: string[]) =>
     runTool(
       'nice',
@@ -37,12 +33,9 @@ export async function listFiles(
   const hashes = listingOf(
     hashed.stdout.split('\0').map((line) => [line.slice(66), `sha256:${line.slice(0, 64)}`]),
   );
-  const items = entries.map(
-    ([, path = '', attributes, target]) =>
-      [
-        path,
-        [attributes, hashes.get(path), target && `-> ${target}`].filter(Boolean).join(' '),
-      ] as const,
-  );
+  const items = entries.map(([, path = '', attributes, target]): [string, string] => [
+    path,
+    [attributes, hashes.get(path), target && `-> ${target}`].filter(Boolean).join(' '),
+  ]);
   return { ...passed, listing: listingOf(items) };
 }

@@ -36,12 +36,8 @@ export async function listDisks(source: Source): Promise<readonly Item[]> {
         return [];
       const serial =
         (await read('serial')) || (await read('device/serial')) || (await read('device/wwid'));
-      return [
-        [
-          `disk ${serial.replaceAll(/\s+/g, ' ') || 'without serial number'}`,
-          `${formatBytes(sizeBytes)} ${model}`.trim(),
-        ],
-      ];
+      const label = serial.replaceAll(/\s+/g, ' ') || 'without serial number';
+      return [[`disk ${label}`, `${formatBytes(sizeBytes)} ${model}`.trim()]];
     },
   );
   return (await Promise.all(disks)).flat();

@@ -33,18 +33,12 @@ export function requestUrl(text: string, signal: AbortSignal): Promise<Outcome> 
   const url = new URL(text);
   const options = { signal, agent: false, headers: { 'user-agent': 'trellis-check' } };
   return new Promise((resolve) => {
-    const request = (url.protocol === 'https:' ? https : http).get(
-      url,
-      options,
-      ({ statusCode = 0 }) => {
-        resolve(
-          statusCode >= 200 && statusCode < 400
-            ? passed
-            : failed(`${url.host} answered with status ${statusCode}`),
-        );
-        request.destroy();
-      },
-    );
+    const client = url.protocol === 'https:' ? https : http;
+    const request = client.get(url, options, ({ statusCode = 0 }) => {
+      const isGood = statusCode >= 200 && statusCode < 400;
+      resolve(isGood ? passed : failed(`${url.host} answered with status ${statusCode}`));
+      request.destroy();
+    });
     request.on('error', ({ message, code }: NodeJS.ErrnoException) =>
       resolve(failed(`the request to ${url.host} failed: ${message || code}`)),
     );
@@ -55,11 +49,8 @@ export function requestUrl(text: string, signal: AbortSignal): Promise<Outcome> 
 export async function failedUnits(signal: AbortSignal): Promise<Outcome> {
   if (!existsSync('/run/systemd/system'))
     return { state: 'skipped', reason: 'this host does not use systemd' };
-  const text = await mustRunTool(
-    'systemctl',
-    ['list-units', '--failed', '--plain', '--no-legend', '--full'],
-    { signal },
-  );
+  const args = ['list-units', '--failed', '--plain', '--no-legend', '--full'];
+  const text = await mustRunTool('systemctl', args, { signal });
   // Trellis's own units and the container engine have their own findings.
   const units = (text.match(/^\S+/gm) ?? []).filter(
     (unit) => !/^(trellis|docker\.)|\.scope$/.test(unit),

@@ -33,12 +33,8 @@ export class UpdateCounter {
 
   /** Counting takes seconds, so it is repeated only after packages or lists have changed. Null without apt's lists. */
   async count(nowMs: number, signal: AbortSignal): Promise<Pending | null> {
-    if (
-      isInContainer() ||
-      !existsSync(listsDir) ||
-      !readdirSync(listsDir).some((name) => name.includes('_Packages'))
-    )
-      return null;
+    if (isInContainer() || !existsSync(listsDir)) return null;
+    if (!readdirSync(listsDir).some((name) => name.includes('_Packages'))) return null;
     const changedMs = (path: string): number =>
       Math.floor(statSync(path, { throwIfNoEntry: false })?.mtimeMs ?? 0);
     const listsMs = changedMs(listsDir);

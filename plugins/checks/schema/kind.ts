@@ -131,17 +131,9 @@ function field<Value>(
   title: string,
   form: Form<Value>,
   example: string,
-  about: string,
-): Field<Value> {
-  return {
-    title,
-    about,
-    example,
-    form,
-    promotion: 'stays',
-    change: 'nothing',
-    privilege: form.parts === undefined ? () => [] : 'parts',
-  };
+): Omit<Field<Value>, 'about'> {
+  const privilege = form.parts === undefined ? () => [] : 'parts';
+  return { title, example, form, promotion: 'stays', change: 'nothing', privilege };
 }
 
 export const checkKind: Kind<Named & CheckFields, CheckSpec, 'checks'> = {
@@ -159,142 +151,99 @@ export const checkKind: Kind<Named & CheckFields, CheckSpec, 'checks'> = {
   },
   fields: {
     command: {
-      ...field(
-        'command',
-        commandForm,
-        '[zpool, status, -x]',
-        'A command that runs as root, without a shell, and must exit with 0.',
-      ),
+      ...field('command', commandForm, '[zpool, status, -x]'),
+      about: 'A command that runs as root, without a shell, and must exit with 0.',
       isFreeText: true,
       privilege: grant('runs a command as root'),
     },
-    compare: field(
-      'comparison',
-      flag,
-      'true',
-      "Also fails if the command's output has other lines than the accepted output.",
-    ),
+    compare: {
+      ...field('comparison', flag, 'true'),
+      about: "Also fails if the command's output has other lines than the accepted output.",
+    },
     files: {
-      ...field(
-        'files',
-        paths,
-        '[/etc]',
-        'Files and directories whose contents, modes and owners must not change.',
-      ),
+      ...field('files', paths, '[/etc]'),
+      about: 'Files and directories whose contents, modes and owners must not change.',
       privilege: grant('reads host files'),
     },
-    except: field(
-      'exceptions',
-      paths,
-      '[/etc/adjtime]',
-      'Paths to leave out of `files`. `*` matches any text, including slashes.',
-    ),
-    log: field(
-      'text',
-      line,
-      'payment failed',
-      'Text that must not appear in the log, ignoring case.',
-    ),
-    service: field(
-      'service',
-      nameOf('service'),
-      'shop',
-      'The service whose output `log` searches.',
-    ),
+    except: {
+      ...field('exceptions', paths, '[/etc/adjtime]'),
+      about: 'Paths to leave out of `files`. `*` matches any text, including slashes.',
+    },
+    log: {
+      ...field('text', line, 'payment failed'),
+      about: 'Text that must not appear in the log, ignoring case.',
+    },
+    service: {
+      ...field('service', nameOf('service'), 'shop'),
+      about: 'The service whose output `log` searches.',
+    },
     logSource: {
-      ...field(
-        'source',
-        line,
-        'sshd',
-        'The source of the lines that `log` searches, as in `trellis logs --source`.',
-      ),
+      ...field('source', line, 'sshd'),
+      about: 'The source of the lines that `log` searches, as in `trellis logs --source`.',
       inFile: 'source',
     },
-    count: field(
-      'count',
-      whole({ min: 1, max: 10_000 }),
-      '5',
-      'How many lines must match on one host. Defaults to 1.',
-    ),
+    count: {
+      ...field('count', whole({ min: 1, max: 10_000 }), '5'),
+      about: 'How many lines must match on one host. Defaults to 1.',
+    },
     withinMs: {
-      ...field(
-        'period',
-        time({ minMs: 1_000, maxMs: dayMs }),
-        '10m',
-        'The period for `count`. Defaults to 5m.',
-      ),
+      ...field('period', time({ minMs: 1_000, maxMs: dayMs }), '10m'),
+      about: 'The period for `count`. Defaults to 5m.',
       inFile: 'within',
     },
-    url: field(
-      'URL',
-      url,
-      'https://shop.example.com/',
-      'A URL that must answer most of up to three hosts with status 2xx or 3xx.',
-    ),
-    min: field('minimums', boundsForm, '{ disks: 2 }', 'Lower limits for each host.'),
-    max: field('maximums', boundsForm, '{ diskUsed: 80% }', 'Upper limits for each host.'),
-    role: field('role', nameOf('role'), 'web', 'Limits the check to the hosts with this role.'),
-    where: field(
-      'metadata',
-      textMap(readWhere),
-      '{ dc: east }',
-      'Limits the check to the hosts with this metadata.',
-    ),
-    run: field(
-      'schedule',
-      schedule,
-      '"@daily"',
-      'When to run, in cron syntax. Defaults to every 5 minutes and when the daemon starts.',
-    ),
-    timeZone: field(
-      'time zone',
-      timeZoneForm,
-      'Europe/Berlin',
-      'The time zone of `run`. Defaults to UTC.',
-    ),
+    url: {
+      ...field('URL', url, 'https://shop.example.com/'),
+      about: 'A URL that must answer most of up to three hosts with status 2xx or 3xx.',
+    },
+    min: { ...field('minimums', boundsForm, '{ disks: 2 }'), about: 'Lower limits for each host.' },
+    max: {
+      ...field('maximums', boundsForm, '{ diskUsed: 80% }'),
+      about: 'Upper limits for each host.',
+    },
+    role: {
+      ...field('role', nameOf('role'), 'web'),
+      about: 'Limits the check to the hosts with this role.',
+    },
+    where: {
+      ...field('metadata', textMap(readWhere), '{ dc: east }'),
+      about: 'Limits the check to the hosts with this metadata.',
+    },
+    run: {
+      ...field('schedule', schedule, '"@daily"'),
+      about: 'When to run, in cron syntax. Defaults to every 5 minutes and when the daemon starts.',
+    },
+    timeZone: {
+      ...field('time zone', timeZoneForm, 'Europe/Berlin'),
+      about: 'The time zone of `run`. Defaults to UTC.',
+    },
     timeoutMs: {
-      ...field(
-        'timeout',
-        time({ minMs: 1_000, maxMs: 3_600_000 }),
-        '10m',
-        'A run that takes longer fails. Defaults to 1m.',
-      ),
+      ...field('timeout', time({ minMs: 1_000, maxMs: 3_600_000 }), '10m'),
+      about: 'A run that takes longer fails. Defaults to 1m.',
       inFile: 'timeout',
     },
-    failures: field(
-      'failures',
-      whole({ min: 1, max: 100 }),
-      '3',
-      'How many runs in a row must fail. Defaults to 2, or to 1 if a comparison finds differences.',
-    ),
-    severity: field(
-      'severity',
-      oneOf(['warn', 'bad']),
-      'bad',
-      'The severity of the finding. Defaults to warn.',
-    ),
-    required: field(
-      'requirement',
-      flag,
-      'true',
-      'A host gets no new work until the check has passed since it booted.',
-    ),
+    failures: {
+      ...field('failures', whole({ min: 1, max: 100 }), '3'),
+      about:
+        'How many runs in a row must fail. Defaults to 2, or to 1 if a comparison finds differences.',
+    },
+    severity: {
+      ...field('severity', oneOf(['warn', 'bad']), 'bad'),
+      about: 'The severity of the finding. Defaults to warn.',
+    },
+    required: {
+      ...field('requirement', flag, 'true'),
+      about: 'A host gets no new work until the check has passed since it booted.',
+    },
     onFailure: {
-      ...field(
-        'failure command',
-        commandForm,
-        '[systemctl, restart, nfs-server]',
-        'A command that runs as a task on a failing host, at most once an hour.',
-      ),
+      ...field('failure command', commandForm, '[systemctl, restart, nfs-server]'),
+      about: 'A command that runs as a task on a failing host, at most once an hour.',
       isFreeText: true,
       privilege: grant('runs a command as root on failure'),
     },
-    enabled: field(
-      'state',
-      flag,
-      'false',
-      'Set to false to turn the check off, including a built-in one.',
-    ),
+    enabled: {
+      ...field('state', flag, 'false'),
+      about: 'Set to false to turn the check off, including a built-in one.',
+    },
   },
   judge: (check, leaves) => {
     const reason = combinationError(check);

@@ -144,12 +144,8 @@ class Follower {
     }
     this.#startMs = 0;
     const gaps = this.#takeGaps().map((reason) => gapLine({ ...this.#from, ...lines[0] }, reason));
-    intake.write(
-      'service',
-      this.#from.source,
-      [...gaps, ...lines],
-      [this.#key, this.file.position],
-    );
+    const cursor = [this.#key, this.file.position] as const;
+    intake.write('service', this.#from.source, [...gaps, ...lines], cursor);
     return unread > keptBytes || this.file.isRotated ? 'more' : 'read';
   }
 

@@ -122,13 +122,8 @@ export class RotatedFile {
     const unread = fstatSync(fd).size - this.#offset;
     if (unread < 0) return null;
     const buffer = Buffer.allocUnsafe(length + Math.min(chunkBytes, unread));
-    const { bytesRead } = await promisify(read)(
-      fd,
-      buffer,
-      0,
-      buffer.length,
-      this.#offset - length,
-    );
+    const position = this.#offset - length;
+    const { bytesRead } = await promisify(read)(fd, buffer, 0, buffer.length, position);
     const isSame = bytesRead >= length && this.#mark.equals(buffer.subarray(0, length));
     return isSame ? buffer.subarray(length, bytesRead) : null;
   }
@@ -138,7 +133,8 @@ export class RotatedFile {
     const found: OpenFile[] = [];
     let isJoined = false;
     for (let index = 0, missing = 0; !isJoined && missing < 2 && index < filesMax; index++) {
-      const fd = openIfPresent(index === 0 ? this.#path : `${this.#path}.${index}`);
+      const path = index === 0 ? this.#path : `${this.#path}.${index}`;
+      const fd = unlessGone(() => openSync(path, 'r'), null);
       missing = fd === null ? missing + 1 : 0;
       if (fd === null) continue;
       const inode = fstatSync(fd).ino;
@@ -154,8 +150,4 @@ export class RotatedFile {
     for (const { fd } of this.#files.splice(1, this.#files.length - filesMax)) closeSync(fd);
     this.#files[1]!.followsGap = true;
   }
-}
-
-function openIfPresent(path: string): number | null {
-  return unlessGone(() => openSync(path, 'r'), null);
 }

@@ -71,11 +71,8 @@ export class Segments {
   async append(id: string, data: Uint8Array, nowMs: number, isDurable: boolean): Promise<void> {
     const [name, offset] = [`${id}.jsonl`, this.get(id)?.bytes ?? 0];
     await ensureDirectory(this.#dir);
-    await using file = await open(
-      join(this.#dir, name),
-      constants.O_WRONLY | constants.O_CREAT,
-      0o600,
-    );
+    const flags = constants.O_WRONLY | constants.O_CREAT;
+    await using file = await open(join(this.#dir, name), flags, 0o600);
     // Writing at an offset overwrites whatever a failed attempt left behind.
     const { bytesWritten } = await file.write(data, 0, data.length, offset);
     if (bytesWritten < data.length) throw new Error(diskFull);

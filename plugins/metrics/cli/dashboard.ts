@@ -10,6 +10,11 @@ const share = (metric: string): string => `${ofHost(metric)} / ${ofHost(`capacit
 const ofService = (metric: string): string =>
   `sum by (service) (${by('host, service', `service_${metric}`)})`;
 
+const traffic = (label: string, query: (metric: string) => string): Record<string, string> => ({
+  [`{{${label}}} in`]: query('network_receive_bytes_per_second'),
+  [`{{${label}}} out`]: query('network_transmit_bytes_per_second'),
+});
+
 const upAndDown = {
   color: { mode: 'fixed' },
   mappings: [
@@ -28,14 +33,7 @@ const panels: readonly (readonly [string, string, Readonly<Record<string, string
   ['Host CPU', 'percentunit', { '{{host}}': share('cpu_cores') }],
   ['Host memory', 'percentunit', { '{{host}}': share('memory_bytes') }],
   ['Host disk space', 'percentunit', { '{{host}}': share('disk_bytes') }],
-  [
-    'Host network',
-    'Bps',
-    {
-      '{{host}} in': ofHost('network_receive_bytes_per_second'),
-      '{{host}} out': ofHost('network_transmit_bytes_per_second'),
-    },
-  ],
+  ['Host network', 'Bps', traffic('host', ofHost)],
   [
     'Host disk I/O',
     'Bps',
@@ -47,14 +45,7 @@ const panels: readonly (readonly [string, string, Readonly<Record<string, string
   ['Healthy instances', 'short', { '{{service}}': by('service', 'service_instances_healthy') }],
   ['Service CPU cores', 'short', { '{{service}}': ofService('cpu_cores') }],
   ['Service memory', 'bytes', { '{{service}}': ofService('memory_bytes') }],
-  [
-    'Service network',
-    'Bps',
-    {
-      '{{service}} in': ofService('network_receive_bytes_per_second'),
-      '{{service}} out': ofService('network_transmit_bytes_per_second'),
-    },
-  ],
+  ['Service network', 'Bps', traffic('service', ofService)],
 ];
 
 const dashboard = {

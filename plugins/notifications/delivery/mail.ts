@@ -78,15 +78,10 @@ export async function sendMail(
     if (/^Protocols:(?!.* smtp)/m.test((await runTool('curl', ['-q', '--version'])).stdout))
       return { reason: `curl was built without SMTP; install a full build, as with: ${fullCurl}` };
     const [, step, status] = /(MAIL|RCPT) failed: (\d+)/.exec(stderr) ?? [];
-    if (step !== undefined)
-      return {
-        reason: `the mail server rejected ${step === 'MAIL' ? 'the sender' : 'a recipient'} with ${status}`,
-      };
-    return {
-      reason:
-        reasons[code ?? 28] ??
-        `the mail server did not accept the message (curl exit code ${code})`,
-    };
+    const who = step === 'MAIL' ? 'the sender' : 'a recipient';
+    if (step !== undefined) return { reason: `the mail server rejected ${who} with ${status}` };
+    const other = `the mail server did not accept the message (curl exit code ${code})`;
+    return { reason: reasons[code ?? 28] ?? other };
   } finally {
     await rm(file, { force: true });
   }

@@ -58,16 +58,12 @@ export async function runTask(
       reason: 'the script or the selected hosts have changed, so nothing was run',
       todo: 'run the command again',
     });
-  const names = listed(
-    hosts.map(({ name }) => name),
-    20,
-  );
+  const names = hosts.map(({ name }) => name);
   const plan = [
-    `run as root on ${count(hosts.length, 'host')} (${names}): ${formatCommand(command, 1_000)}`,
-    ...(script === null
-      ? []
-      : [`use the script ${given.script}, last changed by ${script.author}`]),
+    `run as root on ${count(hosts.length, 'host')} (${listed(names, 20)}): ${formatCommand(command, 1_000)}`,
   ];
+  if (script !== null)
+    plan.push(`use the script ${given.script}, last changed by ${script.author}`);
   const needsConfirmation = hosts.length > 1 || (script?.author ?? operator) !== operator;
   const tasks = given.dryRun ? [] : await runOnHosts(context, hosts, command, given);
   return { tasks, plan, planId, needsConfirmation };
@@ -128,10 +124,8 @@ async function earlierTask(
   const { found } = await findTasks(context, tools, { id, hosts: [] });
   const reported = found.flatMap(({ report }) => report?.command ?? []);
   // One host must not be able to choose what the others run.
-  if (
-    new Set(reported.map(({ cmd, text }) => JSON.stringify([cmd, text]))).size === 1 &&
-    reported.length === found.length
-  )
+  const variants = new Set(reported.map(({ cmd, text }) => JSON.stringify([cmd, text])));
+  if (variants.size === 1 && reported.length === found.length)
     return { command: reported[0]!, hosts: found.map(({ host }) => host) };
   throw new ClusterError('CONFLICT', {
     reason: `the hosts that ran task ${id} are not all online, or report different commands`,
@@ -190,11 +184,8 @@ async function runOnHosts(
     const tasks: HostTask[] = [];
     for (const host of hosts) {
       const failed = tasks.find((task) => !hasSucceeded(task));
-      tasks.push(
-        failed === undefined
-          ? await run(host)
-          : notRun(host, `the task did not succeed on ${failed.host}`),
-      );
+      if (failed === undefined) tasks.push(await run(host));
+      else tasks.push(notRun(host, `the task did not succeed on ${failed.host}`));
     }
     return tasks;
   } finally {

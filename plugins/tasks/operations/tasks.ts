@@ -48,12 +48,9 @@ export function taskOperations(tools: HostTools): readonly Operation[] {
       const { found, warnings } = await findTasks(context, tools, given);
       const tasks = found.map(async ({ host, task }): Promise<HostTask> => {
         if (task.state !== 'running') return task;
-        const failed = (error: unknown): HostTask => ({
-          ...task,
-          state: 'unknown',
-          reason: reasonOf(error),
-        });
-        return await callHost(context, host, callOf('task/kill', { id: task.id })).catch(failed);
+        const call = callOf('task/kill', { id: task.id });
+        const result = await callHost(context, host, call).catch(reasonOf);
+        return typeof result === 'string' ? { ...task, state: 'unknown', reason: result } : result;
       });
       return { tasks: await Promise.all(tasks), warnings };
     }),

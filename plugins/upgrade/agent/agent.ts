@@ -72,6 +72,9 @@ export class UpgradeAgent {
     await this.#file.remove();
   }
 
+  /** A reconcile follows the end of the startup wait, which no change of the node announces. */
+  readonly onReconcile = (): void => this.wake();
+
   wake(): void {
     const { log } = this.#context;
     const pending = this.#pending();
@@ -145,16 +148,13 @@ export class UpgradeAgent {
     const blocker = early ?? quorumBlocker(this.#context, nowMs - this.#turnSinceMs);
     if (blocker !== null) return this.#report({ ...step, state: 'waiting', details: blocker });
     const isFirst = upgrade.targets.keys().next().value === node.self.host;
+    const observeMs = isFirst ? upgrade.observeMs : 0;
     const baseline = baselineOf(this.#context);
     await this.#installation.clearFailure();
     const switching: Step = { ...step, state: 'switching', details: 'restarting the daemon' };
     await this.#file.save({ step: switching, baseline });
     this.#report(switching);
-    await this.#installation.startSwitch(
-      target,
-      isFirst ? upgrade.observeMs : 0,
-      this.#abort.signal,
-    );
+    await this.#installation.startSwitch(target, observeMs, this.#abort.signal);
   }
 
   /** Runs in both builds: the new one reports its health, and whichever is left at the end reports the outcome. */

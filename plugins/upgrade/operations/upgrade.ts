@@ -13,6 +13,7 @@ import {
   selfHost,
   until,
   type HostTools,
+  type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
 import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -62,17 +63,9 @@ export function upgradeOperations(tools: HostTools): readonly Operation[] {
   ];
 }
 
-interface StartOptions extends Options {
-  readonly all: boolean;
-  readonly hosts: readonly string[] | undefined;
-  readonly to: readonly string[];
-  readonly release?: string | undefined;
-  readonly observeMs: number;
-}
-
 async function start(
   context: OperationContext,
-  given: StartOptions,
+  given: ParamsOf<typeof commands.upgrade>,
   dir: string,
 ): Promise<UpgradeAnswer> {
   const node = memberOf(context, given);
