@@ -44,15 +44,12 @@ export default section('services', {
     positionals: [projectArg],
     flags: [
       noSnapshotFlag,
-      dryRunFlag,
+      { ...dryRunFlag, view: updatePreview },
       booleanFlag('force', 'Also update images that may have another major version or origin'),
     ],
     examples: ['trellis image update shop'],
     answer: typed<UpdateAnswer>(),
-    view: (data, { params }) =>
-      params['dryRun'] === true
-        ? [`would update ${data.updated.join(', ') || 'nothing'}`, ...data.skipped].join('\n')
-        : describeUpdate(String(params['project']), data),
+    view: (data, { params }) => describeUpdate(String(params['project']), data),
     isFailure: ({ skipped }) => skipped.length > 0,
   }),
   'image auto-update': command({
@@ -68,7 +65,7 @@ export default section('services', {
         { max: 500 },
       ),
       noSnapshotFlag,
-      dryRunFlag,
+      { ...dryRunFlag, view: schedulePreview },
       booleanFlag('off', 'Turn automatic updates off'),
     ],
     examples: [
@@ -77,10 +74,18 @@ export default section('services', {
     ],
     audited: ['window'],
     answer: typed<{ readonly project: string; readonly window: string | null }>(),
-    view: (data, { params }) =>
-      `${params['dryRun'] === true ? 'without --dry-run: ' : ''}${describeSchedule(data)}`,
+    view: describeSchedule,
   }),
 });
+
+function updatePreview({ updated, skipped }: UpdateAnswer, { params }: ViewContext): string {
+  const change = `would update ${updated.join(', ')} in ${String(params['project'])}, and restart the affected services`;
+  return [updated.length === 0 ? 'would update nothing' : change, ...skipped].join('\n');
+}
+
+function schedulePreview(data: Parameters<typeof describeSchedule>[0]): string {
+  return `without --dry-run: ${describeSchedule(data)}`;
+}
 
 function outdatedTable(rows: readonly OutdatedRow[], { style }: ViewContext): string {
   if (rows.length === 0) return 'no service runs an image from a registry';
