@@ -10,20 +10,15 @@ import { zoneOffset } from '../time-zones.ts';
 import { servicesOnStorage } from '../plan/data/data-placements.ts';
 import { mayFailOver, isMassFailure } from '../plan/failover/failover.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
-import { acknowledgementOf, alertsNow, type Acknowledgement } from './alerts/alert-rows.ts';
+import { alertsNow, type Acknowledgement, acknowledgementOf } from './alerts/alert-rows.ts';
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
 import type { HostRow, RoleRow } from '../operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
-import { envDoc, removedError } from '../operations/member-access.ts';
+import { removedError } from '../operations/member-access.ts';
 import { conflictRows } from '../operations/history/conflicts.ts';
 import { eventRows } from '../operations/overview/events.ts';
-import {
-  exclusiveServices,
-  hostRows,
-  instanceRows,
-  hasKnownState,
-} from '../operations/hosts/host-rows.ts';
+import { hostRows, instanceRows, hasKnownState } from '../operations/hosts/host-rows.ts';
 import type { ExclusiveRow, QuorumAnswer } from '../operations/leases/lease-answers.ts';
 import { exclusiveRows } from '../operations/leases/lease-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../operations/leases/lease-view.ts';
@@ -43,7 +38,7 @@ import type { RowCache } from '../operations/row-cache.ts';
 import { extraInstances, unheldStorage } from './services/service-rows.ts';
 import type { ServiceStatus } from './services/service-status.ts';
 import { problemsIn } from './alerts/service-problems.ts';
-import { daemonDownAlertKind, silentSince } from '../operations/hosts/unreachable-since.ts';
+import { silentSince } from '../operations/hosts/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { backgroundWork, pluginChecks, problemsOf, hostNotes } from './checks.ts';
@@ -73,23 +68,15 @@ export interface Situation {
   readonly services: readonly ServiceStatus[];
   /** The instances on reachable hosts, as `ps` lists them. */
   readonly instances: readonly InstanceRow[];
-  /** The names of services that have not been planned yet. */
-  readonly unplanned: ReadonlySet<string>;
-  /** For each exclusive service whose lease was last held by a dead host, the name of that host. */
-  readonly lost: ReadonlyMap<string, string>;
   /**
    * Services that cannot fail over, because their placement rules or data tie them to their hosts. Computed only while
    * some host is dead, and otherwise empty.
    */
   readonly bound: ReadonlySet<string>;
-  /** The names of hosts that have instances in the plan. */
-  readonly homes: ReadonlySet<string>;
   /** The plugins' notices, and the current problems of their checks that have raised an alert. */
   readonly checked: readonly Problem[];
   readonly background: readonly BackgroundWork[];
   readonly lostOriginals: readonly LostPrimary[];
-  /** The display name of each lease. */
-  readonly titles: ReadonlyMap<string, string>;
   readonly risks: readonly FailoverRisk[];
   /** The instances on all hosts, including unreachable ones. */
   readonly everywhere: readonly InstanceRow[];
@@ -135,7 +122,6 @@ export function situationOf(
 ): Situation {
   const world = worldOf(node, leases);
   const removed = removedError(node);
-  const reader = node.reader(envDoc(node));
   const events = eventRows(node);
   const around = {
     world,
@@ -144,7 +130,7 @@ export function situationOf(
     env: node.env,
     self: hostNames(node).get(node.self.host) ?? '',
     quorum: quorumOf(world),
-    acknowledgement: (id: string) => acknowledgementOf(reader, id),
+    acknowledgement: (id: string) => acknowledgementOf(node, id),
   };
   if (removed !== null) return { ...nothing, ...around, removed };
   const guarded = guardedServices(world);
@@ -155,34 +141,26 @@ export function situationOf(
   const down = new Set(services.flatMap(({ row }) => (row.state === 'down' ? row.name : [])));
   const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
   const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
+  const time = { wallMs: nowWallMs, offsetOf: zoneOffset };
+  const drained = drainedHosts(node, time);
+  const committed = node.committedPlan();
   return {
     ...around,
     removed,
     services,
     instances,
     everywhere: withServiceState(everywhere, services),
-    unplanned: unplannedIn(node),
-    lost: lostWith(node),
     bound: boundIn(node),
-    homes: homesIn(node),
     checked: checkedIn(node, alerts.rows, nowWallMs),
     background: backgroundWork(node),
     lostOriginals: lostPrimaries(node),
-    titles: new Map(world.subjects.map(({ name, title }) => [name, title])),
     risks: failoverRisks(
       world,
       world.subjects.filter((one) => one.services.some((name) => !down.has(name))),
     ),
     extra: unwanted(node, guarded.size === 0 ? instances : instanceRows(node, {})),
     hosts,
-    silentSince: silentSince(node, {
-      hosts,
-      events,
-      quiet: new Set(
-        alerts.rows.flatMap((row) => (row.kind === daemonDownAlertKind ? [row.subject] : [])),
-      ),
-      wallMs: nowWallMs,
-    }),
+    silentSince: silentSince(node, { hosts, events, alerts: alerts.rows, wallMs: nowWallMs }),
     roles: roleRows(node),
     alarms: alarmsIn(events, world, nowWallMs),
     alerts: alerts.rows,
@@ -191,10 +169,13 @@ export function situationOf(
     exclusive: exclusiveRows(world),
     unheldStorage: unheldStorage(node),
     problems: node.envView().problems.map((problem) => problem.detail),
-    unplaceable: node.committedPlan()?.plan.unplaceable ?? [],
+    unplaceable: committed?.plan.unplaceable ?? [],
     conflicts: conflictRows(node),
     planIsStale: isPlanStale(node),
-    ...placingIn(node, nowWallMs),
+    drained,
+    drains: drainRemarks(drained, nowWallMs),
+    moves: waitingMoves(node, time),
+    overbooked: committed === null ? [] : overbookedIn(committed),
     stepsWaiting: stepsWaiting(node),
   };
 }
@@ -206,14 +187,10 @@ const nothing: Omit<
   services: [],
   instances: [],
   everywhere: [],
-  unplanned: new Set(),
-  lost: new Map(),
   bound: new Set(),
-  homes: new Set(),
   checked: [],
   background: [],
   lostOriginals: [],
-  titles: new Map(),
   risks: [],
   extra: [],
   hosts: [],
@@ -239,47 +216,9 @@ const nothing: Omit<
 /** Caches which hosts each plan overcommits, because the status is recomputed on every poll. */
 const overbookedIn = memoized(overcommittedHosts);
 
-function placingIn(
-  node: NodeApi,
-  wallMs: number,
-): Pick<Situation, 'drained' | 'drains' | 'moves' | 'overbooked'> {
-  const time = { wallMs, offsetOf: zoneOffset };
-  const drained = drainedHosts(node, time);
-  const committed = node.committedPlan();
-  return {
-    drained,
-    drains: drainRemarks(drained, wallMs),
-    moves: waitingMoves(node, time),
-    overbooked: committed === null ? [] : overbookedIn(committed),
-  };
-}
-
 /** Returns the instances that should not be running. Draining instances are left out, because they stop without help. */
 function unwanted(node: NodeApi, instances: readonly InstanceRow[]): readonly InstanceRow[] {
   return extraInstances(node, instances).filter(({ isLeaving }) => isLeaving !== true);
-}
-
-function unplannedIn(node: NodeApi): ReadonlySet<string> {
-  const planned = new Set((node.committedPlan()?.inputs.services ?? []).map(({ id }) => id));
-  return new Set(
-    [...node.envView().services.values()].flatMap(({ id, name }) =>
-      planned.has(id) ? [] : [name],
-    ),
-  );
-}
-
-/** Finds exclusive services whose lease holder is dead. No other host can acquire such a lease until it expires. */
-function lostWith(node: NodeApi): ReadonlyMap<string, string> {
-  const dead = new Map(
-    node.hosts().flatMap(({ id, name, liveness }) => (liveness === 'dead' ? [[id, name]] : [])),
-  );
-  if (dead.size === 0) return new Map();
-  return new Map(
-    [...exclusiveServices(node)].flatMap(([service, { holder }]) => {
-      const name = holder === null ? undefined : dead.get(holder.host);
-      return name === undefined ? [] : [[service, name] as const];
-    }),
-  );
 }
 
 function boundIn(node: NodeApi): ReadonlySet<string> {
@@ -294,12 +233,6 @@ function boundIn(node: NodeApi): ReadonlySet<string> {
       .filter((service) => isManual || onStorage.has(service.id) || !mayFailOver(service))
       .map(({ name }) => name),
   );
-}
-
-function homesIn(node: NodeApi): ReadonlySet<string> {
-  const names = hostNames(node);
-  const hosts = new Set((node.committedPlan()?.plan.placements ?? []).map(({ host }) => host));
-  return new Set([...hosts].flatMap((host) => names.get(host) ?? []));
 }
 
 function checkedIn(node: NodeApi, alerts: readonly AlertRow[], nowMs: number): readonly Problem[] {

@@ -33,6 +33,12 @@ export function selfHost(node: NodeApi): HostView {
   throw removedError(node) ?? new ClusterError('DAEMON_STARTING');
 }
 
+/** Returns the hosts that are responding, optionally only those with a role. */
+export function aliveHosts(node: NodeApi, role?: string): readonly HostView[] {
+  const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
+  return role === undefined ? alive : alive.filter(({ roles }) => roles.includes(role));
+}
+
 /** Returns this host or, in another environment, one of its hosts that is online. */
 export function nearestHost(node: NodeApi): HostView {
   if (isHome(node)) return selfHost(node);

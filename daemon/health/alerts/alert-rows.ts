@@ -55,12 +55,11 @@ export function alertsNow(
         sinceWallMs: Math.round(nowWallMs),
       },
     }));
-  const reader = node.reader(envDoc(node));
   const groups = Map.groupBy([...reports, ...fresh], ({ alert }) => alert.id);
   const rows = [...groups]
     .map(([id, group]) => {
       const now = problems.get(id);
-      const row = rowOf(id, group, reader);
+      const row = rowOf(node, group);
       if (row.kind === 'all-failed') return { ...row, todo: remedyFor(row, node, services) };
       const isReported =
         now === undefined || (now.isTrying === true && group.some(({ alert }) => alert.isRetried));
@@ -92,16 +91,11 @@ function resolvedLocally(node: NodeApi, leases: LeaseApi | null): ReadonlySet<st
   return new Set([...resolvedAlertIds({ hosts }), ...(hasQuorum ? [`no-quorum:${node.env}`] : [])]);
 }
 
-function rowOf(
-  id: string,
-  reports: readonly AlertReport[],
-  reader: ReturnType<NodeApi['reader']>,
-): AlertRow {
+/** Merges the reports of one alert. There must be at least one. */
+function rowOf(node: NodeApi, reports: readonly AlertReport[]): AlertRow {
   const [first] = reports.toSorted((a, b) => a.alert.sinceWallMs - b.alert.sinceWallMs);
-  if (first === undefined)
-    throw new Error('cannot build an alert row from an empty list of reports');
-  const { kind, severity, subject, text, todo, sinceWallMs } = first.alert;
-  const seen = acknowledgementOf(reader, id);
+  const { id, kind, severity, subject, text, todo, sinceWallMs } = first!.alert;
+  const seen = acknowledgementOf(node, id);
   return {
     id,
     kind,
@@ -134,11 +128,8 @@ export interface Acknowledgement {
 }
 
 /** Returns the latest acknowledgement of an alert or finding, which may refer to an earlier occurrence. */
-export function acknowledgementOf(
-  reader: ReturnType<NodeApi['reader']>,
-  id: string,
-): Acknowledgement | null {
-  const leaf = reader.leaf('settings', pointerOf('acks', id));
+export function acknowledgementOf(node: NodeApi, id: string): Acknowledgement | null {
+  const leaf = node.reader(envDoc(node)).leaf('settings', pointerOf('acks', id));
   const [atWallMs, operator, words, fingerprint] = Array.isArray(leaf)
     ? (leaf as readonly unknown[])
     : [];

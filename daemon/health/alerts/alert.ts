@@ -57,19 +57,9 @@ export function alertsFact(raised: readonly RaisedAlert[]): FactOf<typeof alerts
       (objects[0]?.kind === 'site' || objectsInSubject(alert).length === 0) && { objects };
     const blocking = holdsUp === true && { holdsUp };
     const outage = alert.unreachable !== undefined && { unreachable: alert.unreachable };
-    return {
-      id,
-      kind,
-      severity,
-      subject,
-      text,
-      todo,
-      ...blocking,
-      sinceWallMs,
-      ...more,
-      ...outage,
-      ...(alert.isRetried && { isRetried: alert.isRetried }),
-    };
+    const retry = alert.isRetried && { isRetried: alert.isRetried };
+    const words = { id, kind, severity, subject, text, todo };
+    return { ...words, ...blocking, sinceWallMs, ...more, ...outage, ...retry };
   });
   return { v: 1, alerts };
 }

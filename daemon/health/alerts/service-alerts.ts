@@ -41,17 +41,14 @@ export class ServiceAlerts {
       if (isTrying === true && isReady && !isRetry) episode.isDue = false;
       if (!episode.isDue) return [];
       const { text, todo, isRetried } = isRetry ? failure.problem : problem;
-      const alert = {
+      return alertOf({
         code: serviceAlertKind,
+        severity: 'alarm',
         subject,
         objects: [],
         text,
         todo,
         ...(isRetried && { isRetried }),
-      };
-      return alertOf({
-        ...alert,
-        severity: 'alarm',
         ...(known && { sinceWallMs: known.sinceWallMs }),
       });
     });

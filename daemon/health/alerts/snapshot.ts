@@ -12,6 +12,7 @@ import { isGone } from './alert.ts';
 import { alertChecks, problemsOf } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
+import { aliveHosts } from '../../operations/find-host.ts';
 
 export interface AlertHost {
   readonly host: HostId;
@@ -142,9 +143,7 @@ function hostsWhere(
   service: string,
   test: (fact: InstanceFact) => boolean,
 ): HostId[] {
-  return node
-    .hosts()
-    .filter((host) => host.liveness === 'alive')
+  return aliveHosts(node)
     .filter((host) =>
       instancesOf(node, host).instances.some((fact) => fact.service === service && test(fact)),
     )

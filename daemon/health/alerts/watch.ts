@@ -30,6 +30,7 @@ import { backgroundWork } from '../checks.ts';
 import { failoverRisks } from '../failover-risks.ts';
 import { slowDeadlineMs } from './service-progress.ts';
 import { Timers } from '../../../plugins/timers.ts';
+import { aliveHosts } from '../../operations/find-host.ts';
 
 const checkIntervalMs = 1_000;
 const restMsMax = 2_500;
@@ -173,9 +174,7 @@ export class AlertWatch {
 
 /** Chooses the live hosts that report a service's problems, starting with those on which it is placed. */
 function reportersOf(node: NodeApi, service: string): readonly HostId[] {
-  const live = node
-    .hosts()
-    .filter((host) => host.liveness === 'alive')
+  const live = aliveHosts(node)
     .map(({ id }) => id)
     .toSorted();
   const placements = node.committedPlan()?.plan.placements ?? [];

@@ -1,14 +1,13 @@
 /** Checks of this host's setup: its advertised address, SELinux, and support for btrfs snapshots. */
 import type { HostFact } from '../../../crdt/facts/host-fact.ts';
 import type { HostTools } from '../../operations/tools.ts';
-import { bad, good, warn, resultOf, type CheckResult } from './check-result.ts';
+import { bad, good, warn, type CheckResult } from './check-result.ts';
 import { existsSync, readFileSync } from 'node:fs';
 import { isIPv4 } from 'node:net';
 import { join } from 'node:path';
 import { isPrivateAddress } from '../../../crdt/addresses/public-address.ts';
 import { localAddresses } from '../../net/local-addresses.ts';
 import { selinuxDir } from '../../../plugins/shared/selinux.ts';
-import type { Problem } from '../problem.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
 
@@ -58,14 +57,13 @@ export function isSelinuxEnforcing(dir: string = selinuxDir): boolean {
 
 /** Checks that an enforcing SELinux lets haproxy reach services. */
 export function selinuxCheck(stateDir: string, dir: string = selinuxDir): CheckResult {
-  const problems: Pick<Problem, 'text' | 'todo'>[] = [];
   const hasBalancer = existsSync(join(stateDir, 'plugins', 'balancer', 'start.sh'));
   if (hasBalancer && readFlag(join(dir, 'booleans', 'haproxy_connect_any')) === false)
-    problems.push({
-      text: 'SELinux prevents haproxy from connecting to services',
-      todo: 'run `setsebool -P haproxy_connect_any 1`',
-    });
-  return resultOf(problems, 'SELinux is enforcing, and the required booleans are set');
+    return bad(
+      'SELinux prevents haproxy from connecting to services',
+      'run `setsebool -P haproxy_connect_any 1`',
+    );
+  return good('SELinux is enforcing, and the required booleans are set');
 }
 
 /** Reads an SELinux on/off setting. Returns null if the kernel has no such setting. */

@@ -5,7 +5,6 @@
  */
 import type { NodeId } from '../../../crdt/ids.ts';
 import { ClusterError } from '../../errors.ts';
-import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardReply, GuardTimer } from '../../lease/guard-api.ts';
 import { startGuardAdvice } from '../alerts/log-location.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -26,14 +25,13 @@ export function leaseChecks(
   node: NodeApi,
   tools: HostTools,
 ): NamedCheck[] {
-  const { leases } = context;
-  const world = worldOf(node, leases);
+  const world = worldOf(node, context.leases);
   const isNeeded = world.subjects.some(({ objects }) => objects.length > 0);
   const grade = isNeeded ? bad : warn;
   const timer = world.status?.timer;
   return [
     ['guard', () => guardCheck(world, grade)],
-    ['gate', () => gateCheck(context, leases, grade)],
+    ['gate', () => gateCheck(context, grade)],
     ['cgroups', () => cgroupsCheck(node, grade)],
     ['traffic gate', () => trafficCheck(tools)],
     ...(timer === undefined ? [] : [['hardware timer', () => timerCheck(timer)] as const]),
@@ -83,16 +81,12 @@ function guardCheck(world: LeaseWorld, grade: typeof bad): CheckResult {
 }
 
 /** Tests the cgroup that stops a service when its lease is lost, by freezing, starting and killing real processes in it. */
-async function gateCheck(
-  context: OperationContext,
-  leases: LeaseApi | null,
-  grade: typeof bad,
-): Promise<CheckResult> {
-  if (leases === null)
+async function gateCheck(context: OperationContext, grade: typeof bad): Promise<CheckResult> {
+  if (context.leases === null)
     return grade('not tested: the failover process is not running', fixGuardFirst);
   let reply: GuardReply;
   try {
-    reply = await leases.testGate(context.signal);
+    reply = await context.leases.testGate(context.signal);
   } catch (error) {
     if (!(error instanceof ClusterError) || error.code !== 'GUARD_UNREACHABLE') throw error;
     return grade('not tested: the failover process is not responding', fixGuardFirst);

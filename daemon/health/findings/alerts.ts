@@ -78,14 +78,13 @@ export function withEvents(seen: Situation, drafts: readonly Draft[]): Draft[] {
 
 function ownerOf(
   { kind, details }: EventRow,
-  { titles, exclusive }: Situation,
+  { world, exclusive }: Situation,
   drafts: readonly Draft[],
 ): Draft | undefined {
   // These events follow the loss of other hosts, so attach them to the finding about the unreachable host.
   if (kind === 'failover.brake' || kind === 'failover.isolated')
     return drafts.find(({ id }) => id.startsWith(`${daemonDownAlertKind}:`));
-  const lease = details?.['lease'];
-  const title = typeof lease === 'string' ? titles.get(lease) : undefined;
+  const title = world.subjects.find(({ name }) => name === details?.['lease'])?.title;
   if (title === undefined) return undefined;
   const services = exclusive.flatMap((row) => (row.lease === title ? [row.service] : []));
   return drafts.find(({ objects }) =>

@@ -7,6 +7,7 @@ import { isInProgress } from '../alerts/service-problems.ts';
 import type { Situation } from '../situation.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { isServiceHealthy } from '../services/health-classes.ts';
+import { exclusiveServices } from '../../operations/hosts/host-rows.ts';
 
 export interface UnhealthyService extends ServiceStatus {
   readonly name: string;
@@ -57,6 +58,7 @@ export class Causes {
     const alerts = new Map(seen.alerts.map((row) => [row.id, row]));
     const lasting = lastingIn(seen);
     const dead = new Set(seen.hosts.flatMap(({ name, state }) => (state === 'dead' ? name : [])));
+    const leases: Leases = dead.size === 0 ? new Map() : exclusiveServices(seen.world.node);
     const found = new Map<string, { readonly service: UnhealthyService; readonly cause: Cause }>();
     for (const status of seen.services) {
       const { name } = status.row;
@@ -65,7 +67,7 @@ export class Causes {
       const alert = alerts.get(`${serviceAlertKind}:${name}`) ?? null;
       const own = { name, exclusive: held, alert, lasting: lasting.get(name)?.size ?? 0 };
       const unhealthy: UnhealthyService = { ...status, ...own };
-      found.set(name, { service: unhealthy, cause: causeOf(unhealthy, seen, dead) });
+      found.set(name, { service: unhealthy, cause: causeOf(unhealthy, seen, dead, leases) });
     }
     for (const { service: unhealthy, cause: own } of found.values()) {
       const root = found.get(unhealthy.waitsFor ?? '');
@@ -106,20 +108,30 @@ function lastingIn({ instances }: Situation): ReadonlyMap<string, ReadonlySet<st
   return new Map(services.map(([name, rows]) => [name, new Set(rows.map(({ slot }) => slot))]));
 }
 
-function causeOf(service: UnhealthyService, seen: Situation, dead: ReadonlySet<string>): Cause {
+type Leases = ReturnType<typeof exclusiveServices>;
+
+function causeOf(
+  service: UnhealthyService,
+  seen: Situation,
+  dead: ReadonlySet<string>,
+  leases: Leases,
+): Cause {
   const { name, row, judged, exclusive } = service;
-  if (seen.unplanned.has(name) && seen.planIsStale) return { kind: 'plan', name: '' };
+  const { id, follows: storage } = seen.world.view.services.get(name) ?? {};
+  const planned = seen.world.node.committedPlan()?.inputs.services ?? [];
+  if (seen.planIsStale && planned.every((one) => one.id !== id)) return { kind: 'plan', name: '' };
   const isUnheld = exclusive?.holder === null;
   const { mode, hasQuorum } = seen.quorum;
   if (isUnheld && mode !== 'none' && !hasQuorum) return { kind: 'voters', name: '' };
-  const storage = seen.world.view.services.get(name)?.follows;
   const isAwaited = isAwaitingRestore(seen.world.view.storage.get(storage ?? '') ?? {});
   if (isAwaited || seen.lostOriginals.some((lost) => lost.storage === storage))
     return { kind: 'storage', name: storage ?? '' };
   // A frozen lease needs an operator even if its host returns.
   if (isUnheld && judged.code === 'lease' && judged.isLasting === true)
     return { kind: 'lease', name: exclusive.lease };
-  const host = judged.awaits ?? (isUnheld ? seen.lost.get(name) : undefined);
+  // No other host can acquire the lease of a dead holder until it expires.
+  const last = isUnheld ? leases.get(name)?.holder?.host : undefined;
+  const host = judged.awaits ?? (last && seen.world.hosts.get(last)?.name);
   if (host !== undefined && dead.has(host)) return { kind: 'host', name: host };
   if (seen.alerts.some(({ id }) => id === judged.reportedBy))
     return { kind: 'alert', name: judged.reportedBy ?? '' };

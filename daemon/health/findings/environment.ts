@@ -25,9 +25,8 @@ export function voterFindings(seen: Situation, causes: Causes): Draft[] {
   if (!isMissed && alerts.length === 0) return [];
   const unheld = causes.of('voters');
   const services = unheld.map(({ name }) => name);
-  const [unknown, idle] = [true, false].map((isUnknown) =>
-    unheld.flatMap(({ name, row }) => ((row.condition === 'unknown') === isUnknown ? [name] : [])),
-  ) as [string[], string[]];
+  const unknown = unheld.flatMap(({ name, row }) => (row.condition === 'unknown' ? name : []));
+  const idle = services.filter((name) => !unknown.includes(name));
   const [alert] = alerts;
   return [
     {

@@ -44,6 +44,7 @@ import { commands } from '../../cli/table.ts';
 import { isBefore } from '../../../crdt/environments.ts';
 import { formatCauses } from '../services/service-states.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
+import { isoOf } from '../../operations/format-time.ts';
 
 /** The maximum number of objects listed in one finding. */
 const objectsMax = 200;
@@ -203,10 +204,7 @@ function withAcknowledgement(seen: Situation, draft: Draft): Finding {
     own !== null &&
     (Number.isFinite(newestMs) ? own.atWallMs >= newestMs : isSameFinding(own, shown));
   if (isSeen)
-    return {
-      ...shown,
-      acknowledged: { at: new Date(own.atWallMs).toISOString(), operator: own.operator },
-    };
+    return { ...shown, acknowledged: { at: isoOf(own.atWallMs), operator: own.operator } };
   const [last] = alerts
     .flatMap(({ acknowledged }) => acknowledged ?? [])
     .toSorted((a, b) => compareText(b.at, a.at));

@@ -57,11 +57,13 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     host.alerts.has(`${leaseAlertKind}:${exclusive?.lease ?? ''}`);
   const still = services.filter((one) => isReported(one) && one.row.state === 'down');
   const caused = seen.checked.filter(({ cause }) => cause?.kind === 'host' && cause.name === name);
+  // Several services can share a lease.
+  const leases = new Set(services.flatMap(({ exclusive }) => exclusive?.lease ?? []));
   const alerts = [
     ...(own === undefined ? [] : [own]),
     ...caused.flatMap((one) => host.alerts.get(problemId(one)) ?? []),
     ...services.flatMap(({ alert }) => alert ?? []),
-    ...leaseAlerts(services, host.alerts),
+    ...[...leases].flatMap((title) => host.alerts.get(`${leaseAlertKind}:${title}`) ?? []),
   ];
   const steps = new Set(
     still.flatMap(({ judged, exclusive }) =>
@@ -105,15 +107,6 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
   };
 }
 
-/** Returns the alerts for the leases of these services. Several services can share a lease. */
-function leaseAlerts(
-  services: readonly UnhealthyService[],
-  alerts: ReadonlyMap<string, AlertRow>,
-): readonly AlertRow[] {
-  const titles = new Set(services.flatMap(({ exclusive }) => exclusive?.lease ?? []));
-  return [...titles].flatMap((title) => alerts.get(`${leaseAlertKind}:${title}`) ?? []);
-}
-
 function describeImpact(
   seen: Situation,
   { name, services, alerts }: UnreachableHost,
@@ -129,9 +122,7 @@ function describeImpact(
   // running.
   const isKept = alerts.has(`${daemonDownAlertKind}:${name}`);
   if (services.length === 0)
-    return seen.homes.has(name) && !isKept && isReplaced(seen, name)
-      ? ['its services are running on other hosts']
-      : [];
+    return !isKept && isReplaced(seen, name) ? ['its services are running on other hosts'] : [];
   return [
     statement(idle, 'is down', 'are down'),
     unknown.length === 0 ? null : unknownStatusText(unknown),
@@ -140,8 +131,10 @@ function describeImpact(
   ];
 }
 
-/** Whether all of the host's instances have been replaced on other hosts. */
-function isReplaced({ services }: Situation, host: string): boolean {
+/** Whether the plan has instances on the host, and all of them have been replaced on other hosts. */
+function isReplaced({ services, world }: Situation, host: string): boolean {
+  const placements = world.node.committedPlan()?.plan.placements ?? [];
+  if (placements.every((one) => world.names.get(one.host) !== host)) return false;
   return services.every(({ row, slots }) =>
     slots.every(
       (slot) => slot.host?.name !== host || (slot.instances.length > 0 && row.state !== 'down'),

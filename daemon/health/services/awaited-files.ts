@@ -65,8 +65,13 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   if (epoch === 0 || all.some(({ isLost }) => isLost)) return null;
   const copies = all.filter(({ hasFiles }) => hasFiles);
   const listed = copySetOf(node, storage.id)?.hosts ?? [];
+  const reports = (id: HostId): boolean =>
+    members.some(
+      (host) =>
+        host.id === id && storageFactOf(node, host)?.storage.some((one) => one.id === storage.id),
+    );
   const isCurrent = ({ host, isInSync, age }: HostReplica): boolean =>
-    age[0] === epoch && (isInSync || (listed.includes(host) && !reports(node, host, storage)));
+    age[0] === epoch && (isInSync || (listed.includes(host) && !reports(host)));
   const current = copies.filter(isCurrent);
   const usable = current.filter(({ isAlive }) => isAlive);
   const eligible = members.flatMap((host) => (mayRunStorage(node, storage, host) ? [host.id] : []));
@@ -83,9 +88,7 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     isCopied: true,
   };
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
-  const silent = members.filter(
-    ({ id, roles }) => roles.includes(storage.role) && !reports(node, id, storage),
-  );
+  const silent = members.filter(({ id, roles }) => roles.includes(storage.role) && !reports(id));
   const dead =
     current[0] ??
     (listed.length > 0 ? undefined : silent.find(({ liveness }) => liveness === 'dead'));
@@ -109,14 +112,6 @@ function hasKept(node: NodeApi, host: HostView, { role, path }: Storage): boolea
   return fact === null
     ? host.liveness === 'dead' && mayHaveHadRole(node, host, role)
     : fact.left?.some((one) => one.path === path) === true;
-}
-
-function reports(node: NodeApi, host: HostId, storage: Storage): boolean {
-  const found = node.hosts().find(({ id }) => id === host);
-  return (
-    found !== undefined &&
-    storageFactOf(node, found)?.storage.some(({ id }) => id === storage.id) === true
-  );
 }
 
 /** Finds data that the service wrote to an anonymous volume on a host that is now dead. */

@@ -226,21 +226,14 @@ function stableAfterMs({ lastEnd, restarts }: SeenInstance): number {
 
 function evaluateOutdated(seen: SeenInstance, name: string): Verdict {
   const refusal = startFailureOf(seen);
-  if (refusal === null)
-    return seen.isWaiting === true
-      ? {
-          ...running,
-          state: 'outdated',
-          code: 'rollout',
-          cause: `${name} is running the old version and waiting for its turn in the rollout`,
-        }
-      : {
-          ...running,
-          state: 'starting',
-          code: 'rollout',
-          ...awaitedBy(seen),
-          cause: `${name} is being recreated`,
-        };
+  if (refusal === null && seen.isWaiting === true) {
+    const cause = `${name} is running the old version and waiting for its turn in the rollout`;
+    return { ...running, state: 'outdated', code: 'rollout', cause };
+  }
+  if (refusal === null) {
+    const cause = `${name} is being recreated`;
+    return { ...running, state: 'starting', code: 'rollout', ...awaitedBy(seen), cause };
+  }
   const cause = `${name} is still running the old version: ${refusal.words}`;
   const back = `; or roll back with \`trellis service rollback ${seen.service}\``;
   const todo = `${refusal.todo(seen)}${refusal.code === 'rollout' ? '' : back}`;

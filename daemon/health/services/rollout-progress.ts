@@ -5,8 +5,8 @@
 import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { type TurnsFact, rolloutStepsTopic } from '../../../crdt/facts/rollout-steps-fact.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { HostView } from '../../../crdt/model.ts';
-import type { Service, UpdateSettings } from '../../../crdt/objects.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
+import type { Service } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
 import { storageFactsOf } from '../../exclusive/storage-facts.ts';
@@ -65,7 +65,8 @@ export function latestRollouts(
     if (service?.isEnabled !== true || goal === null || goal.change === null) continue;
     // Jobs have no rollout, because a change takes effect with the next run.
     if (service.run !== undefined) continue;
-    found.set(service.name, answerOf(goal, service, places.get(id) ?? [], around));
+    const rollout = { ...around, goal, service, change: goal.change };
+    found.set(service.name, answerOf(rollout, places.get(id) ?? []));
   }
   return found;
 }
@@ -84,6 +85,12 @@ interface RolloutContext {
   readonly turned: ReadonlySet<string>;
   /** The name of the host that coordinates rollouts, or null if there is none. */
   readonly coordinator: string | null;
+}
+
+interface Rollout extends RolloutContext {
+  readonly goal: Goal;
+  readonly service: Service;
+  readonly change: NonNullable<Goal['change']>;
 }
 
 function rolloutContext(node: NodeApi, inputs: PlanInputs): RolloutContext {
@@ -137,132 +144,95 @@ export function dataWarningOf(
   return migrationWarning(service, previous, inputs, [...storageFactsOf(node).values()]);
 }
 
-function answerOf(
-  goal: Goal,
-  service: Service,
-  places: readonly Placement[],
-  around: RolloutContext,
-): ChangeAnswer {
-  const { node, inputs, coordinator } = around;
-  const { change, wanted } = goal;
+function answerOf(rollout: Rollout, places: readonly Placement[]): ChangeAnswer {
+  const { node, inputs, coordinator, service, change } = rollout;
+  const { former } = change;
   const image = imageOf(service, inputs.images) ?? null;
-  const former = change?.former ?? service;
   const [from, to] = [previousVersionName(former, service), newVersionName(former, service)];
-  const before = { service: former, image: change?.formerImage ?? null };
+  const before = { service: former, image: change.formerImage ?? null };
   const news = describeVersionChanges(before, { service, image });
+  const what = news.join(', ');
   const sinceMs = changedAt(node, inputs, service.id);
-  const isBack = change?.isBack === true;
-  const seen = places.map((place) =>
-    slotOf(place, {
-      wanted: wanted.revision,
-      /** The version that the operator requested, even if it is being rolled back. */
-      tried: { revision: revisionOf(service, image, sha256), change },
-      versions: isBack ? { target: from, other: to } : { target: to, other: from },
-      around,
-    }),
-  );
-  const slots = seen.map(({ slot }) => slot);
-  const untouched = seen.flatMap(({ slot, startedMs }) =>
-    sinceMs !== null && startedMs !== null && startedMs < sinceMs ? [slot.host] : [],
-  );
-  const reported = { service: service.name, what: news.join(', '), from, to, slots };
-  const words = describeRollout(reported, {
-    isNewImage: isOtherImage(before, { service, image }),
-    isBack,
-    isOver: change?.isDone === true,
-    isWatched: coordinator !== null,
-    onFailure: service.update?.onFailure,
-    // With `--now`, all hosts start the new version at the same time, so none can be reported as never having run it.
-    untouched: change?.isNow === true ? [] : [...new Set(untouched)],
-    rollbackFailedOn: [
-      ...new Set(seen.flatMap((one) => (one.hasRefusedWanted ? one.slot.host : []))),
-    ],
-    refusal: change?.refusal ?? null,
-    pauseReason: () => pauseReason(goal, slots, around),
-  });
+  const tried = revisionOf(service, image, sha256);
+  const isNewImage = isOtherImage(before, { service, image });
+  const versions = { what, from, to, tried, isNewImage };
+  const seen = places.map((place) => slotOf(place, rollout, versions));
+  const reported = { service: service.name, what, from, to, slots: seen.map(({ slot }) => slot) };
+  const words = describeRollout(rollout, versions, seen);
   const isOpen = words.state === 'going' || words.state === 'waiting';
   const hasFailed = words.state === 'back' || words.state === 'halted';
-  const dataWarning = hasFailed && change !== null ? dataWarningOf(node, service, change) : null;
+  const dataWarning = hasFailed ? dataWarningOf(node, service, change) : null;
+  const isRestart = news.every((word) => word === 'restart');
   return {
     ...reported,
     ...words,
     ...(dataWarning !== null && { dataWarning, cause: `${words.cause}; ${dataWarning}` }),
     since: sinceMs === null ? null : isoOf(sinceMs),
-    turnsFrom: isOpen && change?.isNow !== true ? coordinator : null,
-    back: news.some((word) => word !== 'restart')
-      ? `trellis service rollback ${service.name}`
-      : null,
+    turnsFrom: isOpen && change.isNow !== true ? coordinator : null,
+    back: isRestart ? null : `trellis service rollback ${service.name}`,
   };
 }
 
-function slotOf(
-  { service, serviceName, slot, host: id }: Placement,
-  {
-    wanted,
-    tried,
-    versions,
-    around,
-  }: {
-    readonly wanted: string;
-    readonly tried: { readonly revision: string; readonly change: Goal['change'] };
-    readonly versions: { readonly target: string; readonly other: string };
-    readonly around: RolloutContext;
-  },
-): {
+interface Versions extends Pick<ChangeAnswer, 'what' | 'from' | 'to'> {
+  /** The revision that the operator requested, even if it is being rolled back. */
+  readonly tried: string;
+  readonly isNewImage: boolean;
+}
+
+interface SlotProgress {
   readonly slot: ChangedSlot;
-  readonly startedMs: number | null;
+  /** Whether the instance has not been replaced since the rollout began. */
+  readonly isUntouched: boolean;
+  /** During a rollback, whether the previous version has failed too. */
   readonly hasRefusedWanted: boolean;
-} {
-  const host = around.hosts.get(id);
-  const isHeard = host !== undefined && host.liveness !== 'dead' && host.liveness !== 'left';
-  const instances = isHeard
-    ? (around.node.fact(instancesTopic, host.node)?.value.instances ?? [])
-    : [];
-  const fact = instances.find(({ instance }) => instance === `${serviceName}-${slot}`);
+}
+
+function slotOf(place: Placement, rollout: Rollout, { from, to, tried }: Versions): SlotProgress {
+  const { service, serviceName, slot, host: id } = place;
+  const { node, inputs, change } = rollout;
+  const wanted = rollout.goal.wanted.revision;
+  const host = rollout.hosts.get(id);
+  const report = host !== undefined && isOnline(host) ? node.fact(instancesTopic, host.node) : null;
+  const instance = `${serviceName}-${slot}`;
+  const fact = report?.value.instances.find((one) => one.instance === instance);
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
   // If the host reports no revision, assume that it runs the desired one: it has an older release, which replaces
   // instances immediately.
   const isOfWanted = runs && (fact.revision ?? wanted) === wanted;
   const isThere = isOfWanted && fact.isDue !== true;
-  const hasRefused =
-    fact?.refused !== undefined && hasRejectedTarget(fact, { wanted: tried, change: tried.change });
-  const refusal = hasRefused ? (fact.refused?.reason ?? null) : null;
+  const hasRefused = (revision: string): boolean =>
+    fact !== undefined && hasRejectedTarget(fact, { wanted: { revision }, change });
+  const refusal = fact?.refused !== undefined && hasRefused(tried) ? fact.refused.reason : null;
   const isWell = fact?.health === 'none' || fact?.health === 'healthy';
   // An instance counts as being replaced for as long as its new container is monitored, because a crashing process can
   // look healthy between exits.
-  const isTurned = around.turned.has(slotKey(service, slot));
+  const isTurned = rollout.turned.has(slotKey(service, slot));
   const isOld = runs && !isThere && !(isOfWanted && fact.health === 'unhealthy');
   const state =
-    refusal !== null && wanted === tried.revision
+    refusal !== null && wanted === tried
       ? 'refused'
       : (isThere && isWell && !isTurned) ||
           (fact?.isDone === true && (fact.revision ?? wanted) === wanted)
         ? 'there'
-        : isTurned || (isOld && tried.change?.isNow === true)
+        : isTurned || (isOld && change.isNow === true)
           ? 'replacing'
           : isOld
             ? 'waiting'
             : 'missing';
+  const [target, other] = change.isBack === true ? [from, to] : [to, from];
+  const version = isThere || fact?.revision === wanted ? target : other;
+  const problem = (isOfWanted ? fact.healthAnswer : null) ?? (isThere ? null : fact?.reason);
+  const sinceMs = changedAt(node, inputs, service);
   return {
     slot: {
-      instance: `${serviceName}-${slot}`,
-      host: host?.name ?? around.names.get(id) ?? id.slice(0, 12),
+      instance,
+      host: host?.name ?? rollout.names.get(id) ?? id.slice(0, 12),
       state,
-      version: runs
-        ? isThere || fact.revision === wanted
-          ? versions.target
-          : versions.other
-        : null,
-      why:
-        refusal ??
-        (isOfWanted ? fact.healthAnswer : undefined) ??
-        (isThere ? null : fact?.reason) ??
-        null,
+      version: runs ? version : null,
+      why: refusal ?? problem ?? null,
     },
-    startedMs: isThere && refusal === null ? fact.sinceMs : null,
-    hasRefusedWanted:
-      fact !== undefined &&
-      hasRejectedTarget(fact, { wanted: { revision: wanted }, change: tried.change }),
+    isUntouched: isThere && refusal === null && sinceMs !== null && fact.sinceMs < sinceMs,
+    hasRefusedWanted: hasRefused(wanted),
   };
 }
 
@@ -272,11 +242,8 @@ interface Pause extends Pick<ChangeAnswer, 'isHeld' | 'canSkip'> {
 }
 
 /** Explains why a rollout is not replacing any instance. */
-function pauseReason(
-  goal: Goal,
-  slots: readonly ChangedSlot[],
-  { node, inputs, coordinator, hosts }: RolloutContext,
-): Pause {
+function pauseReason(rollout: Rollout, slots: readonly ChangedSlot[]): Pause {
+  const { node, inputs, coordinator, hosts, goal } = rollout;
   const { service } = goal.wanted;
   const view = node.envView();
   if (view.isFrozen)
@@ -316,17 +283,11 @@ function pauseReason(
       why: `${silent.name} became unreachable while replacing an instance, and has up to five minutes to return; run \`trellis service update ${service.name} --now\` to continue without it`,
       canSkip: true,
     };
-  const isDead = [...hosts.values()].some(
-    ({ name, liveness }) => name === missing?.host && liveness === 'dead',
-  );
+  if (missing === undefined) return { why: null };
+  const why = `${missing.instance} on ${missing.host} is not ready`;
+  const isDead = hosts.values().some((one) => one.name === missing.host && one.liveness === 'dead');
   const waysOut = `, and its host is unreachable; run \`trellis service update ${service.name} --now\` to continue without it`;
-  return {
-    why:
-      missing === undefined
-        ? null
-        : `${missing.instance} on ${missing.host} is not ready${isDead ? waysOut : ''}`,
-    ...(isDead && { canSkip: true }),
-  };
+  return isDead ? { why: why + waysOut, canSkip: true } : { why };
 }
 
 /** Finds a host that died while replacing an instance of the service, if the plan no longer contains that instance. */
@@ -376,55 +337,38 @@ function changedAt(node: NodeApi, inputs: PlanInputs, service: ObjectId): number
   return atMs;
 }
 
-interface Seen {
-  readonly isNewImage: boolean;
-  readonly isBack: boolean;
-  /** Whether the plan records the rollout as complete. */
-  readonly isOver: boolean;
-  /**
-   * Whether a coordinating host is monitoring the rollout. Until that host marks the rollout as complete, a failure can
-   * still trigger a rollback.
-   */
-  readonly isWatched: boolean;
-  readonly onFailure: UpdateSettings['onFailure'];
-  /** Where and why the new version failed, as recorded in the plan, or null if it has not failed. */
-  readonly refusal: { readonly host: string; readonly reason: string } | null;
-  /** Hosts on which the previous version also failed during the rollback. */
-  readonly rollbackFailedOn: readonly string[];
-  /** Hosts whose instances have not been replaced since the rollout began. */
-  readonly untouched: readonly string[];
-  pauseReason(): Pause;
-}
-
 type Refused = Pick<ChangedSlot, 'host' | 'why'>;
 
 /** Derives the overall state and description of a rollout from the states of its instances. */
 function describeRollout(
-  {
-    service,
-    what,
-    from,
-    to,
-    slots,
-  }: Pick<ChangeAnswer, 'service' | 'what' | 'from' | 'to' | 'slots'>,
-  seen: Seen,
+  rollout: Rollout,
+  versions: Versions,
+  seen: readonly SlotProgress[],
 ): Pick<ChangeAnswer, 'state' | 'cause' | 'todo' | 'isHeld' | 'canSkip'> {
-  const { onFailure = updateDefaults.onFailure } = seen;
-  const refused: readonly Refused[] =
-    seen.refusal === null
-      ? slots.filter(({ why, state }) => state === 'refused' || (seen.isBack && why !== null))
-      : [{ host: seen.refusal.host, why: seen.refusal.reason }];
+  const { isBack, isDone, isNow, refusal } = rollout.change;
+  const { name: service, update } = rollout.service;
+  const { from, to } = versions;
+  const onFailure = update?.onFailure ?? updateDefaults.onFailure;
+  const slots = seen.map(({ slot }) => slot);
+  const hostsWhere = (flag: 'isUntouched' | 'hasRefusedWanted'): readonly string[] => [
+    ...new Set(seen.flatMap((one) => (one[flag] ? one.slot.host : []))),
+  ];
+  const refused: readonly Refused[] = refusal
+    ? [{ host: refusal.host, why: refusal.reason }]
+    : slots.filter(({ why, state }) => state === 'refused' || (isBack && why !== null));
   const again = `fix the problem and apply again, or retry the same version with \`trellis service restart ${service}\``;
   const rollback = `\`trellis service rollback ${service}\``;
-  if (seen.isBack && seen.rollbackFailedOn.length > 0)
+  if (isBack && seen.some(({ hasRefusedWanted }) => hasRefusedWanted))
     return {
       state: 'halted',
-      cause: `rollout of ${service} stopped: ${describeFailure(to, refused)}, and neither did ${from} on ${listed(seen.rollbackFailedOn)}`,
+      cause: `rollout of ${service} stopped: ${describeFailure(to, refused)}, and neither did ${from} on ${listed(hostsWhere('hasRefusedWanted'))}`,
       todo: `check \`trellis logs ${service}\`, then apply a working version`,
     };
-  if (seen.isBack || (refused.length > 0 && onFailure === 'rollback')) {
-    const isThere = seen.isBack && (seen.isOver || slots.every(({ state }) => state === 'there'));
-    const others = seen.untouched.filter((host) => refused.every((one) => one.host !== host));
+  if (isBack || (refused.length > 0 && onFailure === 'rollback')) {
+    const isThere = isBack && (isDone || slots.every(({ state }) => state === 'there'));
+    // With `--now`, all hosts start the new version at the same time, so none can be reported as never having run it.
+    const untouched = isNow ? [] : hostsWhere('isUntouched');
+    const others = untouched.filter((host) => refused.every((one) => one.host !== host));
     const never = others.length === 0 ? '' : `; the new version never ran on ${listed(others)}`;
     return {
       state: 'back',
@@ -440,16 +384,17 @@ function describeRollout(
     };
   const there = slots.filter(({ state }) => state === 'there').length;
   const isAllThere = there === slots.length;
-  if (seen.isOver || (isAllThere && !seen.isWatched))
+  // Until the coordinator marks the rollout as complete, a failure can still trigger a rollback.
+  if (isDone || (isAllThere && rollout.coordinator === null))
     return { state: 'done', cause: null, todo: null };
   const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
-  const far = `${service} ${describeAction({ what, from, to }, seen)}: ${there} of ${slots.length} done`;
+  const far = `${service} ${describeAction(versions)}: ${there} of ${slots.length} done`;
   if (isAllThere) return { state: 'going', cause: `${far}, monitoring for failures`, todo: null };
   if (next.length > 0) {
     const cause = `${far}, replacing ${listed(next)}`;
     return { state: 'going', cause, todo: null };
   }
-  const { why, ...flags } = seen.pauseReason();
+  const { why, ...flags } = pauseReason(rollout, slots);
   return {
     state: 'waiting',
     cause: `${far}, ${why === null ? 'waiting to replace the next instance' : `paused: ${why}`}`,
@@ -458,10 +403,7 @@ function describeRollout(
   };
 }
 
-function describeAction(
-  { what, from, to }: Pick<ChangeAnswer, 'what' | 'from' | 'to'>,
-  { isNewImage }: Seen,
-): string {
+function describeAction({ what, from, to, isNewImage }: Versions): string {
   if (what === '') return 'is updating';
   if (what === 'restart') return 'is restarting';
   return isNewImage ? `is updating from ${from} to ${to}` : `is updating (${what})`;

@@ -9,7 +9,7 @@ import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
 import { missingRoleReason } from '../../plan/placement/eligibility.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import { type Evaluation, type SeenSlot, type AwaitedFiles } from './conditions.ts';
+import type { Evaluation, SeenSlot, AwaitedFiles } from './conditions.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import { isRefused } from './start-failures.ts';
 
@@ -52,11 +52,16 @@ export function slotsOf(
     };
   });
   const files = seen.nowhere.length === 0 ? null : seen.filesAwaited(null);
-  const nowhere = seen.nowhere.map((one) => ({
-    ...placeless(service, one),
+  const nowhere = seen.nowhere.map((one): SeenSlot => ({
+    instance: `${service.name}-${one.slot}`,
+    host: null,
+    whyNowhere: whyNowhere(service, one),
+    instances: [],
+    ...(isRoleless(service, one) && { missingRole: service.role }),
     hosts: [...seen.hosts.values()],
+    ...(files !== null && { files }),
   }));
-  return [...placed, ...nowhere.map((slot) => (files === null ? slot : { ...slot, files }))];
+  return [...placed, ...nowhere];
 }
 
 /**
@@ -69,17 +74,6 @@ export function tried(rows: readonly InstanceRow[]): readonly InstanceRow[] {
     .map((row) => (row.state === 'standby' ? { ...row, state: 'exited' } : row));
   const isBlocked = (row: InstanceRow): boolean => isRefused(row) || 'awaitedSecrets' in row;
   return ended.length === 0 && rows.every(isBlocked) ? rows : ended;
-}
-
-function placeless(service: Service, unplaceable: Unplaceable): SeenSlot {
-  const instance = `${service.name}-${unplaceable.slot}`;
-  return {
-    instance,
-    host: null,
-    whyNowhere: whyNowhere(service, unplaceable),
-    instances: [],
-    ...(isRoleless(service, unplaceable) && { missingRole: service.role }),
-  };
 }
 
 function isRoleless({ role }: Pick<Service, 'role'>, { perHost }: Unplaceable): boolean {
@@ -95,13 +89,8 @@ export function whyNowhere(service: Pick<Service, 'role'>, unplaceable: Unplacea
 }
 
 export function notPlanned({ name }: Service, wanted: number): Evaluation {
-  const isIdle = wanted === 0;
-  return {
-    state: isIdle ? 'running' : 'down',
-    ...(!isIdle && { code: 'plan' }),
-    cause: isIdle ? null : `${name} has not been planned yet`,
-    todo: isIdle ? null : 'run `trellis plan`',
-    host: null,
-    isLasting: false,
-  };
+  const idle = { state: 'running', cause: null, todo: null, host: null, isLasting: false } as const;
+  if (wanted === 0) return idle;
+  const cause = `${name} has not been planned yet`;
+  return { ...idle, state: 'down', code: 'plan', cause, todo: 'run `trellis plan`' };
 }

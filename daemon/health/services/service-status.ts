@@ -55,12 +55,6 @@ export function ongoingWork({ row, slots, change }: ServiceStatus): readonly str
 }
 
 /** Whether the service is healthy on its old version while its rollout is paused on purpose. */
-export function isPausedOnPurpose({
-  row,
-  change,
-}: {
-  readonly row: ServiceStatus['row'];
-  readonly change?: ServiceStatus['change'];
-}): boolean {
+export function isPausedOnPurpose({ row, change }: ServiceStatus): boolean {
   return change?.isHeld === true && row.condition === 'outdated' && row.cause === change.cause;
 }

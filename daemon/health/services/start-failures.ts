@@ -6,25 +6,9 @@ import { instanceReason, problemOf } from '../../../crdt/facts/instance-reason.t
 import type { StartProblem } from '../../../crdt/reason.ts';
 
 /** An instance as reported by its host, with the service settings needed to evaluate it. */
-export interface SeenInstance extends Pick<
+export interface SeenInstance extends Omit<
   InstanceRow,
-  | 'service'
-  | 'instance'
-  | 'host'
-  | 'state'
-  | 'health'
-  | 'reason'
-  | 'reasonCode'
-  | 'reasonDetails'
-  | 'progress'
-  | 'restarts'
-  | 'steadyMs'
-  | 'lastEnd'
-  | 'healthAnswer'
-  | 'isDue'
-  | 'closedPort'
-  | 'idlePort'
-  | 'awaitedSecrets'
+  'epoch' | 'ports' | 'since' | 'ageMs' | 'slot' | 'containerId' | 'condition' | 'cause'
 > {
   /** The desired image, which may differ from the one that is running. */
   readonly image: string;

@@ -4,7 +4,7 @@
  */
 import { isoOf } from '../format-time.ts';
 import type { NodeApi } from '../../node-api.ts';
-import type { EventRow } from '../overview/overview-answers.ts';
+import type { EventRow, AlertRow } from '../overview/overview-answers.ts';
 import type { HostRow } from './host-answers.ts';
 import { olderEventHost } from '../../../crdt/older-reasons.ts';
 
@@ -21,35 +21,34 @@ const known = new WeakMap<NodeApi, Map<string, number>>();
 
 /**
  * Returns the time (ISO 8601) at which each unreachable host was last seen, by host name. `events` are the events of
- * all hosts, oldest first. `quiet` names hosts that are not responding but are not yet suspect or dead.
+ * all hosts, oldest first. An alert can report a host that is not yet suspect or dead.
  */
 export function silentSince(
   node: NodeApi,
   now: {
     readonly hosts: readonly HostRow[];
     readonly events: readonly EventRow[];
-    readonly quiet: ReadonlySet<string>;
+    readonly alerts: readonly AlertRow[];
     readonly wallMs: number;
   },
 ): ReadonlyMap<string, string> {
   const before = known.get(node) ?? new Map<string, number>();
   const found = new Map<string, number>();
+  const byName = new Map<string, string>();
+  const quiet = now.alerts.flatMap((one) => (one.kind === daemonDownAlertKind ? one.subject : []));
   for (const { id, name, state, lastSeenMs } of now.hosts) {
-    if (state !== 'dead' && state !== 'suspect' && !now.quiet.has(name)) continue;
+    if (state !== 'dead' && state !== 'suspect' && !quiet.includes(name)) continue;
     const was = before.get(id) ?? null;
     // Fall back to the cached time, because the event that recorded the host's failure may have expired.
     const atMs =
       lastSeenMs === null ? (declaredDeadAt(name, now.events) ?? was) : now.wallMs - lastSeenMs;
     if (atMs === null) continue;
-    found.set(id, was !== null && Math.abs(was - atMs) < sameMs ? was : Math.round(atMs));
+    const sinceMs = was !== null && Math.abs(was - atMs) < sameMs ? was : Math.round(atMs);
+    found.set(id, sinceMs);
+    byName.set(name, isoOf(sinceMs));
   }
   known.set(node, found);
-  return new Map(
-    now.hosts.flatMap(({ id, name }) => {
-      const atMs = found.get(id);
-      return atMs === undefined ? [] : [[name, isoOf(atMs)] as const];
-    }),
-  );
+  return byName;
 }
 
 /**
