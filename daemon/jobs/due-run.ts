@@ -45,14 +45,6 @@ export function dueRun(
   if (job.run === runOnce)
     return { number: sinceS > heardS ? runNumber(sinceS, false) : null, nextMs: null };
   const afterMs = Math.max(sinceS * secondMs, heardS * secondMs, wallMs - lateMsMax - 1);
-  return dueBySchedule(job, { afterMs, wallMs }, offsetOf);
-}
-
-function dueBySchedule(
-  job: Job,
-  { afterMs, wallMs }: { readonly afterMs: number; readonly wallMs: number },
-  offsetOf: ZoneOffset,
-): Due {
   let missedMs: number | null = null;
   let nextMs = nextRunMs(job, afterMs, offsetOf);
   while (nextMs !== null && nextMs <= wallMs) {

@@ -113,14 +113,12 @@ export class JobRunner {
   /** Returns, for each job, its latest run on this host and whether that run's container may start. */
   turns(): ReadonlyMap<ObjectId, DesiredJobRun> {
     const { host } = this.#options.node.self;
-    return new Map(
-      [...this.#history].flatMap(([service, runs]) => {
-        const own = runs.find((run) => run.host === host && run.state !== 'lost') ?? null;
-        return own === null
-          ? []
-          : [[service, { number: own.number, mayStart: own.state === 'running' }] as const];
-      }),
-    );
+    const turns = new Map<ObjectId, DesiredJobRun>();
+    for (const [service, runs] of this.#history) {
+      const own = runs.find((run) => run.host === host && run.state !== 'lost');
+      if (own) turns.set(service, { number: own.number, mayStart: own.state === 'running' });
+    }
+    return turns;
   }
 
   isBusy(lease: LeaseName): boolean {

@@ -6,6 +6,8 @@
 import { asClusterError, type ClusterError } from '../errors.ts';
 import type { Clock, Timer } from '../ports.ts';
 import type { LiveMessage, Topic } from './topics.ts';
+import type { Snapshot } from './snapshot.ts';
+import type { NodeApi } from '../node-api.ts';
 
 /** Sends at most four updates per second. */
 const gapMsMin = 250;
@@ -27,7 +29,6 @@ const lasting: ReadonlySet<Topic> = new Set(['events']);
 
 type SharedTopic = Exclude<Topic, 'instances'>;
 type Rows = ReadonlyMap<string, unknown>;
-export type TableRows = Readonly<Record<SharedTopic, Rows>>;
 
 interface Entry {
   /** The row, or null if it was deleted. */
@@ -36,20 +37,17 @@ interface Entry {
   readonly change: number;
 }
 
-export interface Since {
+export interface Since extends Pick<LiveMessage, 'isWhole' | 'set' | 'gone'> {
   readonly change: number;
-  readonly isWhole: boolean;
-  readonly set: LiveMessage['set'];
-  readonly gone: LiveMessage['gone'];
   readonly isEmpty: boolean;
 }
 
 export class LiveTable {
   readonly #clock: Clock;
-  readonly #read: () => TableRows;
+  readonly #read: () => Snapshot;
   readonly #topics = new Map<SharedTopic, Map<string, Entry>>();
   readonly #followers = new Set<() => void>();
-  readonly #subscribe: (handle: () => void) => () => void;
+  readonly #node: Pick<NodeApi, 'onChange'>;
   #unsubscribe: (() => void) | null = null;
   #timer: Timer | null = null;
   #dueMs = 0;
@@ -62,14 +60,10 @@ export class LiveTable {
   #floor = 0;
   #gone = 0;
 
-  constructor(options: {
-    readonly clock: Clock;
-    readonly read: () => TableRows;
-    readonly subscribe: (handle: () => void) => () => void;
-  }) {
-    this.#clock = options.clock;
-    this.#read = options.read;
-    this.#subscribe = options.subscribe;
+  constructor(clock: Clock, node: Pick<NodeApi, 'onChange'>, read: () => Snapshot) {
+    this.#clock = clock;
+    this.#node = node;
+    this.#read = read;
   }
 
   get followers(): number {
@@ -81,7 +75,7 @@ export class LiveTable {
     const isFirst = this.#followers.size === 0;
     this.#followers.add(tell);
     if (isFirst) {
-      this.#unsubscribe = this.#subscribe(() => this.#pollSoon());
+      this.#unsubscribe = this.#node.onChange(() => this.#pollSoon());
       this.#poll();
     }
     return () => {
@@ -145,7 +139,7 @@ export class LiveTable {
   }
 
   /** Stores the new rows. All rows that changed in the same poll get the same sequence number. */
-  #take(rows: TableRows): void {
+  #take(rows: Snapshot): void {
     const change = this.#change + 1;
     for (const [topic, now] of Object.entries(rows) as [SharedTopic, Rows][]) {
       const known = this.#topics.get(topic) ?? new Map<string, Entry>();

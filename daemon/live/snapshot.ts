@@ -117,12 +117,8 @@ function serviceOf(
   return {
     ...row,
     ...(service?.run !== undefined && isWithoutResult(row) ? { condition: 'standby' } : {}),
-    ...(change === undefined
-      ? {}
-      : { change: { ...change, slots: change.slots.slice(0, marksMax) } }),
-    ...(last === undefined
-      ? {}
-      : { lastChange: { number: last.number, isDone: last.isDone === true } }),
+    ...(change && { change: { ...change, slots: change.slots.slice(0, marksMax) } }),
+    ...(last && { lastChange: { number: last.number, isDone: last.isDone === true } }),
     marks: slots.slice(0, marksMax).map((slot) => {
       const { state, host } = evaluateSlot(slot);
       return { slot: slot.instance, host: host ?? slot.host?.name ?? null, condition: state };
@@ -140,6 +136,7 @@ function serviceOf(
 function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
   const { id, name, state, spare, env, roles, addresses, version, isSelf, meta } = row;
   const view = node.hosts().find((host) => host.id === id);
+  const instances = view === undefined ? [] : instancesOf(node, view).instances;
   const inventory = (row.inventory ?? {}) as Partial<InventoryFact>;
   const drained = seen.drained.find(({ host }) => host.id === id);
   return {
@@ -153,10 +150,7 @@ function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
     version,
     isSelf,
     silentSince: seen.silentSince.get(name) ?? null,
-    instances:
-      view === undefined
-        ? 0
-        : instancesOf(node, view).instances.filter(({ state }) => state === 'running').length,
+    instances: instances.filter(({ state }) => state === 'running').length,
     cores: inventory.cpu?.count || null,
     memoryBytes: inventory.memory?.totalBytes || null,
     system: inventory.os?.name ?? null,

@@ -53,9 +53,7 @@ const columnsMin = 3;
 export function layoutMap(known: MapInput, options: MapOptions = {}): MapAnswer {
   const sorted = inOrder(known);
   const { sections, boxOf } = drawingOf(sorted, options, widthOnScreen);
-  const [sheet = { lanes: [], boxes: [], height: 0 }] = sheetsOf(sections, {
-    columns: screenColumns,
-  });
+  const sheet = sheetsOf(sections, { columns: screenColumns })[0]!;
   const right = Math.max(0, ...sheet.lanes.map(({ x, width }) => x + width));
   const width = Math.max(right + margin, widthOf(columnsMin));
   return { ...toResponse(sorted, sheet, width), ...linksOf(sorted, boxOf, options.selected) };

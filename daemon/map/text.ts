@@ -13,9 +13,7 @@ const invisible =
 
 export function visibleText(text: string): string {
   if (text.length <= charactersMax && isPrintableAscii(text)) return text;
-  const letters = Array.from(
-    text.length > charactersMax * 2 ? text.slice(0, charactersMax * 2) : text,
-  );
+  const letters = Array.from(text.slice(0, charactersMax * 2));
   const shown = letters.slice(0, charactersMax).join('');
   const rest = text.length - shown.length;
   const seen = shown.replaceAll(invisible, (one) => `\\u{${one.codePointAt(0)?.toString(16)}}`);

@@ -36,6 +36,7 @@ import type { OriginCheck } from '../trust/call-origin.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import type { Call } from './call.ts';
 import { parseJson } from './wire-lines.ts';
+import { notFound } from './only-match.ts';
 
 /** Maximum allowed difference between the clocks of two hosts. */
 const clockSkewMsMax = 10 * 60_000;
@@ -71,8 +72,7 @@ export function createRemoteCaller(options: RemoteCallerOptions): RemoteCaller {
   return {
     call: async (host, call, session, control) => {
       const node = options.nodeOf(host);
-      if (node === null)
-        throw new ClusterError('NOT_FOUND', { kind: 'host', name: host, list: 'trellis host ls' });
+      if (node === null) throw notFound('host', host);
       const first = callMessage(options, host, call, session);
       const { signal } = control;
       const stream = await options.net.openStream(node, signal === undefined ? {} : { signal });
@@ -148,23 +148,11 @@ async function readReplies(
   for await (const message of stream.messages) {
     const line = parseLine(message) as PeerLine | null;
     if (line?.type === 'begun' || line?.type === 'data') onBegun();
-    switch (line?.type) {
-      case 'progress':
-        control.progress?.(line.text, undefined, line.code);
-        break;
-      case 'data':
-        await control.io?.send(line.data);
-        break;
-      case 'result':
-        return line.data;
-      case 'error':
-        throw fromWireError(line.error);
-      case 'begun':
-      case undefined:
-      default:
-        // Ignore line types from newer releases.
-        break;
-    }
+    // Line types from newer releases are ignored.
+    if (line?.type === 'progress') control.progress?.(line.text, undefined, line.code);
+    if (line?.type === 'data') await control.io?.send(line.data);
+    if (line?.type === 'result') return line.data;
+    if (line?.type === 'error') throw fromWireError(line.error);
   }
   control.signal?.throwIfAborted();
   throw new ClusterError('HOST_UNREACHABLE', {
@@ -263,8 +251,9 @@ export class CallGuard {
       this.#options.roster.meet(sessionRecord, { isGuest: true });
     const session = this.#session(opened);
     this.#assertFresh(opened.record);
-    const { group, command } = opened.record;
-    const params = this.#params(opened.record);
+    const { group, command, params: sent } = opened.record;
+    const params =
+      typeof sent === 'string' ? parseJson(sent, "the call's parameters are not valid JSON") : sent;
     return { call: { group, command, params }, caller: { via: 'peer', session } };
   }
 
@@ -312,11 +301,6 @@ export class CallGuard {
     if (this.#past.size >= noncesMax)
       throw new ClusterError('BUSY', { max: noncesMax, what: 'calls' });
     this.#past.add(nonce);
-  }
-
-  #params(record: CallRecord): unknown {
-    if (typeof record.params !== 'string') return record.params;
-    return parseJson(record.params, "the call's parameters are not valid JSON");
   }
 
   #refused(reason: string, todo: string): ClusterError {

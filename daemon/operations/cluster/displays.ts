@@ -32,13 +32,10 @@ export function displayOperations({ lifecycle, displays }: DisplayDeps): readonl
         sinceWallMs: context.clock.wallMs(),
         ...(metrics && { isForMetrics: true }),
       });
-      if (metrics) {
-        const urls = addresses.map((address) => `https://${address}/metrics`);
-        return { name, url: urls[0] ?? '', urls, fingerprint, token };
-      }
-      // The token goes in the URL fragment, which browsers do not send to servers.
-      const urls = addresses.map((address) => `https://${address}/ui/kiosk#display=${token}`);
-      return { name, url: urls[0] ?? '', urls, fingerprint };
+      // A display's token goes in the URL fragment, which browsers do not send to servers.
+      const path = metrics ? '/metrics' : `/ui/kiosk#display=${token}`;
+      const urls = addresses.map((address) => `https://${address}${path}`);
+      return { name, url: urls[0] ?? '', urls, fingerprint, ...(metrics && { token }) };
     }),
     handle(operatorCommands['display rm'], (_, { name }) => {
       displays.remove(name);

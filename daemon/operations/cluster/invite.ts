@@ -14,7 +14,6 @@ import {
   inviteState,
   createInvite,
   countInviteUses,
-  type InvitationForm,
 } from '../../trust/invites.ts';
 import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
 import { handle, type ParamsOf } from '../handle.ts';
@@ -44,6 +43,7 @@ import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { settingsOfRoles } from '../../../crdt/privileges/settings.ts';
 import { isWitness, witnessLevel } from '../../../crdt/witness-hosts.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
+import type { renderInvitation as renderLine } from '../../../bootstrap/join-script.ts';
 
 /** Maximum number of peers listed in a join command. The new host tries them in order. */
 const commandPeersMax = 5;
@@ -51,19 +51,7 @@ const commandPeersMax = 5;
 export interface InviteDeps {
   readonly lifecycle: Lifecycle;
   /** Builds the join command. Implemented in `bootstrap/join-script.ts`. */
-  readonly renderInvitation: (
-    target: {
-      readonly caPem: string;
-      /** The 'address:port' of each peer. */
-      readonly peers: readonly string[];
-      readonly clusterName: string;
-      readonly code: string;
-      readonly invite: string;
-      readonly expiresAtWallMs?: number;
-      readonly options?: readonly string[];
-    },
-    form: InvitationForm,
-  ) => Promise<string>;
+  readonly renderInvitation: (...args: Parameters<typeof renderLine>) => Promise<string>;
 }
 
 export function inviteOperations(deps: InviteDeps): readonly Operation[] {
@@ -106,14 +94,8 @@ export function inviteOperations(deps: InviteDeps): readonly Operation[] {
       if (!cluster.mayWrite(session.id, `env/${invite.env}`))
         throw forbidden(context, `revoke an invitation for environment ${invite.env}`);
       const reason = `revoked by ${session.operator}`;
-      publish(
-        cluster,
-        createRevocation(
-          roster,
-          { subject: 'invite', id: invite.id },
-          { by: session.id, reason, sign },
-        ),
-      );
+      const signer = { by: session.id, reason, sign };
+      publish(cluster, createRevocation(roster, { subject: 'invite', id: invite.id }, signer));
       return { id: invite.id };
     }),
   ];
@@ -160,20 +142,11 @@ function inviteCreate({ lifecycle, renderInvitation }: InviteDeps): Operation {
       const [domain] = apiDomains(node.committedPlan()?.inputs);
       const options = isWitness({ roles, meta }) ? ['--witness'] : [];
       const shell = options.length === 0 ? 'sh' : `sh -s -- ${options.join(' ')}`;
+      const { clusterName } = node;
+      const target = { caPem, peers, clusterName, code, invite: id, expiresAtWallMs, options };
       return {
         id,
-        command: await renderInvitation(
-          {
-            caPem,
-            peers,
-            clusterName: node.clusterName,
-            code,
-            invite: id,
-            expiresAtWallMs,
-            options,
-          },
-          given.form,
-        ),
+        command: await renderInvitation(target, given.form),
         ...(domain && { shortCommand: `curl -fsS https://${domain}/join | ${shell}` }),
         expiresAt: isoOf(expiresAtWallMs),
         code,
@@ -209,14 +182,10 @@ function refusePrivilegedRoles(node: NodeApi, roles: readonly string[], operator
   throw new ClusterError('FORBIDDEN', { operator, action });
 }
 
-function defaultsOf(
-  node: NodeApi,
-  {
-    roles,
-    hostName,
-    witness,
-  }: Pick<ParamsOf<typeof clusterCommands.invite>, 'roles' | 'hostName' | 'witness'>,
-): InviteDefaults {
+type InviteFlags = Pick<ParamsOf<typeof clusterCommands.invite>, 'roles' | 'hostName' | 'witness'>;
+
+function defaultsOf(node: NodeApi, given: InviteFlags): InviteDefaults {
+  const { roles, hostName, witness } = given;
   const ofPlugins = operationHooks.map((hooks) => hooks.inviteDefaults?.(node, hostName));
   if (!witness) return Object.assign({}, ...ofPlugins);
   if (roles.length > 0) throw invalid('a witness has no roles; omit --role or --witness');

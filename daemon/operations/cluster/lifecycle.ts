@@ -127,13 +127,11 @@ export interface InitOutcome extends Omit<JoinOutcome, 'roles' | 'isHeld' | 'pee
   readonly restored?: RestoreOutcome;
 }
 
-export interface JoinRequest {
+export interface JoinRequest extends Pick<InitRequest, 'hostName'> {
   /** The 'address:port' of the HTTPS APIs to try, in order. */
   readonly peers: readonly string[];
   readonly caPem: string;
   readonly code: string;
-  /** The host's name, or null to use the system hostname converted to a DNS label. */
-  readonly hostName: string | null;
   /** The host's roles. If empty, the roles of the invitation are used. */
   readonly roles: readonly string[];
   readonly meta: Readonly<Record<string, string>>;

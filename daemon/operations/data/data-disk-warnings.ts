@@ -1,9 +1,9 @@
 /** Tells `plan` and `apply` which hosts lack the data disk that a storage requires or recommends. */
 import type { Storage } from '../../../crdt/objects.ts';
-import { envMembers } from '../../exclusive/members.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { OperationContext } from '../operation.ts';
 import { inspectPathOn } from './inspect-path.ts';
+import { aliveHosts } from '../find-host.ts';
 
 /** Asks the online hosts of each storage's role, because only they can resolve links and bind mounts. */
 export async function dataDiskWarnings(
@@ -14,10 +14,7 @@ export async function dataDiskWarnings(
   const warnings: string[] = [];
   for (const { name, role, path, dataDisk } of storage) {
     if (dataDisk === undefined) continue;
-    const hosts = envMembers(node).filter(
-      ({ roles, liveness }) => roles.includes(role) && liveness === 'alive',
-    );
-    const found = hosts.map(async (host): Promise<readonly string[]> => {
+    const found = aliveHosts(node, role).map(async (host): Promise<readonly string[]> => {
       const { diskProblem } = (await inspectPathOn(context, host, path)) ?? {};
       if (diskProblem === undefined) return [];
       const where = `${path} on ${host.name} ${diskProblem}`;

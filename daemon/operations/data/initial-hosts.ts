@@ -11,9 +11,8 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { findHost } from '../find-host.ts';
+import { findHost, aliveHosts } from '../find-host.ts';
 import type { OperationContext } from '../operation.ts';
-import { envMembers } from '../../exclusive/members.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { hostNames } from '../../host-names.ts';
 import type { SettledStorage } from '../desired/apply-answers.ts';
@@ -102,9 +101,7 @@ async function hostsWithFiles(
   node: NodeApi,
   { path, role }: Storage,
 ): Promise<readonly HostView[]> {
-  const hosts = envMembers(node).filter(
-    ({ roles, liveness }) => roles.includes(role) && liveness === 'alive',
-  );
+  const hosts = aliveHosts(node, role);
   // With only one host there is no choice to make, so skip the query.
   return hosts.length < 2 ? [] : withFiles(context, hosts, path);
 }

@@ -178,14 +178,9 @@ export async function parseOriginalText(
 export async function parse(
   context: OperationContext,
   node: NodeApi,
-  {
-    text,
-    fileName,
-    set,
-    sent,
-    was,
-  }: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent' | 'was'>,
+  given: Pick<FileParams, 'text' | 'fileName' | 'set' | 'sent' | 'was'>,
 ): Promise<DesiredFile> {
+  const { text, fileName, set, sent, was } = given;
   const existing = { ...node.envView(), set, sent };
   const reading = { text, fileName, existing, ownPorts: ownPortsOf(node) };
   let read = await readDesiredFile(reading, context.signal);

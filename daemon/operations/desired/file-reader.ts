@@ -65,27 +65,16 @@ function workerInput(given: Reading): Reading {
   // images and settings.
   if (given.text.includes('sites')) return given;
   const services = new Map(
-    [...given.existing.services].map(
-      ([name, { ports, dependsOn, waitFor, networkMode, pidMode, ipcMode }]) => [
-        name,
-        {
-          ports: ports.map((port) => ({ name: port.name })),
-          dependsOn,
-          waitFor,
-          networkMode,
-          pidMode,
-          ipcMode,
-        },
-      ],
-    ),
+    [...given.existing.services].map(([name, service]) => {
+      const { dependsOn, waitFor, networkMode, pidMode, ipcMode } = service;
+      const ports = service.ports.map((port) => ({ name: port.name }));
+      return [name, { ports, dependsOn, waitFor, networkMode, pidMode, ipcMode }];
+    }),
   );
   const { storage, values = new Map(), configFiles = new Map(), set, sent } = given.existing;
   const { secrets = new Map() } = given.existing;
   const ofFiles = { values, configFiles, secrets, set, sent };
-  return {
-    ...given,
-    existing: { services, ...(storage === undefined ? {} : { storage }), ...ofFiles },
-  };
+  return { ...given, existing: { services, ...(storage && { storage }), ...ofFiles } };
 }
 
 function failure(file: string, error: unknown): ClusterError {

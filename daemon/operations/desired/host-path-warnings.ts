@@ -24,13 +24,14 @@ export function requiredHostPaths(services: readonly Service[]): readonly string
 }
 
 /**
- * Returns warnings about host paths that the services in `names` need but that some hosts lack. In a dry run (`isDone`
- * is false), directories that the apply would create may be missing on all hosts.
+ * Returns warnings about host paths that the services in `names` need but that some hosts lack. In a dry run,
+ * directories that the apply would create may be missing on all hosts.
  */
 export async function hostPathWarnings(
   context: OperationContext,
   inputs: PlanInputs,
-  { names, isDone }: { readonly names: readonly string[]; readonly isDone: boolean },
+  names: readonly string[],
+  { dryRun }: { readonly dryRun: boolean },
 ): Promise<readonly string[]> {
   const users = [...leaseSubjects(inputs).values()].flatMap((subject) => {
     const own = subject.services.some(({ name }) => names.includes(name));
@@ -57,7 +58,7 @@ export async function hostPathWarnings(
     const [only] = having;
     if (others.length === 0 || having.length > 1) return [];
     if (only !== undefined) return [singleHostWarning(subject.title, only.name, missing)];
-    if (!isDone && missing.some(isHostSpecific)) return [];
+    if (dryRun && missing.some(isHostSpecific)) return [];
     return [`${subject.title} cannot run: no eligible host has ${missing.join(' and ')}`];
   });
 }

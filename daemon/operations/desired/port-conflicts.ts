@@ -139,10 +139,7 @@ export function refuseSameHostPorts(
 ): void {
   const inputs = node.committedPlan()?.inputs;
   if (inputs === undefined) return;
-  const claimsOf = claimsWith(
-    after.images.size === 0 ? [] : [...after.images.values()],
-    inputs.hosts,
-  );
+  const claimsOf = claimsWith([...after.images.values()], inputs.hosts);
   const homeOf = serviceHostLookup(node);
   const names = hostNames(node);
   const changed = [...after.services.values()].filter((service) => {
@@ -223,12 +220,12 @@ function placeOf(tree: FileNode | null, service: string): Place | null {
 
 /** Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there. */
 export function ownPortsOf(node: NodeApi): OwnPorts[] {
-  return envMembers(node).map((host) => ({
-    name: host.name,
-    roles: host.roles,
-    ports: portsOf(node, host),
-    apiPort: hostFactOf(node, host)?.apiPort,
-  }));
+  return envMembers(node).map((host) => {
+    const { peerPort, apiPort } = hostFactOf(node, host) ?? {};
+    const leasePort = node.fact(leaseTopic, host.node)?.value.leasePort;
+    const ports = [peerPort, apiPort, leasePort].filter((port) => port !== undefined);
+    return { name: host.name, roles: host.roles, ports, apiPort };
+  });
 }
 
 /** Asks every host of the environment which ports SSH listens on, because a published port is opened on all of them. */
@@ -261,10 +258,4 @@ async function sshPortsOn(
     if (error instanceof ClusterError) return undefined;
     throw error;
   }
-}
-
-function portsOf(node: NodeApi, host: HostView): number[] {
-  const fact = hostFactOf(node, host);
-  const lease = node.fact(leaseTopic, host.node)?.value;
-  return [fact?.peerPort, fact?.apiPort, lease?.leasePort].filter((port) => port !== undefined);
 }

@@ -6,7 +6,7 @@ import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { refuse } from '../../errors.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { nodeOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
@@ -16,6 +16,7 @@ import { newFileErrors } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { handle } from '../handle.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
+import { notFound } from '../only-match.ts';
 
 type Removed = 'service' | 'file' | 'storage';
 
@@ -47,8 +48,7 @@ export async function removeObject(
 /** Returns the writes that remove an object. Throws NOT_FOUND, or CONFLICT if a file defines it. */
 export function removalPuts(view: EnvView, kind: ObjectKind, name: string): readonly LeafPut[] {
   const object = objectsOf(view, kind).get(name);
-  if (object === undefined)
-    throw new ClusterError('NOT_FOUND', { kind, name, list: `trellis ${kind} ls` });
+  if (object === undefined) throw notFound(kind, name);
   if (object.source !== commandSource)
     refuse(
       `${kind} ${name} belongs to ${object.source}`,

@@ -119,24 +119,25 @@ export async function applyParsed(
   for (const hooks of operationHooks)
     await hooks.validate?.(context, proposal.inputs, given.fileName);
   await yieldToEventLoop();
-  const bound = await hostPathWarnings(context, proposal.inputs, {
-    names: namesIn(file),
-    isDone: !given.dryRun,
-  });
+  const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), given);
   const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
   const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
   const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks, ...denied]);
-  const proposed = given.noPlan ? null : filterPlan(proposal.answer);
-  const preview = previewAnswer(node, given, { file, compared, found, images, proposed });
+  const storage = storageIn(file, views.after);
+  const proposed = given.noPlan
+    ? null
+    : withSpaceWarnings(node, storage, filterPlan(proposal.answer));
+  const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
+  const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
   const survival = await survivalNotes(context, proposal, given.source);
-  const answer = { ...preview, ...report, ...survival };
+  const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
   if (given.dryRun) return answer;
   refuseOtherPlan(given.seenPlan, proposal);
   if (given.noPush) refuseUnpushed(found);
   const wanted = { ...result.edit, puts: withInitialHosts(node, result.edit.puts, first) };
   const brought = given.noPush
     ? { images: [], puts: [], file }
-    : await importImages(context, { file, found, edit: wanted });
+    : await importImages(context, file, found, wanted);
   const carried = await withImagePorts(context, brought.puts, hasImages ? [] : file.services);
   // Fetching images can take a long time. If the desired state changed in the meantime, compare the file again.
   const isSame = brought.file === file && node.envView() === before;
@@ -172,7 +173,7 @@ export async function applyParsed(
 /** Summarizes an apply, including the existing secrets, values and images that it replaces. */
 function historyMessage(
   node: NodeApi,
-  { summary, edit }: ReturnType<typeof compare>['result'],
+  { summary, edit }: ApplyResult,
   contents: Pick<ApplyAnswer, 'secrets'> &
     Pick<FileParams, 'set'> & { readonly images: readonly string[] },
 ): string {
@@ -230,13 +231,10 @@ export async function planFile(
   const views = appliedTo(node, file, result);
   const first = await planInitialization(context, node, views, given);
   const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
-  const bound = await hostPathWarnings(context, proposal.inputs, {
-    names: namesIn(file),
-    isDone: false,
-  });
+  const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), { dryRun: true });
   const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
   const answer = relevantPlanFilter(node, file, [...bound, ...disks])(proposal.answer);
-  const notes = notesOn(node, file, result, { images, beginOn: given.beginOn });
+  const notes = notesOn(node, file, views, { images, beginOn: given.beginOn });
   return {
     ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),
     ...notes,
@@ -244,36 +242,18 @@ export async function planFile(
   };
 }
 
-/** Describes what applying the file would change. A dry run returns this response as it is. */
-function previewAnswer(
-  node: NodeApi,
-  given: ApplyParams,
-  preview: {
-    readonly file: DesiredFile;
-    readonly compared: ReturnType<typeof compare>;
-    readonly found: ImagesOfFile;
-    readonly images: ApplyAnswer['pushed'];
-    readonly proposed: PlanAnswer | null;
-  },
-): ApplyAnswer {
-  const { file, compared, found, images, proposed } = preview;
+/** Describes the edit that applying the file would make. */
+function editSummary(
+  compared: ReturnType<typeof compare>,
+): Pick<ApplyAnswer, 'hash' | 'changed' | 'madeRole' | 'pruned' | 'changes' | 'more' | 'foreign'> {
   const { result, role } = compared;
   return {
     hash: null,
     changed: result.edit.puts.length,
-    ...(role !== null && {
-      madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) },
-    }),
+    ...(role && { madeRole: { name: role.name, hosts: role.hosts.map(({ name }) => name) } }),
     pruned: namesOf(result.summary, 'delete'),
     ...changesOf(result.summary),
     foreign: foreignFields(result.summary),
-    ...notesOn(node, file, result, { images: given.dryRun ? found : null, beginOn: given.beginOn }),
-    pushed: images,
-    plan:
-      proposed === null
-        ? null
-        : withSpaceWarnings(node, storageIn(file, viewAfter(node, result.edit.puts)), proposed),
-    dryRun: given.dryRun,
   };
 }
 
@@ -295,7 +275,8 @@ async function waitUntilRunning(
 ): Promise<ApplyAnswer> {
   const leftMs = countdown(context, given.timeoutMs);
   const seen = await waitForReplication(context, planned, given);
-  const users = usersIn(nodeOf(context), file, given.set);
+  const node = nodeOf(context);
+  const users = usersIn(node, file, given.set);
   const services = [...new Set([...file.services.map(({ name }) => name), ...users])];
   const { watchMs = watchMsDefault } = given;
   await Promise.all([
@@ -306,11 +287,15 @@ async function waitUntilRunning(
     ),
   ]);
   const taken = await portWarnings(context, services);
-  const plan = await withVolumeWarnings(nodeOf(context), planned.plan, file);
-  const warnings = [...(plan?.warnings ?? []), ...taken];
-  const changes = activeRollouts(nodeOf(context));
+  const { plan } = planned;
+  await yieldToEventLoop();
+  // Services that wrote to volumes during the wait are now tied to their hosts.
+  const current = plan === null ? [] : propose(node).answer.warnings;
+  const late = freshWarnings(current, warningsNow(node), namesIn(file));
+  const warnings = [...new Set([...(plan?.warnings ?? []), ...late]), ...taken];
+  const changes = activeRollouts(node);
   const held = services.filter((name) => changes.get(name)?.isHeld === true);
-  const now = nodeOf(context).envView().services;
+  const now = node.envView().services;
   // An operator may have stopped or started a service while this call was waiting.
   const stopped = file.services.flatMap(({ name }) =>
     now.get(name)?.isEnabled === false ? name : [],
@@ -319,26 +304,11 @@ async function waitUntilRunning(
     ...planned,
     ...seen,
     // The hosts have now chosen the replication method of new storage, which the plan could only predict.
-    ...replicationNotes(nodeOf(context), storageIn(file, nodeOf(context).envView())),
-    ...(stopped.length === 0 && planned.stopped === undefined ? {} : { stopped }),
+    ...replicationNotes(node, storageIn(file, node.envView())),
+    stopped,
     ...(held.length === 0 ? {} : { held }),
     plan: plan === null ? null : { ...plan, warnings },
   };
-}
-
-/**
- * Adds warnings about services that wrote to volumes while the apply was waiting. Those services are now tied to their
- * hosts.
- */
-async function withVolumeWarnings(
-  node: NodeApi,
-  plan: PlanAnswer | null,
-  file: DesiredFile,
-): Promise<PlanAnswer | null> {
-  if (plan === null) return plan;
-  await yieldToEventLoop();
-  const late = freshWarnings(propose(node).answer.warnings, warningsNow(node), namesIn(file));
-  return { ...plan, warnings: [...new Set([...plan.warnings, ...late])] };
 }
 
 /**
@@ -366,10 +336,9 @@ async function waitForReplication(
 function notesOn(
   node: NodeApi,
   file: DesiredFile,
-  result: ApplyResult,
-  { images, beginOn }: { images: ImagesOfFile | null; beginOn: string | undefined },
+  applied: ReturnType<typeof appliedTo>,
+  { images, beginOn }: { images: ImagesOfFile | null; beginOn?: string | undefined },
 ): ApplyNotes {
-  const applied = appliedTo(node, file, result);
   const unseenImages = images === null ? [] : unseenOf(applied.after, images);
   const settled = existingStorageNotes(node, file, beginOn);
   return {

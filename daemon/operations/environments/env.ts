@@ -1,10 +1,8 @@
 /** `trellis env …`: shows and configures environments, their voters and their fault tolerance. */
 import { z } from 'zod';
-import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { copySetsLevel, firstLevel, knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError, invalid } from '../../errors.ts';
 import { majorityOf } from '../../lease/model.ts';
 import type { RemovedHost, NodeApi } from '../../node-api.ts';
@@ -18,7 +16,7 @@ import { command, leaseWorld } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseWorld } from '../leases/lease-view.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan, isPlanStale } from '../planning/planning.ts';
-import { quorumOf, votersOf, forceCommand, lostMajority, type LostMajority } from './quorum.ts';
+import { quorumOf, votersOf, forceCommand, lostMajority } from './quorum.ts';
 import { chooseVoters, twoHostChoices, namesIn, distinct } from './voters.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
@@ -31,17 +29,14 @@ import type { EnvSetting } from '../operation-hooks.ts';
 import { editSettings } from './edit-settings.ts';
 import { assertExists, isHome, mayView } from './access.ts';
 import { callOf } from '../call.ts';
+import { settingPut } from '../edit-document.ts';
 
 const coreKeys = ['voters', 'frozen', 'auto-apply', 'level', 'window'] as const;
 const failoverSetting: EnvSetting = {
   show: ({ failover }) => failover,
   set: (context, options, words) => {
     const mode = oneOf('failover', words, ['auto', 'manual']);
-    const put: LeafPut = {
-      object: 'settings',
-      pointer: '/failover',
-      value: mode === 'auto' ? null : mode,
-    };
+    const put = settingPut(['failover'], mode === 'auto' ? null : mode);
     const message = `environment ${nodeOf(context).env}: failover ${mode}`;
     return editSettings(context, options, { message, puts: [put] }, []);
   },
@@ -146,7 +141,9 @@ async function set(
   const { put, warnings = [] } = putOf(node, key as (typeof coreKeys)[number], value);
   const lost = key === 'voters' ? lostMajority(leaseWorld(context, given), null) : null;
   // Changing the voters requires a quorum of the current voters.
-  const without = lost === null ? null : `there is no quorum${lostQuorumAdvice(lost)}`;
+  const without =
+    lost &&
+    `there is no quorum; bring the offline voters back online or, if they are permanently lost, run \`${forceCommand(lost)}\``;
   if (without !== null && given.wait && !given.dryRun) throw refused(node.env, without);
   // These settings take effect without a new plan. If other configuration changes are waiting to be applied, create no
   // plan, because it would apply them too.
@@ -167,20 +164,12 @@ async function set(
   return { ...answer, warnings: notes };
 }
 
-function lostQuorumAdvice(lost: LostMajority): string {
-  return `; bring the offline voters back online or, if they are permanently lost, run \`${forceCommand(lost)}\``;
-}
-
 function putOf(
   node: NodeApi,
   key: (typeof coreKeys)[number],
   value: readonly string[],
 ): { put: LeafPut; warnings?: readonly string[] } {
-  const put = (name: string, leaf: LeafValue): LeafPut => ({
-    object: 'settings',
-    pointer: pointerOf(name),
-    value: leaf,
-  });
+  const put = (name: string, leaf: LeafValue): LeafPut => settingPut([name], leaf);
   switch (key) {
     case 'voters': {
       const { voters, warnings } = chooseVoters(node, value);
@@ -240,15 +229,15 @@ async function forceVoters(
   const { node } = world;
   const removed = removedVoters(world);
   const voters = survivorsOf(node, given.voters, removed);
-  const dead = deadOf(node, given.dead, removed);
+  const named = namesIn(given.dead).map(
+    (one) => removedAs(node, one, removed) ?? findHost(node, one),
+  );
+  // Removing a host already declares it dead.
+  const dead = distinct([...named, ...removed]);
   const both = voters.find((voter) => dead.some(({ id }) => id === voter.id));
   if (both !== undefined)
     throw refused(node.env, `${both.name} is listed as both a survivor and dead`);
-  assertCovers(
-    world,
-    [...voters, ...dead].map(({ id }) => id),
-    voters.length,
-  );
+  assertCovers(world, [...voters, ...dead], voters.length);
   const answer = { env: node.env, voters: voters.map(nameOf), dead: dead.map(nameOf) };
   const plan = [...forcePlan(answer), ...takeoverWarnings(node, dead)];
   if (given.dryRun) return { ...answer, plan };
@@ -298,18 +287,6 @@ function survivorsOf(
   return distinct(hosts);
 }
 
-/** Returns the hosts declared dead, plus all removed voters, because removing a host already declares it dead. */
-function deadOf(
-  node: NodeApi,
-  words: readonly string[],
-  removed: readonly RemovedHost[],
-): readonly RemovedHost[] {
-  const named = namesIn(words).map(
-    (name): RemovedHost => removedAs(node, name, removed) ?? findHost(node, name),
-  );
-  return distinct([...named, ...removed]);
-}
-
 /** Finds a removed host by name or ID prefix. A current member with the same name takes precedence. */
 function removedAs(
   node: NodeApi,
@@ -326,10 +303,11 @@ function removedAs(
  * Checks that the operator has listed every current voter as either surviving or dead. An unlisted voter could keep
  * granting leases as part of the old set of voters.
  */
-function assertCovers(world: LeaseWorld, known: readonly HostId[], survivors: number): void {
+function assertCovers(world: LeaseWorld, known: readonly RemovedHost[], survivors: number): void {
   const { node } = world;
   const voters = votersOf(world);
-  const forgotten = voters.filter((id) => !known.includes(id)).map((id) => hostName(world, id));
+  const ids = known.map(({ id }) => id);
+  const forgotten = voters.filter((id) => !ids.includes(id)).map((id) => hostName(world, id));
   if (forgotten.length > 0)
     throw refused(
       node.env,
@@ -402,13 +380,8 @@ function raisedLevel(
   const behind = envMembers(node).filter(({ level }) => (level ?? firstLevel) < wanted);
   if (behind.length > 0) throw levelRefused(wanted, behind);
   if (wanted >= copySetsLevel) assertGuardsUpgraded(node, wanted);
-  const warnings =
-    wanted === now
-      ? []
-      : [
-          `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`,
-        ];
-  return { put: levelPut(wanted), warnings };
+  const warning = `hosts in ${node.env} can no longer be downgraded to a release with a lower feature level`;
+  return { put: levelPut(wanted), warnings: wanted === now ? [] : [warning] };
 }
 
 /** A guard keeps running its old release after the daemon was upgraded, until it is restarted. */

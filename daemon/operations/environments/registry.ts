@@ -159,11 +159,8 @@ async function write(
   const chain = names.length > 1 ? names : [];
   if (dryRun) return { chain, plan: [message, `chain: ${chain.join(' → ') || 'none'}`] };
   // Registering the environments that have hosts keeps them listed after their last host has gone.
-  const inhabited = new Set(
-    nodeOf(context)
-      .allHosts()
-      .map(({ env }) => env),
-  );
+  const hosts = nodeOf(context).allHosts();
+  const inhabited = new Set(hosts.map(({ env }) => env));
   const registered = [...inhabited].map((env) => environmentPut(env, true));
   await editDocument(
     context,

@@ -19,6 +19,7 @@ import { onlyMatch } from '../only-match.ts';
 import { assertLatest } from '../environments/access.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
 import { invalid } from '../../errors.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const conflictsOperations: readonly Operation[] = [
   handle(desiredCommands['conflicts ls'], (context, given) => {
@@ -103,24 +104,16 @@ function chosenSide(
   const byNumber = /^\d{1,4}$/.test(text) ? entry.values[Number(text) - 1] : undefined;
   if (byNumber !== undefined) return byNumber;
   const wanted = text.startsWith('=') ? text.slice(1) : text;
-  const parsed = jsonOf(wanted);
+  const parsed = jsonOrNull(wanted) as LeafValue;
+  const isJson = parsed !== null || wanted.trim() === 'null';
   const byValue = entry.values.find(
-    ({ value }) => value === wanted || (parsed !== undefined && equalLeaves(value, parsed)),
+    ({ value }) => value === wanted || (isJson && equalLeaves(value, parsed)),
   );
   if (byValue !== undefined) return byValue;
   const choices = entry.values.map(({ value }, i) => `${i + 1}: ${JSON.stringify(value)}`);
   throw invalid(
     `${JSON.stringify(text)} is not one of the conflicting values: ${choices.join(', ')}`,
   );
-}
-
-function jsonOf(text: string): LeafValue | undefined {
-  try {
-    return JSON.parse(text) as LeafValue;
-  } catch {
-    // Most values are plain text, not JSON.
-    return undefined;
-  }
 }
 
 /**

@@ -12,7 +12,14 @@ import { changesOf, isInternal, valueChange } from './history-changes.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { findEdit, rowOf, allPartsOf } from './past-edits.ts';
 import { subjectsOf, type Subjects, type Field } from './subjects.ts';
-import { canRevert, changedSince, revertEdit, type Kept, type OwnChange } from './revert-edit.ts';
+import {
+  canRevert,
+  changedSince,
+  revertEdit,
+  type Kept,
+  type OwnChange,
+  type RevertResult,
+} from './revert-edit.ts';
 import { createYielder } from '../yielding.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
@@ -61,13 +68,10 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
     if (edit.doc.startsWith('env/') && !mayView(context, edit.doc.slice('env/'.length))) continue;
     if (filter?.isMeant(edit) === false || !isInScope(context, edit)) continue;
     const row = rowOf(node, edit);
-    const isValued = values && subjects !== null && edit.doc === envDoc(node);
-    if (!isValued) {
-      rows.push(row);
-      continue;
-    }
-    const details = changesOf(node, subjects, edit, filter?.concerns);
-    rows.push({ ...row, ...details, isUndoable: details.standing > 0 && canRevert(node, edit) });
+    if (values && subjects !== null && edit.doc === envDoc(node)) {
+      const details = changesOf(node, subjects, edit, filter?.concerns);
+      rows.push({ ...row, ...details, isUndoable: details.standing > 0 && canRevert(node, edit) });
+    } else rows.push(row);
   }
   return rows;
 }
@@ -215,11 +219,7 @@ function refuseClusterEdit(node: NodeApi, { doc, hash }: PastEdit): void {
 
 type Shown = Pick<UndoAnswer, 'changes' | 'kept' | 'more'>;
 
-function shown(
-  node: NodeApi,
-  subjects: Subjects,
-  { puts, kept }: { readonly puts: readonly LeafPut[]; readonly kept: readonly Kept[] },
-): Shown {
+function shown(node: NodeApi, subjects: Subjects, { puts, kept }: RevertResult): Shown {
   const reader = node.reader(envDoc(node));
   const changes = puts
     .filter((put) => !isInternal(put))
@@ -255,13 +255,9 @@ function refuseProblems(node: NodeApi, puts: readonly LeafPut[]): void {
   const before = new Set(node.envView().problems.map(({ detail }) => detail));
   const fresh = viewAfter(node, puts).problems.filter(({ detail }) => !before.has(detail));
   if (fresh.length === 0) return;
-  throw new ClusterError('CONFLICT', {
-    reason: `restoring the previous values would cause a problem: ${fresh
-      .slice(0, reasonsNamedMax)
-      .map(({ detail }) => detail)
-      .join('; ')}`,
-    todo: 'fix that first, or set the fields individually',
-  });
+  const problems = fresh.slice(0, reasonsNamedMax).map(({ detail }) => detail);
+  const reason = `restoring the previous values would cause a problem: ${problems.join('; ')}`;
+  refuse(reason, 'fix that first, or set the fields individually');
 }
 
 function messageOf(node: NodeApi, edit: PastEdit, isPart: boolean): string {

@@ -91,10 +91,8 @@ async function rollBack(
     text: fileText(state),
     was: fileText(current),
   };
-  const [file, was] = [
-    await parse(context, node, params),
-    await parseOriginalText(context, node, params),
-  ];
+  const file = await parse(context, node, params);
+  const was = await parseOriginalText(context, node, params);
   const after = viewAfter(node, compare(context, params, file, was).result.edit.puts);
   refuseOrphans(view, after);
   await fetchContents(context, view, after);

@@ -1,6 +1,5 @@
 /** `trellis host drain` and `undrain`: move services off a host before maintenance, and allow them back afterward. */
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { DrainOptions, HostView } from '../../../crdt/model.ts';
 import { ClusterError, refuse } from '../../errors.ts';
@@ -36,6 +35,7 @@ import { reportStep } from '../progress.ts';
 import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
 import { eligibleCandidates } from '../../plan/leases/candidates.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { settingPut } from '../edit-document.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */
 const drainTermsLevel = 5;
@@ -156,15 +156,10 @@ function drainPuts(
   terms: DrainOptions | null,
 ): readonly LeafPut[] {
   const was = node.envView().hosts.get(id)?.drain ?? {};
-  const put = (path: readonly string[], value: LeafValue): LeafPut => ({
-    object: 'settings',
-    pointer: pointerOf('hosts', id, ...path),
-    value,
-  });
   const term = (name: string, before: LeafValue = null, value: LeafValue = null): LeafPut[] =>
-    before === value ? [] : [put(['drain', name], value)];
+    before === value ? [] : [settingPut(['hosts', id, 'drain', name], value)];
   return [
-    put(['drained'], terms === null ? null : true),
+    settingPut(['hosts', id, 'drained'], terms === null ? null : true),
     ...term('boot', was.boot, terms?.boot),
     ...term('now', was.isNow, terms?.isNow),
     ...term('sinceMs', was.sinceMs, terms?.sinceMs),

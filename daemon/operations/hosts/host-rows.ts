@@ -171,20 +171,18 @@ export function instanceRows(node: NodeApi, filter: InstanceFilter): InstanceRow
   const { memory } = filter;
   const idle = idleServices(node);
   const turns = rolloutSlots(node);
+  const inputs = { node, services, exclusive, filter, idle, turns };
   const holders =
     memory === undefined || exclusive.size === 0 ? '' : JSON.stringify([...exclusive]);
   const guards =
     memory === undefined
       ? ''
       : [...(filter.guarded ?? [])].map(([name, by]) => `${name} ${by.host} ${by.epoch}`).join();
-  return node
-    .hosts()
+  return envMembers(node)
     .flatMap((host) => {
       if (filter.host !== undefined && filter.host.id !== host.id) return [];
-      if (host.liveness === 'left') return [];
       const { instances } = instancesOf(node, host);
-      const make = (): readonly InstanceRow[] =>
-        rowsOfHost(node, host, { exclusive, filter, idle, turns });
+      const make = (): readonly InstanceRow[] => rowsOfHost(host, inputs);
       if (memory === undefined) return make();
       const taken = node.fact(namesTopic, host.node)?.value;
       const parts = [host.name, host.liveness, services, holders, taken, guards, [...idle].join()];
@@ -244,46 +242,21 @@ function areCacheable(rows: readonly InstanceRow[]): boolean {
 }
 
 interface RowInputs {
+  readonly node: NodeApi;
+  readonly services: ReadonlyMap<string, Service>;
   readonly exclusive: ReturnType<typeof exclusiveServices>;
   readonly filter: InstanceFilter;
   readonly idle: ReadonlySet<string>;
   readonly turns: ReturnType<typeof rolloutSlots>;
 }
 
-function rowsOfHost(
-  node: NodeApi,
-  host: HostView,
-  { exclusive, filter, idle, turns }: RowInputs,
-): readonly InstanceRow[] {
-  const services = reportedServices(node);
+function rowsOfHost(host: HostView, inputs: RowInputs): readonly InstanceRow[] {
+  const { node, filter } = inputs;
   const { instances, ageMs, atMs } = instancesOf(node, host);
-  const closed = closedPorts(node, host);
-  return instances.flatMap((fact) => {
-    if (filter.service !== undefined && fact.service !== filter.service) return [];
-    const guard = filter.guarded?.get(fact.service);
-    const isGuarded = host.liveness === 'dead' && guard?.host === host.id;
-    const isGone = host.liveness === 'dead' && !isGuarded;
-    const files = filter.awaited?.get(fact.service);
-    const isAwaited = isGone && files?.host === host.name;
-    if (isGone && filter.all !== true && !isAwaited) return [];
-    return rowWithCondition(fact, host, {
-      service: services.get(fact.service),
-      held: exclusive.get(fact.service),
-      closedPort: closed.get(fact.service) ?? null,
-      idlePort: idle.has(fact.service) ? (fact.idlePort ?? null) : null,
-      isGone,
-      ageMs,
-      atMs,
-      guard: isGuarded ? (guard ?? null) : null,
-      files: isAwaited ? (files ?? null) : null,
-      turn: turns.get(`${fact.instance} ${host.name}`) ?? null,
-      deadEnd: unrecoverableFailure(node, fact),
-      secrets:
-        isGone || fact.missingSecrets === undefined
-          ? null
-          : awaitedSecrets(node, { service: fact.service, host: host.name }, fact.missingSecrets),
-    });
-  });
+  const report = { host, ageMs, atMs, closed: closedPorts(node, host) };
+  return instances
+    .filter(({ service }) => (filter.service ?? service) === service)
+    .flatMap((fact) => rowWithCondition(fact, report, inputs) ?? []);
 }
 
 /** Returns the instances that a rollout is replacing or has yet to replace, keyed by '<instance> <host>'. */
@@ -299,51 +272,50 @@ function rolloutSlots(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing
   );
 }
 
-interface InstanceContext {
-  readonly service: Service | undefined;
-  readonly held: { readonly holder: Holder | null } | undefined;
-  readonly closedPort: string | null;
-  readonly idlePort: string | null;
-  readonly isGone: boolean;
+interface HostReport {
+  readonly host: HostView;
   readonly ageMs: number;
   readonly atMs: number | null;
-  /** The lease holder, if the instance's host has an unresponsive daemon but its guard process still holds the lease. */
-  readonly guard: Holder | null;
-  /** Set if the instance cannot start because its data is on a dead host. */
-  readonly files: AwaitedFiles | null;
-  /** The instance's state in the current rollout, or null if it is not part of one. */
-  readonly turn: 'waiting' | 'replacing' | null;
-  /** Why the new version failed, if there is no previous version to roll back to. */
-  readonly deadEnd: string | null;
-  readonly secrets: AwaitedSecrets | null;
+  readonly closed: ReturnType<typeof closedPorts>;
 }
 
-function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceContext): InstanceRow {
-  const { service, held, closedPort, idlePort, isGone, guard, files, turn } = seen;
+/** Returns null for an instance on a dead host that the filter does not ask for. */
+function rowWithCondition(
+  fact: InstanceFact,
+  { host, ageMs, atMs, closed }: HostReport,
+  { node, services, exclusive, filter, idle, turns }: RowInputs,
+): InstanceRow | null {
+  const guard = filter.guarded?.get(fact.service);
+  const isGuarded = host.liveness === 'dead' && guard?.host === host.id;
+  const isGone = host.liveness === 'dead' && !isGuarded;
+  const files = filter.awaited?.get(fact.service);
+  const isAwaited = isGone && files?.host === host.name;
+  if (isGone && filter.all !== true && !isAwaited) return null;
+  const service = services.get(fact.service);
+  const held = exclusive.get(fact.service);
+  const turn = turns.get(`${fact.instance} ${host.name}`);
   const mayEnd = service !== undefined && isJob(service);
+  const failure = unrecoverableFailure(node, fact);
   const row = {
-    ...instanceRow(fact, host, { ...seen, mayEnd }),
+    ...instanceRow(fact, host, { isGone, ageMs, atMs, mayEnd }),
     ports: withProtocols(fact.ports, service),
-    closedPort,
+    closedPort: closed.get(fact.service) ?? null,
     isDue: fact.isDue === true || awaitsReplacement(fact, turn),
-    ...(idlePort === null ? {} : { idlePort }),
-    ...(seen.secrets === null ? {} : { awaitedSecrets: seen.secrets }),
-    ...(seen.deadEnd === null
-      ? {}
-      : {
-          ...reasonFields({
-            code: 'NOT_SERVING',
-            text: `the new version did not become ready (${seen.deadEnd})`,
-          }),
-          reasonDetails: {},
-        }),
+    ...(idle.has(fact.service) && fact.idlePort !== undefined && { idlePort: fact.idlePort }),
+    ...(!isGone && fact.missingSecrets && { awaitedSecrets: awaitedSecrets(node, host, fact) }),
+    ...(failure !== null && {
+      ...reasonFields({
+        code: 'NOT_SERVING',
+        text: `the new version did not become ready (${failure})`,
+      }),
+      reasonDetails: {},
+    }),
   };
-  const leased =
-    guard !== null
-      ? { ...row, epoch: guard.epoch, reason: row.reason ?? daemonGone }
-      : held === undefined || isGone
-        ? row
-        : underLease(row, host, held.holder);
+  const leased = isGuarded
+    ? { ...row, epoch: guard.epoch, reason: row.reason ?? daemonGone }
+    : held === undefined || isGone
+      ? row
+      : underLease(row, host, held.holder);
   const { row: shown, remark } =
     service?.run === undefined ? { row: leased, remark: null } : asJobInstance(leased, fact);
   const isStopped = service?.isEnabled === false;
@@ -360,12 +332,11 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
     isWaiting: turn === 'waiting',
     isOfCompose: service !== undefined && isComposeService(service),
   });
-  const cause =
-    files !== null
-      ? evaluateWaiting(fact.instance, files).cause
-      : isGone
-        ? `${host.name} is unreachable`
-        : (judged.cause ?? (isStopped ? null : remark));
+  const cause = isAwaited
+    ? evaluateWaiting(fact.instance, files).cause
+    : isGone
+      ? `${host.name} is unreachable`
+      : (judged.cause ?? (isStopped ? null : remark));
   return { ...shown, condition: judged.state, cause };
 }
 
@@ -373,10 +344,7 @@ function rowWithCondition(fact: InstanceFact, host: HostView, seen: InstanceCont
  * Whether the instance still runs the old version during a rollout. A failing container is assumed to be the new
  * version, although the rollout still lists the instance as being replaced.
  */
-function awaitsReplacement(
-  { state, health }: InstanceFact,
-  turn: InstanceContext['turn'],
-): boolean {
+function awaitsReplacement({ state, health }: InstanceFact, turn: string | undefined): boolean {
   return (
     turn === 'waiting' || (turn === 'replacing' && state === 'running' && health !== 'unhealthy')
   );
@@ -459,16 +427,14 @@ function isDone(fact: InstanceFact, mayEnd: boolean): boolean {
   return mayEnd && fact.isDue !== true && fact.state === 'exited' && fact.lastEnd?.exitCode === 0;
 }
 
-type Shown = Pick<InstanceRow, 'state' | 'isDue' | 'epoch'>;
-
 /**
  * Adjusts the row of a job's container, with an optional remark for a job that has no problem. Between runs the
  * container is created but not started, which is shown as standby.
  */
-function asJobInstance<Row extends Shown>(
-  row: Row,
-  fact: Pick<InstanceFact, 'instance' | 'state' | 'isDue'>,
-): { readonly row: Row; readonly remark: string | null } {
+function asJobInstance(
+  row: InstanceRow,
+  fact: InstanceFact,
+): { readonly row: InstanceRow; readonly remark: string | null } {
   if (row.state === 'running') {
     const remark = `${fact.instance} is still running the previous version; the change applies from the next run`;
     return { row: { ...row, isDue: false }, remark: fact.isDue === true ? remark : null };
@@ -482,9 +448,10 @@ function asJobInstance<Row extends Shown>(
 /** Takes the cause from the alerts of the secrets plugin, so that each cause has one alert however many services wait. */
 function awaitedSecrets(
   node: NodeApi,
-  { service, host }: { readonly service: string; readonly host: string },
-  names: readonly string[],
+  { name: host }: HostView,
+  fact: InstanceFact,
 ): AwaitedSecrets {
+  const { service, missingSecrets: names = [] } = fact;
   const { secrets } = node.envView();
   const planned = node.committedPlan()?.inputs.services.find(({ name }) => name === service);
   const unset = planned?.given?.secrets?.find(

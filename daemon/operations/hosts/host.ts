@@ -28,6 +28,8 @@ import { isLastHost, soleCopies, unconfirmedWrites } from '../data/sole-copies.t
 import { removeHost } from './remove-host.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { callOf } from '../call.ts';
+import { envMembers } from '../../exclusive/members.ts';
+import { settingPut } from '../edit-document.ts';
 
 const metaValueCharsMax = 256;
 
@@ -83,9 +85,7 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
 function renameHost(context: OperationContext, given: Given<'host rename'>): Promise<EditAnswer> {
   const node = nodeOf(context, given);
   const host = findHost(node, given.host);
-  const other = node
-    .hosts()
-    .find(({ id, name, liveness }) => name === given.name && id !== host.id && liveness !== 'left');
+  const other = envMembers(node).find(({ id, name }) => name === given.name && id !== host.id);
   if (other !== undefined) {
     const reason = `another host is already named ${given.name} (${other.id})`;
     refuse(reason, 'choose another name');
@@ -102,7 +102,10 @@ function renameHost(context: OperationContext, given: Given<'host rename'>): Pro
     );
   return editAndPlan(context, given, {
     message: `rename host ${host.name} to ${given.name}`,
-    puts: [setting(host, 'name', given.name), ...renamed(node, host.name, given.name)],
+    puts: [
+      settingPut(['hosts', host.id, 'name'], given.name),
+      ...renamed(node, host.name, given.name),
+    ],
   });
 }
 
@@ -124,27 +127,18 @@ function details(node: NodeApi, host: HostView): HostDetails {
 /** Updates the placement rules of services and storage that refer to a renamed host. */
 function renamed(node: NodeApi, from: string, to: string): LeafPut[] {
   const { services, storage } = node.envView();
-  return [...services.values(), ...storage.values()].flatMap(({ id, placement }) =>
-    placement.hosts?.includes(from) === true
-      ? [
-          {
-            object: id,
-            pointer: pointerOf('placement', 'hosts'),
-            value: [...new Set(placement.hosts.map((host) => (host === from ? to : host)))],
-          },
-        ]
-      : [],
-  );
-}
-
-function setting(host: HostView, key: string, value: LeafPut['value']): LeafPut {
-  return { object: 'settings', pointer: pointerOf('hosts', host.id, key), value };
+  return [...services.values(), ...storage.values()].flatMap(({ id, placement }) => {
+    if (placement.hosts?.includes(from) !== true) return [];
+    const value = [...new Set(placement.hosts.map((host) => (host === from ? to : host)))];
+    return { object: id, pointer: pointerOf('placement', 'hosts'), value };
+  });
 }
 
 async function setHost(context: OperationContext, given: Given<'host set'>): Promise<EditAnswer> {
   const host = findHost(nodeOf(context, given), given.host);
   const puts = given.pairs.map((pair) => metaPut(host, pair));
-  if (given.frozen !== undefined) puts.push(setting(host, 'frozen', given.frozen === 'on' || null));
+  if (given.frozen !== undefined)
+    puts.push(settingPut(['hosts', host.id, 'frozen'], given.frozen === 'on' || null));
   if (puts.length === 0) {
     const reason = 'specify KEY=VALUE or --frozen';
     throw new ClusterError('USAGE', { reason, command: 'host set' });
@@ -172,10 +166,9 @@ function metaPut(host: HostView, pair: string): LeafPut {
     throw invalid(
       `${key} must be one or more IP addresses, such as 203.0.113.7; names, ports and networks are not supported`,
     );
-  const pointer = pointerOf('hosts', host.id, 'meta', key);
   // To remove a key, store an empty string and not null, so that it overrides any value that the host supplied when it
   // joined.
-  return { object: 'settings', pointer, value };
+  return settingPut(['hosts', host.id, 'meta', key], value);
 }
 
 function notesOf(node: NodeApi, id: string, nowMs: number): Pick<HostRow, 'notes'> {

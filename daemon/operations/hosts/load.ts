@@ -31,11 +31,9 @@ export function loadOperations(tools: HostTools): readonly Operation[] {
     handle(hostCommands['host load'], async (context, given) => {
       const node = nodeOf(context, given);
       const host = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-      if (given.sinceMs !== undefined)
-        return recordedLoad(
-          host,
-          await historyOf(context, tools, 'host', host.name, given.sinceMs),
-        );
+      const { sinceMs } = given;
+      if (sinceMs !== undefined)
+        return recordedLoad(host, await historyOf(context, tools, 'host', host.name, sinceMs));
       if (host.id === node.self.host) return loadHere(tools.load(), host.name);
       return await runOn(context, host, callOf('host/load', {})).catch((error: unknown) => {
         if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;

@@ -22,6 +22,7 @@ import { liveInstances, isInstanceReady } from './live-instances.ts';
 import { whyItStays } from '../../../crdt/older-reasons.ts';
 import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 import { yieldNote } from '../leases/yielded-hosts.ts';
+import { aliveHosts } from '../find-host.ts';
 
 /** After this long, `status` reminds the operator that the host is still drained. */
 const forgottenMs = 24 * 3_600_000;
@@ -45,19 +46,15 @@ export function remainingInstances(
   return instancesOf(node, host)
     .instances.filter(({ state }) => state !== 'exited')
     .map((fact): LeftWork => {
-      const held = exclusive.get(fact.service);
-      const isHeld = held !== undefined && held.holder?.host === host.id;
-      return { instance: fact.instance, ...reasonOf(node, host, { fact, isHeld, time }) };
+      const isHeld = exclusive.get(fact.service)?.holder?.host === host.id;
+      return { instance: fact.instance, ...reasonOf(node, host, fact, { isHeld, time }) };
     })
     .toSorted((a, b) => compareText(a.instance, b.instance));
 }
 
 function handover(node: NodeApi, from: HostView, role = ''): Omit<LeftWork, 'instance'> {
-  const notes = node
-    .hosts()
-    .filter(
-      ({ id, liveness, roles }) => id !== from.id && liveness === 'alive' && roles.includes(role),
-    )
+  const notes = aliveHosts(node, role)
+    .filter(({ id }) => id !== from.id)
     .map((host) => yieldNote(node, host));
   const note = notes.includes(null) ? null : (notes[0] ?? null);
   return note === null
@@ -68,11 +65,8 @@ function handover(node: NodeApi, from: HostView, role = ''): Omit<LeftWork, 'ins
 function reasonOf(
   node: NodeApi,
   host: HostView,
-  {
-    fact,
-    isHeld,
-    time,
-  }: { readonly fact: InstanceFact; readonly isHeld: boolean; readonly time: WallTime },
+  fact: InstanceFact,
+  { isHeld, time }: { readonly isHeld: boolean; readonly time: WallTime },
 ): Omit<LeftWork, 'instance'> {
   const { plan, inputs } = node.committedPlan() ?? {};
   const place = plan?.placements.find(
@@ -110,9 +104,7 @@ function reasonOf(
     return { stays: false, code: 'draining', reason: 'is draining its connections' };
   const target = node.hosts().find(({ id }) => id === place.host);
   const next =
-    target === undefined
-      ? undefined
-      : instancesOf(node, target).instances.find(({ instance }) => instance === fact.instance);
+    target && instancesOf(node, target).instances.find((one) => one.instance === fact.instance);
   const todo = replacementAdvice(next, host);
   if (hold !== null && todo === null) return hold;
   const reason = `keeps running until its replacement on ${target?.name ?? place.host} is ready${formatReplacementState(next)}`;
@@ -212,16 +204,10 @@ export function drainRemarks(drained: readonly DrainedHost[], wallMs: number): r
     const words = [formatRemaining(stays), ...todosOf(stays)].join('; ');
     const lastsMs = wallMs - (sinceMs ?? wallMs);
     const days = Math.floor(lastsMs / 86_400_000);
-    return [
-      ...(stays.length === 0
-        ? []
-        : [isDone ? `host ${name} is drained, but ${words}` : `remaining on ${name}: ${words}`]),
-      ...(lastsMs < forgottenMs
-        ? []
-        : [
-            `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}; run \`trellis host undrain ${name}\` to use it again`,
-          ]),
-    ];
+    const remaining = isDone ? `host ${name} is drained, but` : `remaining on ${name}:`;
+    const lines = stays.length === 0 ? [] : [`${remaining} ${words}`];
+    const reminder = `host ${name} has been drained for ${days === 1 ? 'a day' : `${days} days`}; run \`trellis host undrain ${name}\` to use it again`;
+    return lastsMs < forgottenMs ? lines : [...lines, reminder];
   });
 }
 
@@ -276,9 +262,7 @@ export function waitingMoves(node: NodeApi, time: WallTime): readonly WaitingMov
   );
   if (away.length === 0) return [];
   const services = new Map(inputs.services.map((service) => [service.name, service]));
-  const alive = new Map(
-    node.hosts().flatMap(({ id, name, liveness }) => (liveness === 'alive' ? [[id, name]] : [])),
-  );
+  const alive = new Map(aliveHosts(node).map(({ id, name }) => [id, name]));
   const atHome = new Map(
     all.flatMap(({ host, fact }) =>
       homes.get(fact.instance) === host.id ? [[fact.instance, fact]] : [],

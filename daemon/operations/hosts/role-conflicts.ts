@@ -1,5 +1,6 @@
 /** Decides which roles a host can get in addition to its own. */
 import type { EnvView, HostView } from '../../../crdt/model.ts';
+import type { InfoAnswer } from '../cluster/cluster-answers.ts';
 
 type Host = Pick<HostView, 'name' | 'roles'>;
 
@@ -41,10 +42,7 @@ export function compatibleRoles(
 export function roleChoices(
   view: EnvView,
   host: Host,
-): {
-  readonly availableRoles: readonly string[];
-  readonly unavailableRoles: Readonly<Record<string, string>>;
-} {
+): Required<Pick<InfoAnswer, 'availableRoles' | 'unavailableRoles'>> {
   const others = [...view.roles.keys()].filter((name) => !host.roles.includes(name)).toSorted();
   const found = others.map((name) => [name, roleConflict(view, host, [name]) ?? ''] as const);
   return {

@@ -107,8 +107,9 @@ async function change(
     skipped.push(...picked.warnings);
     const own = verb === 'add' || verb === 'rm' ? picked.added : assignedRoles(host, roles, given);
     for (const role of picked.added) changed.add(role);
-    if (isAdd) refuseConflict(node, host, own);
-    else refuseBound(node, host, own);
+    const conflict = isAdd ? roleConflict(node.envView(), host, own) : null;
+    if (conflict !== null) refuse(conflict, 'use another host, or remove the other roles first');
+    if (!isAdd) refuseBound(node, host, own);
     puts.push(...stoppedPuts(host, own, verb === 'stop'));
     for (const role of own)
       if (host.roles.includes(role) !== isAdd) puts.push(hostRolePut(host, role, isAdd));
@@ -195,11 +196,6 @@ function refuseBound(node: NodeApi, host: HostView, taken: readonly string[]): v
     `${services.join(', ')} runs on ${host.name}, and its data in ${place} exists only on that host`,
     `stop it first: \`trellis service stop ${services[0] ?? ''}\``,
   );
-}
-
-function refuseConflict(node: NodeApi, host: HostView, added: readonly string[]): void {
-  const reason = roleConflict(node.envView(), host, added);
-  if (reason !== null) refuse(reason, 'use another host, or remove the other roles first');
 }
 
 function create(

@@ -21,6 +21,7 @@ import type { OperationContext } from '../operation.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
 import { imagePattern } from '../../cli/commands/containers.ts';
 import { isContainer } from '../../../crdt/containers/host-services.ts';
+import { nodeOf } from '../member-access.ts';
 
 /**
  * Pull policy overrides by image. `built` means that the image was built on this host for this apply and takes
@@ -95,9 +96,6 @@ export async function imagesOf(
       .filter((image) => looks[image] !== 'later' && !Object.hasOwn(uploaded ?? {}, image)),
   );
   const running = new Set(node.committedPlan()?.inputs.services.map((service) => service.image));
-  const previous = (node.committedPlan()?.inputs.changes ?? [])
-    .flatMap(previousVersionsOf)
-    .flatMap(({ formerImage }) => formerImage ?? []);
   const unseen = (): string[] =>
     [...images]
       .filter((image) => !held.has(image) && !running.has(image) && !here.includes(image))
@@ -121,8 +119,7 @@ export async function imagesOf(
       if (isPulled && hasRegistry(image) && look !== 'built') continue;
       const id = await runtime.localImageId(image);
       if (id !== null) {
-        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look, previous })))
-          continue;
+        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look }))) continue;
         here.push(image);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
@@ -205,23 +202,17 @@ export function unseenOf(
 
 const unseenShownMax = 20;
 
+interface LocalImage {
+  readonly image: string;
+  readonly id: string;
+  readonly entry: ImageEntry | undefined;
+  readonly look: PullPolicies[string] | undefined;
+}
+
 async function shouldPushLocalImage(
   context: OperationContext,
   runtime: ContainerRuntime,
-  {
-    image,
-    id,
-    entry,
-    look,
-    previous,
-  }: {
-    readonly image: string;
-    readonly id: string;
-    readonly entry: ImageEntry | undefined;
-    readonly look: PullPolicies[string] | undefined;
-    /** The images that services ran before their last rollouts. */
-    readonly previous: readonly ImageEntry[];
-  },
+  { image, id, entry, look }: LocalImage,
 ): Promise<boolean> {
   if (entry === undefined) return true;
   if (id === entry.imageId) return false;
@@ -236,7 +227,8 @@ async function shouldPushLocalImage(
     return false;
   }
   // Do not push a newer local image if a service was deliberately rolled back from it.
-  for (const one of how === 'newer' ? previous : []) {
+  const changes = how === 'newer' ? (nodeOf(context).committedPlan()?.inputs.changes ?? []) : [];
+  for (const one of changes.flatMap(previousVersionsOf).flatMap((old) => old.formerImage ?? [])) {
     const isSame = one.reference === image && (await runtime.compareImage(image, one)) === 'same';
     if (!isSame && one.imageId !== id) continue;
     context.progress(

@@ -8,13 +8,12 @@ import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { asClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf } from '../member-access.ts';
-import { tryDocument } from '../edit-document.ts';
+import { tryDocument, settingPut } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
 import type { OperationContext } from '../operation.ts';
@@ -36,11 +35,9 @@ export interface ImportedImages {
  */
 export async function importImages(
   context: OperationContext,
-  {
-    file,
-    found: { here, uploads = [], due, far },
-    edit,
-  }: { readonly file: DesiredFile; readonly found: ImagesOfFile; readonly edit: Edit },
+  file: DesiredFile,
+  { here, uploads = [], due, far }: ImagesOfFile,
+  edit: Edit,
 ): Promise<ImportedImages> {
   if (here.length + due.length + far.length === 0) return { images: [], puts: [], file };
   // Validate the configuration change first, so that no images are transferred for a change that would be rejected.
@@ -77,11 +74,7 @@ export async function importImages(
   // If hosts will pull an image themselves by its multi-platform digest, remove the cluster's copy, which is built for
   // only one architecture.
   const carried = [...versions.keys()].filter((image) => node.envView().images.has(image));
-  const left = carried.map((image): LeafPut => ({
-    object: 'settings',
-    pointer: pointerOf('images', image),
-    value: null,
-  }));
+  const left = carried.map((image) => settingPut(['images', image], null));
   // Another project may have stored the same image during the transfer, and a limited operator may not replace it.
   const own = rows.filter(
     ({ reference, manifest }) =>

@@ -19,6 +19,7 @@ import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
+import { settingPut } from '../edit-document.ts';
 
 /**
  * Extends `puts`, a list of writes that add or remove images, with writes that record those images' exposed ports. Also
@@ -56,30 +57,34 @@ export async function withImagePorts(
 }
 
 /** Returns the exposed ports of each image, as far as the cluster or this host's container engine knows them. */
-export async function declaredPorts(
+export function declaredPorts(
   context: OperationContext,
   images: readonly string[],
 ): Promise<ReadonlyMap<string, readonly string[]>> {
-  const held = nodeOf(context).envView().images;
-  const found = new Map<string, readonly string[]>();
-  for (const image of new Set(images)) {
-    const ports = held.get(image)?.ports ?? (await localPorts(context, image));
-    if (ports.length > 0) found.set(image, ports);
-  }
-  return found;
+  return readEach(context, images, 'image.ports-unknown', async (image, entry) => {
+    const ports = entry?.ports ?? (await context.runtime?.imagePorts(image)) ?? [];
+    return ports.length > 0 ? ports : null;
+  });
 }
 
-async function localPorts(
-  { runtime, log }: OperationContext,
-  image: string,
-): Promise<readonly string[]> {
-  if (runtime === null) return [];
-  try {
-    return await runtime.imagePorts(image);
-  } catch (error) {
-    log.info('image.ports-unknown', { image, reason: asClusterError(error).message });
-    return [];
+/** Reads one property of each image. An image is left out if it has no value, or if reading fails, which logs `event`. */
+async function readEach<Value>(
+  context: OperationContext,
+  images: readonly string[],
+  event: string,
+  read: (image: string, entry: ImageEntry | undefined) => Promise<Value | null>,
+): Promise<ReadonlyMap<string, Value>> {
+  const held = nodeOf(context).envView().images;
+  const found = new Map<string, Value>();
+  for (const image of new Set(images)) {
+    try {
+      const value = await read(image, held.get(image));
+      if (value !== null) found.set(image, value);
+    } catch (error) {
+      context.log.info(event, { image, reason: reasonOf(error) });
+    }
   }
+  return found;
 }
 
 /** Reads the config of an image stored in the cluster. Returns null if no host can provide it now. */
@@ -114,18 +119,12 @@ export async function imageUsers(
   context: OperationContext,
   images: readonly string[],
 ): Promise<Readonly<Record<string, string>>> {
-  const found: Record<string, string> = {};
-  for (const image of new Set(images)) {
-    const entry = nodeOf(context).envView().images.get(image);
-    try {
-      const hints = await context.runtime?.imageHints(image);
-      const stored = hints || !entry ? null : await readConfig(context, entry, parseConfig);
-      if (hints || stored) found[image] = hints?.user ?? stored?.config?.User ?? '';
-    } catch (error) {
-      context.log.info('image.user-unknown', { image, reason: reasonOf(error) });
-    }
-  }
-  return found;
+  const found = await readEach(context, images, 'image.user-unknown', async (image, entry) => {
+    const hints = await context.runtime?.imageHints(image);
+    const stored = hints || !entry ? null : await readConfig(context, entry, parseConfig);
+    return hints || stored ? (hints?.user ?? stored?.config?.User ?? '') : null;
+  });
+  return Object.fromEntries(found);
 }
 
 function parseConfig(bytes: Buffer): { created?: string; config?: { User?: string } | null } {
@@ -137,21 +136,11 @@ export async function imageChecks(
   context: OperationContext,
   images: readonly string[],
 ): Promise<Readonly<Record<string, boolean>>> {
-  const held = nodeOf(context).envView().images;
-  const found: Record<string, boolean> = {};
-  for (const image of new Set(images)) {
-    const manifest = held.get(image)?.manifest;
-    try {
-      const isChecked =
-        (manifest === undefined ? null : await checkInBlobs(context, manifest)) ??
-        (await context.runtime?.imageHealth(image)) ??
-        null;
-      if (isChecked !== null) found[image] = isChecked;
-    } catch (error) {
-      context.log.info('image.health-unknown', { image, reason: reasonOf(error) });
-    }
-  }
-  return found;
+  const found = await readEach(context, images, 'image.health-unknown', async (image, entry) => {
+    const isChecked = entry && (await checkInBlobs(context, entry.manifest));
+    return isChecked ?? (await context.runtime?.imageHealth(image)) ?? null;
+  });
+  return Object.fromEntries(found);
 }
 
 /**
@@ -171,8 +160,7 @@ async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promis
  */
 export function expectedImage(reference: string): LeafPut {
   const notKnown = '0'.repeat(64);
-  const value = [notKnown, `sha256:${notKnown}`, 0];
-  return { object: 'settings', pointer: pointerOf('images', reference), value };
+  return settingPut(['images', reference], [notKnown, `sha256:${notKnown}`, 0]);
 }
 
 /**
@@ -191,10 +179,6 @@ export async function expectedImages(
     context,
     images.filter((image) => asked.includes(image)),
   );
-  const ports = [...declared].map(([image, value]): LeafPut => ({
-    object: 'settings',
-    pointer: pointerOf('exposed', image),
-    value,
-  }));
+  const ports = [...declared].map(([image, value]) => settingPut(['exposed', image], value));
   return [...entries, ...ports];
 }

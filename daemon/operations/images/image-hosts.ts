@@ -83,9 +83,7 @@ export function refuseUnrunnable(
       return [];
     if (reported.some(({ processors, areAll }) => !areAll || matchesPlatform(platform, processors)))
       return [];
-    return [
-      `${service.name} needs ${architectureIn(platform)}, but ${formatArchitectures(reported)}`,
-    ];
+    return `${service.name} needs ${architectureIn(platform)}, but ${formatArchitectures(reported)}`;
   });
   if (faults.length === 0) return;
   throw new ClusterError('CONFLICT', {
@@ -113,11 +111,8 @@ export function platformWarnings(
     const incompatible = reported.filter(
       ({ processors, areAll }) => areAll && !matchesPlatform(platform, processors),
     );
-    return incompatible.length === 0
-      ? []
-      : [
-          `${image} is built for ${architectureIn(platform)}, but ${formatArchitectures(incompatible)}`,
-        ];
+    if (incompatible.length === 0) return [];
+    return `${image} is built for ${architectureIn(platform)}, but ${formatArchitectures(incompatible)}`;
   });
 }
 

@@ -136,12 +136,8 @@ export async function pushImage(
   }: { readonly mayPull?: boolean | 'always'; readonly platform?: string | undefined } = {},
 ): Promise<ImageRow> {
   const runtime = runtimeOf(context);
-  reportStep(
-    context,
-    mayPull === false
-      ? `pushing image ${reference} to the cluster`
-      : `fetching image ${reference} for the cluster`,
-  );
+  if (mayPull === false) reportStep(context, `pushing image ${reference} to the cluster`);
+  else reportStep(context, `fetching image ${reference} for the cluster`);
   // Throttle progress messages, so that a fast push prints none.
   let reportedMs = context.clock.monotonicMs();
   const pushed = await runtime.pushImage(reference, {

@@ -5,7 +5,7 @@
 import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../errors.ts';
 import type { EditReceipt, NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import { handle } from '../handle.ts';
@@ -17,6 +17,7 @@ import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { createYielder } from '../yielding.ts';
+import { notFound } from '../only-match.ts';
 
 /** How many recent edits are searched for images that services used to run. */
 const searchedEditsMax = 500;
@@ -33,8 +34,7 @@ export const imageRemoveOperation: Operation = handle(
       ? [...images.keys()].filter((image) => !users.has(image))
       : [...new Set(given.images)];
     for (const name of removed) {
-      if (!images.has(name))
-        throw new ClusterError('NOT_FOUND', { kind: 'image', name, list: 'trellis image ls' });
+      if (!images.has(name)) throw notFound('image', name);
       if (users.has(name))
         refuse(
           `image ${name} is needed by ${users.get(name)}`,

@@ -17,6 +17,7 @@ import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';
 import { callOf } from '../call.ts';
 import { refuse } from '../../errors.ts';
 import { notFound } from '../only-match.ts';
+import { envMembers } from '../../exclusive/members.ts';
 
 export const volumeOperations: readonly Operation[] = [
   handle(containerCommands['volume ls'], (context, given) => {
@@ -34,9 +35,8 @@ export const volumeOperations: readonly Operation[] = [
 ];
 
 export function volumeRows(node: NodeApi, only?: HostView): VolumeRow[] {
-  return node
-    .hosts()
-    .filter((host) => host.liveness !== 'left' && (only === undefined || only.id === host.id))
+  return envMembers(node)
+    .filter((host) => only === undefined || only.id === host.id)
     .flatMap((host) =>
       (node.fact(instancesTopic, host.node)?.value.volumes ?? []).map(
         ({ name, service, instance, path, isUsed }) => ({

@@ -1,6 +1,6 @@
 /** The operations behind the `trellis job` commands, which list, start and wait for scheduled jobs. */
 import type { Service } from '../../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { refuse } from '../../errors.ts';
 import { runNumber } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
@@ -12,6 +12,7 @@ import { until } from '../until.ts';
 import type { JobHistory, RunRow } from './job-answers.ts';
 import { withoutRuns, jobsOf, waitingMessage } from './job-rows.ts';
 import { jobCommands } from '../../cli/commands/jobs.ts';
+import { notFound } from '../only-match.ts';
 
 export const jobOperations: readonly Operation[] = [
   handle(jobCommands['job ls'], (context, given) =>
@@ -55,8 +56,7 @@ function findJob(node: NodeApi, name: string): Service {
 
 function historyOf(node: NodeApi, { name, id }: Service, wallMs: number): JobHistory {
   const job = jobsOf(node, wallMs).find((one) => one.name === name);
-  if (job === undefined)
-    throw new ClusterError('NOT_FOUND', { kind: 'job', name: id, list: 'trellis job ls' });
+  if (job === undefined) throw notFound('job', id);
   return job;
 }
 

@@ -6,7 +6,6 @@ import { ClusterError, errorTable, type ErrorCode, refuse } from '../../errors.t
 import { hostNames, withHostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
-import type { NodeApi } from '../../node-api.ts';
 import { nodeOf } from '../member-access.ts';
 import { runOn, selfHost } from '../find-host.ts';
 import {
@@ -82,7 +81,24 @@ export function requireOk(
   about: { readonly name: string },
 ): GuardReply & { readonly isOk: true } {
   if (reply.isOk) return reply;
-  throw guardError(reply, nodeOf(context), about);
+  const { code, details } = reply;
+  if (!Object.hasOwn(errorTable, code))
+    throw new ClusterError('INTERNAL', {
+      reason: `unexpected reply from the guard process: ${code.slice(0, 60)}`,
+    });
+  const node = nodeOf(context);
+  const names = hostNames(node);
+  const self = names.get(node.self.host) ?? 'this host';
+  const host = details['host'];
+  const why = details['reason'] ?? details['why'];
+  throw new ClusterError(code as ErrorCode, {
+    env: node.env,
+    ...details,
+    reason:
+      typeof why === 'string' ? withHostNames(why, names) : 'the guard process gave no reason',
+    host: typeof host === 'string' ? (names.get(host) ?? host) : self,
+    name: about.name,
+  });
 }
 
 /** Like `command`, but returns a rejection. */
@@ -125,30 +141,6 @@ async function sendCommand(
   context.progress("this host's failover process restarted; sending the request again");
   await waitForGuard(context);
   return null;
-}
-
-function guardError(
-  reply: GuardReply & { readonly isOk: false },
-  node: NodeApi,
-  about: { readonly name: string },
-): ClusterError {
-  const { code, details } = reply;
-  if (!Object.hasOwn(errorTable, code))
-    return new ClusterError('INTERNAL', {
-      reason: `unexpected reply from the guard process: ${code.slice(0, 60)}`,
-    });
-  const names = hostNames(node);
-  const self = names.get(node.self.host) ?? 'this host';
-  const host = details['host'];
-  const why = details['reason'] ?? details['why'];
-  return new ClusterError(code as ErrorCode, {
-    env: node.env,
-    ...details,
-    reason:
-      typeof why === 'string' ? withHostNames(why, names) : 'the guard process gave no reason',
-    host: typeof host === 'string' ? (names.get(host) ?? host) : self,
-    name: about.name,
-  });
 }
 
 export interface LeaseCall {

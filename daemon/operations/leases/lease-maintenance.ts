@@ -50,14 +50,12 @@ type ParkParams = ParamsOf<(typeof commands)['lease park'], typeof parkParams>;
 type YieldParams = ParamsOf<(typeof commands)['lease yield']>;
 
 export const maintenanceOperations: readonly Operation[] = [
-  handle(commands['lease park'], {
-    params: parkParams,
-    run: (context, given) => setParked(context, given, 'park'),
-  }),
-  handle(commands['lease unpark'], {
-    params: parkParams,
-    run: (context, given) => setParked(context, given, 'unpark'),
-  }),
+  ...(['park', 'unpark'] as const).map((kind) =>
+    handle(commands[`lease ${kind}`], {
+      params: parkParams,
+      run: (context, given) => setParked(context, given, kind),
+    }),
+  ),
   handle(commands['lease yield'], (context, given) =>
     given.undo ? undoYield(context, given) : yieldAll(context, given),
   ),

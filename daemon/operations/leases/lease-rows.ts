@@ -255,7 +255,7 @@ function addGuardReason(reasons: CandidateReason[], code: string, why: string): 
 function faultToleranceOf(
   world: LeaseWorld,
   subject: LeaseSubject,
-  quorum: QuorumAnswer = quorumOf(world),
+  quorum: QuorumAnswer,
 ): { survives: number; limit: string } {
   if (holderOf(world, subject.name) === null)
     return { survives: -1, limit: 'no host holds the lease' };
@@ -278,13 +278,8 @@ function faultToleranceOf(
   const why = others.map(
     ({ host, reasons }) => `${host}: ${reasons.map(({ text }) => text).join(', ')}`,
   );
-  return {
-    survives: 0,
-    limit:
-      why.length === 0
-        ? 'there is no other candidate'
-        : `no host can take over (${why.join('; ')})`,
-  };
+  if (why.length === 0) return { survives: 0, limit: 'there is no other candidate' };
+  return { survives: 0, limit: `no host can take over (${why.join('; ')})` };
 }
 
 export function leaseDetails(world: LeaseWorld, subject: LeaseSubject): LeaseDetails {

@@ -250,9 +250,7 @@ function desiredSubjects(view: EnvView): LeaseSubject[] {
     role: subject.role,
     storage: subject.storage?.name ?? null,
     services: subject.services.map(({ name }) => name),
-    objects: [...(subject.storage === null ? [] : [subject.storage]), ...subject.services].map(
-      ({ id }) => id,
-    ),
+    objects: [subject.storage, ...subject.services].flatMap((one) => one?.id ?? []),
     settings: subject.settings,
   }));
 }

@@ -45,20 +45,19 @@ import { nodeOf } from '../member-access.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';
+import type { HostView } from '../../../crdt/model.ts';
 
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
   handle(commands['lease show'], { params: leaseParams, run: show }),
   handle(commands['lease switch'], { params: leaseParams, run: switchOver }),
   handle(commands['lease release'], { params: leaseParams, run: release }),
-  handle(commands['lease freeze'], {
-    params: leaseParams,
-    run: (context, given) => setFrozen(context, given, 'freeze'),
-  }),
-  handle(commands['lease unfreeze'], {
-    params: leaseParams,
-    run: (context, given) => setFrozen(context, given, 'unfreeze'),
-  }),
+  ...(['freeze', 'unfreeze'] as const).map((action) =>
+    handle(commands[`lease ${action}`], {
+      params: leaseParams,
+      run: (context, given) => setFrozen(context, given, action),
+    }),
+  ),
   ...maintenanceOperations,
 ];
 
@@ -146,11 +145,7 @@ async function switchOver(
 }
 
 /** Rejects a lease handover that the guard process would also reject, in order to give a more helpful error message. */
-function assertCanSwitch(
-  world: LeaseWorld,
-  subject: LeaseSubject,
-  target: { readonly id: string; readonly name: string } | null,
-): void {
+function assertCanSwitch(world: LeaseWorld, subject: LeaseSubject, target: HostView | null): void {
   const rows = candidateRows(world, subject).filter((row) => !row.isHolder);
   const name = subject.title;
   if (isFrozen(world, subject)) {

@@ -133,14 +133,10 @@ export async function sendEnd(
 }
 
 export async function sendLine(
-  {
-    host,
-    fact,
-    io,
-    options,
-  }: Pick<LinesJob, 'host' | 'io' | 'options'> & { readonly fact: Pick<InstanceFact, 'instance'> },
+  job: Pick<LinesJob, 'host' | 'io' | 'options'> & { fact: Pick<InstanceFact, 'instance'> },
   line: OutputLine,
 ): Promise<void> {
+  const { host, fact, io, options } = job;
   const from = { host, instance: fact.instance };
   if (options.text === true) return io.send({ ...from, ...line } satisfies OutputText);
   const text = `${options.timestamps ? `${line.at} ` : ''}${line.text}\n`;

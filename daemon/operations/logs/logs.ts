@@ -43,6 +43,7 @@ import { isApprovalOn, reportBypass } from '../planning/approval.ts';
 import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';
 import { notFound } from '../only-match.ts';
+import { isOnline, type HostView } from '../../../crdt/model.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -91,18 +92,20 @@ interface InstanceSelector {
  */
 function liveInstancesOf(node: NodeApi, given: InstanceSelector, isPast = false): LogSource[] {
   const wanted = given.host === undefined ? null : findHost(node, given.host);
-  const found: LogSource[] = [];
-  for (const host of node.hosts()) {
-    if (host.liveness === 'dead' || host.liveness === 'left') continue;
-    if (wanted !== null && host.id !== wanted.id) continue;
-    for (const fact of instancesOf(node, host).instances) {
-      if (!given.services.includes(fact.service) || (fact.containerId === '' && !isPast)) continue;
-      if (given.instance !== undefined && fact.instance !== given.instance) continue;
-      found.push({ host, fact });
-    }
-  }
+  const found = node
+    .hosts()
+    .filter((host) => isOnline(host) && host.id === (wanted ?? host).id)
+    .flatMap((host) => selectedOn(node, host, given))
+    .filter(({ fact }) => fact.containerId !== '' || isPast);
   const isSelf = ({ host }: LogSource) => Number(host.id === node.self.host);
   return found.toSorted((a, b) => isSelf(b) - isSelf(a));
+}
+
+function selectedOn(node: NodeApi, host: HostView, given: InstanceSelector): LogSource[] {
+  const isSelected = ({ service, instance }: InstanceFact): boolean =>
+    given.services.includes(service) && (given.instance ?? instance) === instance;
+  const { instances } = instancesOf(node, host);
+  return instances.filter(isSelected).map((fact) => ({ host, fact }));
 }
 
 /** Like `liveInstancesOf`, but throws NOT_FOUND if there are no instances. */
@@ -119,11 +122,8 @@ function findInstances(
   refuseRemoved(node);
   const why = given.instance === undefined ? whyNoneRuns(context, service) : null;
   if (why !== null) throw new ClusterError('CONFLICT', why);
-  throw notFound(
-    given.instance === undefined ? 'running service' : 'instance',
-    given.instance ?? service,
-    `trellis ps ${service}`,
-  );
+  const kind = given.instance === undefined ? 'running service' : 'instance';
+  throw notFound(kind, given.instance ?? service, `trellis ps ${service}`);
 }
 
 /** Explains why no instance is running, with the same wording as `status`. Returns null if one may be about to start. */
@@ -266,15 +266,13 @@ function unreachableInstances(
   return node
     .hosts()
     .filter(({ liveness, name }) => liveness === 'dead' && (given.host ?? name) === name)
-    .flatMap((host) =>
-      instancesOf(node, host)
-        .instances.filter(({ service, instance, containerId }) => {
-          const isMeant =
-            given.services.includes(service) && (given.instance ?? instance) === instance;
-          return isMeant && containerId !== '' && !there.has(instance);
-        })
-        .map(({ instance }) => ({ instance, host: host.name, reason: 'its host is dead' })),
-    );
+    .flatMap((host) => selectedOn(node, host, given))
+    .filter(({ fact }) => fact.containerId !== '' && !there.has(fact.instance))
+    .map(({ host, fact: { instance } }) => ({
+      instance,
+      host: host.name,
+      reason: 'its host is dead',
+    }));
 }
 
 /**
@@ -420,12 +418,10 @@ async function localExec(
     });
   }
   const host = selfHost(node).name;
-  const input = passInput(context, io, session);
-  for await (const chunk of session.output) await sendChunk(io, { host, instance }, chunk);
-  const exitCode = await session.exitCode();
   // Do not wait for the input to close. The caller may keep it open, and further input is discarded.
-  void input;
-  return { exitCode, host, instance, ...result() };
+  void passInput(context, io, session);
+  for await (const chunk of session.output) await sendChunk(io, { host, instance }, chunk);
+  return { exitCode: await session.exitCode(), host, instance, ...result() };
 }
 
 type Session = Awaited<ReturnType<ContainerRuntime['exec']>>;

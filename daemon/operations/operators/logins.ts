@@ -108,7 +108,10 @@ async function revokeLogins(
     }
   }
   for (const one of toEnd) if (one.id !== session.id) sessions.close(one.id);
-  if (toEnd.some((one) => one.id === session.id)) await endOwn(cluster, context, session);
+  if (toEnd.some((one) => one.id === session.id)) {
+    if (context.caller.via === 'socket') await cluster.logout(session.operator);
+    sessions.close(session.id);
+  }
   return {
     operators: [...new Set([...ended.values()].map(({ operator }) => operator))],
     ended: [...ended.values()],
@@ -139,15 +142,6 @@ function nameOf(roster: ClusterAccess['roster'], { operatorKey }: RosterSession)
 /** Returns the operator that commands on this host's local socket run as, or null if no operator is logged in. */
 function currentOperator({ sessions }: ClusterAccess): string | null {
   return sessions.current()?.operator ?? null;
-}
-
-async function endOwn(
-  cluster: ClusterAccess,
-  { caller }: OperationContext,
-  session: EditSession,
-): Promise<void> {
-  if (caller.via === 'socket') await cluster.logout(session.operator);
-  cluster.sessions.close(session.id);
 }
 
 function rowsHere({ node, sessions }: ClusterAccess): readonly LoginRow[] {

@@ -252,15 +252,9 @@ async function renewKey(
   const nowWallMs = context.clock.wallMs();
   const login = createLogin({ clusterId, operator, operatorKeys: made.keys, nowWallMs });
   const later = cluster.begin(login, context.caller.via === 'socket');
-  await revoke(
-    cluster,
-    { subject: 'operator', id: key },
-    {
-      by: later.id,
-      reason: `${operator} has a new key`,
-      sign: (bytes) => cluster.sessions.sign(later.id, bytes),
-    },
-  );
+  const signLater = (bytes: Uint8Array): Uint8Array => cluster.sessions.sign(later.id, bytes);
+  const ending = { by: later.id, reason: `${operator} has a new key`, sign: signLater };
+  await revoke(cluster, { subject: 'operator', id: key }, ending);
 }
 
 function recover(lifecycle: Lifecycle): Operation {
@@ -284,9 +278,10 @@ function recover(lifecycle: Lifecycle): Operation {
           `choose another name with --name, or remove the existing operator with --without ${request.name}`,
         );
       const { clusterId } = node;
+      const { name } = request;
       const made = await createOperator({
         clusterId,
-        name: request.name,
+        name,
         passphrase: chosen,
         isFirst: true,
         sign,
@@ -301,10 +296,7 @@ function recover(lifecycle: Lifecycle): Operation {
         await revoke(cluster, { subject: 'operator', id: hex(publicKey) }, ending);
       const nowWallMs = context.clock.wallMs();
       const operatorKeys = made.keys;
-      cluster.begin(
-        createLogin({ clusterId, operator: request.name, operatorKeys, nowWallMs }),
-        true,
-      );
+      cluster.begin(createLogin({ clusterId, operator: name, operatorKeys, nowWallMs }), true);
       return {
         cluster: node.clusterName,
         operator: request.name,
@@ -318,13 +310,9 @@ function recover(lifecycle: Lifecycle): Operation {
 /** Returns the secret seed of a recovery key. Throws INVALID if the key is malformed or belongs to another cluster. */
 function recoverySeed(recovery: string, clusterId: ClusterId): Uint8Array {
   const found = parseRecovery(recovery);
-  if (found === null || found.clusterId !== clusterId)
-    throw invalid(
-      found === null
-        ? 'this is not a valid recovery key; check it for typos'
-        : `this recovery key is for another cluster (${found.clusterName})`,
-    );
-  return found.seed;
+  if (found === null) throw invalid('this is not a valid recovery key; check it for typos');
+  if (found.clusterId === clusterId) return found.seed;
+  throw invalid(`this recovery key is for another cluster (${found.clusterName})`);
 }
 
 /**

@@ -3,7 +3,6 @@ import { base32nopad } from '@scure/base';
 import { equalBytes } from '../../../crdt/codec.ts';
 import { clusterDoc } from '../../../crdt/environments.ts';
 import { hex } from '../../../crdt/ids.ts';
-import { levelOf, levelPointer, permissionsLevel } from '../../../crdt/levels.ts';
 import { seal, type OperatorRecord } from '../../../crdt/records.ts';
 import { totpCommands as commands } from '../../cli/commands/totp.ts';
 import type { TotpSetup, TotpStatus } from './operator-answers.ts';
@@ -28,6 +27,7 @@ import { sessionOf } from '../member-access.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { warningMark } from '../wire.ts';
 import { operatorNamed, passphraseParam } from './operators.ts';
+import { assertLevelEverywhere } from './permission-list.ts';
 
 export async function loginWithCode(
   cluster: ClusterAccess,
@@ -75,10 +75,8 @@ export function totpOperations(lifecycle: Lifecycle, codes: CodeVerifier): reado
     passphrase: string,
     use: (own: OwnKey) => Promise<Result>,
   ): Promise<Result> => {
-    const [cluster, session] = [
-      clusterOf(lifecycle),
-      sessionOf(context, 'changing the second factor'),
-    ];
+    const cluster = clusterOf(lifecycle);
+    const session = sessionOf(context, 'changing the second factor');
     const request = {
       operator: session.operator,
       passphrase,
@@ -123,7 +121,7 @@ export function totpOperations(lifecycle: Lifecycle, codes: CodeVerifier): reado
     handle(commands['totp require'], async (context, { who }) => {
       const cluster = clusterOf(lifecycle);
       const { operator } = sessionOf(context, 'totp require');
-      if (who !== 'off') assertSupported(cluster.node);
+      if (who !== 'off') assertLevelEverywhere(cluster.node, 'a second factor');
       if (
         who !== 'off' &&
         context.caller.via !== 'socket' &&
@@ -167,26 +165,13 @@ async function remove(
 }
 
 function assertCanEnable(node: NodeApi, { name, totp }: OperatorRecord): void {
-  assertSupported(node);
+  // A host of an earlier release, in any environment, would accept the passphrase alone.
+  assertLevelEverywhere(node, 'a second factor');
   if (totp !== undefined)
     refuse(
       `${name} already has a second factor`,
       'to replace it, run `trellis totp disable` first',
     );
-}
-
-/** A host of an earlier release, in any environment, would accept the passphrase alone. */
-function assertSupported(node: NodeApi): void {
-  for (const env of node.environments()) {
-    const level = levelOf(node.reader(`env/${env}`).leaf('settings', levelPointer));
-    if (level < permissionsLevel)
-      throw new ClusterError('LEVEL_TOO_LOW', {
-        field: 'a second factor',
-        needs: permissionsLevel,
-        env,
-        level,
-      });
-  }
 }
 
 function isRequired({ node, roster }: ClusterAccess, record: OperatorRecord): boolean {

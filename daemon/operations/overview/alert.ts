@@ -1,22 +1,20 @@
 /** `trellis alert` and `trellis findings`: list the problems of all hosts, singly or by cause, and acknowledge them. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError } from '../../errors.ts';
 import { findingsIn, fingerprintOf, textHash } from '../../health/findings/findings.ts';
 import { isInformational } from '../../health/findings/kinds.ts';
 import type { Finding } from '../../health/findings/finding.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
-import { editDocument } from '../edit-document.ts';
+import { editDocument, settingPut } from '../edit-document.ts';
 import { memberOf, sessionOf, nodeOf } from '../member-access.ts';
 import type { AlertRow, AlertAckAnswer } from './overview-answers.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import type { LeaseApi } from '../../exclusive/api.ts';
-import type { NodeApi } from '../../node-api.ts';
 import { onlyMatch } from '../only-match.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import type { NodeApi } from '../../node-api.ts';
+import type { LeaseApi } from '../../exclusive/api.ts';
 
 const messageCharsMax = 200;
 
@@ -64,16 +62,14 @@ async function acknowledge(
       ? [...all.values()].filter(
           ({ id, isSeen }) => !isSeen && (context.isAdmin === true || !id.startsWith('privilege:')),
         )
-      : withAlerts(all, chosenOne(all, given.id));
+      : withAlerts(all, given.id);
   const at = Math.round(context.clock.wallMs());
   const puts = chosen
     .filter(({ isSeen }) => !isSeen)
-    .map(({ id, newestMs, hashes }): LeafPut => ({
-      object: 'settings',
-      pointer: pointerOf('acks', id),
-      // Host clocks can differ, so never date the acknowledgement before the alert.
-      value: [Math.max(at, newestMs), session.operator, ...hashes],
-    }));
+    // Host clocks can differ, so never date the acknowledgement before the alert.
+    .map(({ id, newestMs, hashes }) =>
+      settingPut(['acks', id], [Math.max(at, newestMs), session.operator, ...hashes]),
+    );
   const acknowledged = chosen.map(({ id }) => id);
   puts.push(...operationHooks.flatMap((hooks) => hooks.acknowledge?.(context, acknowledged) ?? []));
   if (puts.length === 0) return { hash: null, changed: 0, acknowledged };
@@ -107,20 +103,13 @@ function acknowledgeables(
   return all;
 }
 
-function withAlerts(
-  all: ReadonlyMap<string, Acknowledgeable>,
-  one: Acknowledgeable,
-): readonly Acknowledgeable[] {
+/** Looks up an alert or finding by its ID or a unique prefix, and adds the alerts that it covers. */
+function withAlerts(all: ReadonlyMap<string, Acknowledgeable>, name: string): Acknowledgeable[] {
+  const found = [...all.values()].filter(({ id }) => id.startsWith(name));
+  const wanted = { kind: 'alert', name, list: 'trellis findings' };
+  const one = all.get(name) ?? onlyMatch(found, ({ id }) => id, wanted);
   const others = one.alerts.filter((id) => id !== one.id);
   return [one, ...others.flatMap((id) => all.get(id) ?? [])];
-}
-
-/** Looks up an alert or finding by its ID or a unique prefix. */
-function chosenOne(all: ReadonlyMap<string, Acknowledgeable>, id: string): Acknowledgeable {
-  const exact = all.get(id);
-  if (exact !== undefined) return exact;
-  const found = [...all.values()].filter((one) => one.id.startsWith(id));
-  return onlyMatch(found, (one) => one.id, { kind: 'alert', name: id, list: 'trellis findings' });
 }
 
 export function findingsOf(

@@ -51,7 +51,7 @@ function sharedOf(node: NodeApi, { clock, leases }: OperationContext): Shared {
     made.seen = seen;
     return snapshotOf(node, seen, memory);
   };
-  const table = new LiveTable({ clock, read, subscribe: (listener) => node.onChange(listener) });
+  const table = new LiveTable(clock, node, read);
   const run = Buffer.from(systemRandom.bytes(6)).toString('hex');
   const made: Shared = { table, seen: { everywhere: [] }, run };
   tables.set(node, made);
@@ -89,14 +89,14 @@ async function follow(
     const own =
       isDisplay || (given.service === undefined && host === undefined)
         ? null
-        : new OwnInstances(shared, { service: given.service, host: host?.name });
+        : instanceChanges(shared, { service: given.service, host: host?.name });
     const filter = context.scope && new ProjectFilter(context.scope.projects);
     // A new filter does not know which rows the subscriber has.
     let seen = filter ? null : changeOf(given.after, shared.run);
     let sentAtMs = Number.NEGATIVE_INFINITY;
     while (!context.signal.aborted) {
       const rows = shared.table.since(seen, topics);
-      const instances = own?.changes() ?? null;
+      const instances = own?.() ?? null;
       const nowMs = context.clock.monotonicMs();
       if (!rows.isEmpty || instances !== null || nowMs - sentAtMs >= heartbeatMs) {
         const set = context.isViewer === true ? withConflictsHidden(rows.set) : rows.set;
@@ -133,24 +133,18 @@ function changeOf(mark: string | undefined, run: string): number | null {
  * Tracks the instances of the service or host that a subscriber is viewing. It reports all of them at first, and then
  * only changes.
  */
-class OwnInstances {
-  readonly #shared: Shared;
-  readonly #of: Parameters<typeof instancesIn>[1];
-  #known: ReadonlyMap<string, string> | null = null;
-
-  constructor(shared: Shared, of: Parameters<typeof instancesIn>[1]) {
-    this.#shared = shared;
-    this.#of = of;
-  }
-
-  changes(): { readonly set: Record<string, InstanceRow>; readonly gone: string[] } | null {
-    const now = instancesIn(this.#shared.seen, this.#of);
+function instanceChanges(
+  shared: Shared,
+  of: Parameters<typeof instancesIn>[1],
+): () => { readonly set: Record<string, InstanceRow>; readonly gone: string[] } | null {
+  let known: ReadonlyMap<string, string> | null = null;
+  return () => {
+    const now = instancesIn(shared.seen, of);
     const texts = new Map([...now].map(([id, row]) => [id, JSON.stringify(row)]));
-    const known = this.#known;
-    this.#known = texts;
     const changed = [...now].filter(([id]) => known?.get(id) !== texts.get(id));
     const gone = [...(known?.keys() ?? [])].filter((id) => !now.has(id));
-    if (known !== null && changed.length + gone.length === 0) return null;
-    return { set: Object.fromEntries(changed), gone };
-  }
+    const isSame = known !== null && changed.length + gone.length === 0;
+    known = texts;
+    return isSame ? null : { set: Object.fromEntries(changed), gone };
+  };
 }

@@ -19,17 +19,14 @@ import type { LeaseName } from '../../lease/model.ts';
 import { leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
 import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
-import type { HostId } from '../../../crdt/ids.ts';
 import type { NodeApi } from '../../node-api.ts';
+import { formatYield } from '../leases/yielded-hosts.ts';
 
 interface DelayContext {
   readonly inputs: PlanInputs;
   readonly placements: readonly Placement[];
   readonly view: EnvView;
-  /** Returns the live instances. Called only if the plan has a move that is subject to a maintenance window. */
-  readonly instances: () => readonly LiveInstance[];
-  /** Describes a host's `lease yield`, or returns null if none is in effect. */
-  readonly yieldOf: (host: HostId) => string | null;
+  readonly node: NodeApi;
 }
 
 interface Held {
@@ -53,7 +50,7 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
   let seen: ReadonlyMap<string, readonly LiveInstance[]> | null = null;
   // An instance does not wait for a maintenance window if it is down or has already started on its new host.
   const isKept = (step: PlanStep): boolean => {
-    seen ??= Map.groupBy(around.instances(), ({ fact }) => fact.instance);
+    seen ??= Map.groupBy(liveInstances(around.node), ({ fact }) => fact.instance);
     const own = seen.get(nameOf(step)) ?? [];
     return (
       own.some(({ fact }) => isInstanceReady(fact)) &&
@@ -94,12 +91,13 @@ export function withDelays(steps: readonly PlanStep[], around: DelayContext): He
 }
 
 /** Describes the yield of the best target if all hosts to which an exclusive service could move have yielded. */
-function blockingYield(move: Move, { inputs, yieldOf }: DelayContext): string | null {
+function blockingYield(move: Move, { inputs, node }: DelayContext): string | null {
   const subject = subjectOf(move);
   if (subject === null) return null;
   const yields = candidatesFor(subject, inputs, emptyDynamics)
     .hosts.filter((host) => host !== move.from.id)
-    .map(yieldOf);
+    .map((id) => node.hosts().find((host) => host.id === id))
+    .map((host) => formatYield(node, host));
   return yields.includes(null) ? null : (yields[0] ?? null);
 }
 
@@ -135,16 +133,11 @@ function awaitingCapacity(
     const placed = placements.flatMap((one) => (one.host === host.id ? one.serviceName : []));
     if (memoryOf([...placed, ...staying.map(({ service }) => service)]) <= usableMemory(host))
       return [];
+    const text = `waits for the memory used by ${listed(staying.map(nameOf))} to be freed`;
     return steps
       .filter(({ kind, lease }) => (kind === 'start' || kind === 'move') && lease === undefined)
       .filter((step) => step.host === host.name && memoryOf([step.service]) > 0)
-      .map(
-        (step) =>
-          [
-            step,
-            `waits for the memory used by ${listed(staying.map(nameOf))} to be freed`,
-          ] as const,
-      );
+      .map((step) => [step, text] as const);
   });
 }
 

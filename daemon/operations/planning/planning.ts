@@ -31,13 +31,7 @@ import {
 } from '../../plan/explain/container-warnings.ts';
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
-import {
-  liveInstances,
-  runningInstances,
-  runningRevisions,
-  withFirstStarts,
-} from '../hosts/live-instances.ts';
-import { formatYield } from '../leases/yielded-hosts.ts';
+import { runningInstances, runningRevisions, withFirstStarts } from '../hosts/live-instances.ts';
 import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
@@ -95,17 +89,8 @@ export function propose(
   { view = node.envView(), asked, lost }: WhatIf = {},
 ): Proposal {
   const { plan, judge, ...found } = outcomeOf(node, inputs, asked);
-  const held = withDelays(withFirstStarts(node, found.steps), {
-    inputs,
-    placements: plan.placements,
-    view,
-    instances: () => liveInstances(node),
-    yieldOf: (id) =>
-      formatYield(
-        node,
-        node.hosts().find((host) => host.id === id),
-      ),
-  });
+  const around = { node, inputs, placements: plan.placements, view };
+  const held = withDelays(withFirstStarts(node, found.steps), around);
   const { steps } = held;
   const unserved = leftUnserved(node, steps, plan);
   const before = node.committedPlan();
@@ -321,17 +306,6 @@ export function proposePresent(
   return hurried === inputs ? proposal : { ...proposal, isNews: true };
 }
 
-async function planAndCommit(
-  context: OperationContext,
-  { atOnce, moves, keepsConfiguration }: ProposalOptions,
-): Promise<PlanAnswer> {
-  const node = nodeOf(context);
-  const proposal = proposePresent(node, atOnce, moves, keepsConfiguration);
-  const answer = withNewWarnings(node, proposal);
-  if (proposal.isNews) await commit(context, proposal);
-  return answer;
-}
-
 /** Computes the plan that would follow these writes, optionally without a host that is removed along with them. */
 export function proposeAfter(
   node: NodeApi,
@@ -342,11 +316,6 @@ export function proposeAfter(
   refuseUnmetRoles(inputs, node.committedPlan()?.inputs);
   const whatIf = { view: viewAfter(node, puts), asked: moves?.reason };
   return propose(node, replacedAtOnce(moves?.into(inputs) ?? inputs, atOnce), whatIf);
-}
-
-/** Returns the plan with only those warnings that the active plan does not already have. */
-function withNewWarnings(node: NodeApi, { answer }: Proposal): PlanAnswer {
-  return { ...answer, warnings: freshWarnings(answer.warnings, warningsNow(node), []) };
 }
 
 /** Returns the warnings of the active plan, which `trellis plan` shows at any time. */
@@ -455,11 +424,15 @@ export async function editAndPlan(
   const { hash, changed } = dryRun
     ? tryDocument(context, edit, doc)
     : await editDocument(context, edit, doc);
-  const plan = (): PlanAnswer | Promise<PlanAnswer> =>
-    dryRun
-      ? withNewWarnings(node, proposeAfter(node, edit.puts, how))
-      : planAndCommit(context, how);
-  const planned = isPlanned ? await plan() : null;
+  let planned: PlanAnswer | null = null;
+  if (isPlanned) {
+    const proposal = dryRun
+      ? proposeAfter(node, edit.puts, how)
+      : proposePresent(node, how.atOnce, how.moves, how.keepsConfiguration);
+    const warnings = freshWarnings(proposal.answer.warnings, warningsNow(node), []);
+    planned = { ...proposal.answer, warnings };
+    if (!dryRun && proposal.isNews) await commit(context, proposal);
+  }
   const words = planned === null ? [] : stepLines(planned, before);
   const answer = {
     hash,

@@ -23,12 +23,6 @@ export interface BoundWork {
   readonly services: readonly string[];
 }
 
-/** Returns the single-host storage that a service uses, or null if its storage does not tie it to a host. */
-function boundStorage(view: Pick<EnvView, 'storage'>, service: Service): Storage | null {
-  const storage = service.follows === undefined ? undefined : view.storage.get(service.follows);
-  return storage !== undefined && isHostLocal(storage) ? storage : null;
-}
-
 /** Returns the services that are tied to this host by their data. Stopped services are left out. */
 export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
   const view = node.envView();
@@ -37,7 +31,8 @@ export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
   );
   const found = new Map<string, Omit<BoundWork, 'services'> & { services: string[] }>();
   for (const service of view.services.values()) {
-    const storage = boundStorage(view, service);
+    const followed = view.storage.get(service.follows ?? '');
+    const storage = followed !== undefined && isHostLocal(followed) ? followed : null;
     const path = volumeTying(node, service, host);
     // A per-host service has separate data on each host, so none of its instances needs to move.
     const isOne = service.count.perRole !== undefined;

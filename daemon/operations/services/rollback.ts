@@ -35,11 +35,8 @@ export const rollbackOperations: readonly Operation[] = [
         ? lastChanged(node)
         : [requireRollbackTarget(node, findService(node, given.service))];
     const services = targets.map(({ service }) => service);
-    const [first] = targets;
-    const to =
-      first === undefined || targets.length > 1
-        ? ''
-        : ` to ${previousVersionName(first.former, first.service)}`;
+    const only = targets.length === 1 ? targets[0] : undefined;
+    const to = only ? ` to ${previousVersionName(only.former, only.service)}` : '';
     const message = `roll back ${listed(services.map(({ name }) => name))}${to}`;
     const also = targets.flatMap(({ images, former }) => [
       ...images,

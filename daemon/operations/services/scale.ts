@@ -10,6 +10,7 @@ import { withFiles } from '../data/inspect-path.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
 import type { OperationContext } from '../operation.ts';
 import { isExclusive } from '../../health/services/service-rows.ts';
+import { aliveHosts } from '../find-host.ts';
 
 interface Count {
   readonly range: Range;
@@ -85,9 +86,7 @@ async function stayReason(context: OperationContext, service: Service): Promise<
   if (reason !== null) return reason;
   if (project.get(`${name}-2`)?.image === service.image)
     return `has the replica ${name}-2 on the project's host`;
-  const hosts = node
-    .hosts()
-    .filter(({ liveness, roles }) => liveness === 'alive' && roles.includes(service.role));
+  const hosts = aliveHosts(node, service.role);
   const full = await withFiles(context, hosts, `${storage.get(source)?.path}/image/${name}`);
   return full.length === 0
     ? null
@@ -127,8 +126,6 @@ function refuseOnEachHost({ name, role, count }: Service, { min }: Range): void 
     min === 0
       ? `stop it with \`trellis service stop ${name}\``
       : `set the count per host with \`trellis service scale ${name} N --per-host\`, or choose the hosts with \`trellis role add ${role} --host HOST\` and \`trellis role rm\``;
-  throw new ClusterError('CONFLICT', {
-    reason: `service ${name} has no total instance count: it runs ${number} on each host with the role ${role}`,
-    todo: instead,
-  });
+  const reason = `service ${name} has no total instance count: it runs ${number} on each host with the role ${role}`;
+  refuse(reason, instead);
 }

@@ -34,19 +34,17 @@ export const workPuts = {
   restart: ({ restarts }) => [{ pointer: '/restarts', value: restarts + 1 }],
 } satisfies Readonly<Record<string, Puts>>;
 
+interface ServiceEdit {
+  readonly services: readonly Service[];
+  readonly message: string;
+  /** Additional fields to write in the same configuration change. */
+  readonly also?: readonly LeafPut[];
+}
+
 export async function changeServices(
   context: OperationContext,
   given: Change,
-  {
-    services,
-    message,
-    also = [],
-  }: {
-    readonly services: readonly Service[];
-    readonly message: string;
-    /** Additional fields to write in the same configuration change. */
-    readonly also?: readonly LeafPut[];
-  },
+  { services, message, also = [] }: ServiceEdit,
   putsOf: Puts,
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
@@ -69,7 +67,5 @@ export async function changeServices(
   const names = services.map(({ name }) => name);
   await waitForServices(context, { services: names, timeoutMs, watchMs });
   const taken = await portWarnings(context, names);
-  return taken.length === 0
-    ? answer
-    : { ...answer, warnings: [...(answer.warnings ?? []), ...taken] };
+  return { ...answer, warnings: [...(answer.warnings ?? []), ...taken] };
 }

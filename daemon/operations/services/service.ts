@@ -9,7 +9,6 @@ import type { Range, Service } from '../../../crdt/objects.ts';
 import { perHostMax, perRoleMax } from '../../../crdt/kinds/count.ts';
 import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
-import type { EditAnswer } from '../edit-answers.ts';
 import type { ServiceDetails } from './service-answers.ts';
 import { handle } from '../handle.ts';
 import { memberOf, nodeOf } from '../member-access.ts';
@@ -18,8 +17,8 @@ import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../leases/lease-view.ts';
 import { latestRollouts, activeRollouts } from '../../health/services/rollout-progress.ts';
 import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
-import type { Operation, OperationContext } from '../operation.ts';
-import { changeServices, workPuts, type Change } from './service-change.ts';
+import type { Operation } from '../operation.ts';
+import { changeServices, workPuts } from './service-change.ts';
 import { scalingOf } from './scale.ts';
 import {
   displayedServiceRows,
@@ -63,13 +62,16 @@ export const serviceOperations: readonly Operation[] = [
       const message = `scale ${service.name} to ${String(given.count)}${perHost ? ' per host' : ''}`;
       const scaled = { services: [service], message };
       const answer = await changeServices(context, given, scaled, () => puts);
-      if (warnings.length === 0) return answer;
       return { ...answer, warnings: [...(answer.warnings ?? []), ...warnings] };
     },
   }),
-  handle(serviceCommands['service start'], (context, given) => change(context, given, 'start')),
-  handle(serviceCommands['service stop'], (context, given) => change(context, given, 'stop')),
-  handle(serviceCommands['service restart'], (context, given) => change(context, given, 'restart')),
+  ...(['start', 'stop', 'restart'] as const).map((verb) =>
+    handle(serviceCommands[`service ${verb}`], (context, given) => {
+      const service = findService(nodeOf(context, given), given.service);
+      const message = `${verb} ${service.name}`;
+      return changeServices(context, given, { services: [service], message }, workPuts[verb]);
+    }),
+  ),
   handle(serviceCommands.ps, (context, given) => {
     const node = memberOf(context, given);
     const host = given.host === undefined ? undefined : findHost(node, given.host);
@@ -132,16 +134,6 @@ export const serviceOperations: readonly Operation[] = [
     },
   }),
 ];
-
-function change(
-  context: OperationContext,
-  given: Change & { readonly service: string },
-  verb: keyof typeof workPuts,
-): Promise<EditAnswer> {
-  const service = findService(nodeOf(context, given), given.service);
-  const message = `${verb} ${service.name}`;
-  return changeServices(context, given, { services: [service], message }, workPuts[verb]);
-}
 
 function rangeOf(text: string, most: number): Range {
   const match = /^(\d{1,5})(?:-(\d{1,5}))?$/.exec(text);
