@@ -38,7 +38,7 @@ interface Planner {
   /** Returns the current configuration, with all concurrent changes merged, in the form that the planner expects. */
   desired(): DecidedInputs;
   /** Adds the current hosts and placements to the desired state. */
-  inputsFor(decided: DecidedInputs): PlanInputs;
+  inputs(decided: DecidedInputs): PlanInputs;
   compute(inputs: PlanInputs): Plan;
 }
 
@@ -100,7 +100,7 @@ export class AutomaticPlanning {
     const decided = isMerging
       ? this.#withoutConflictingRollouts(this.#planner.desired())
       : decidedOf(committed.inputs);
-    const inputs = this.#planner.inputsFor(decided);
+    const inputs = this.#planner.inputs(decided);
     // A host merely going down or coming back needs no new plan: plans keep instances assigned to dead hosts, and
     // failover works without one.
     const proposal = { inputs, plan: this.#planner.compute(inputs) };
@@ -206,7 +206,7 @@ class AutomaticRebalancing {
     let isWaiting = false;
     const isSettled = this.#settled(committed);
     const found = rebalanced(
-      this.#planner.inputsFor(decidedOf(committed.inputs)),
+      this.#planner.inputs(decidedOf(committed.inputs)),
       {
         isSteady: (host) => steady.has(host),
         isWanted: ({ relocatable }) => relocatable === 'yes',

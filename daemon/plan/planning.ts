@@ -6,9 +6,8 @@
 import { compareText } from '../../crdt/codec.ts';
 import { decidedOf, isSamePlacements, type DecidedInputs } from '../../crdt/decided.ts';
 import { storageTopic } from '../../crdt/facts/storage-fact.ts';
-import type { HostId } from '../../crdt/ids.ts';
 import { firstLevel, soleVoterLevel } from '../../crdt/levels.ts';
-import type { EnvView, HostView } from '../../crdt/model.ts';
+import { type EnvView, type HostView, isOnline } from '../../crdt/model.ts';
 import type { Placement, Plan, PlanInputs } from '../../crdt/plan.ts';
 import type { DesiredView } from '../../plugins/api.ts';
 import type { CommittedPlan } from '../node-api.ts';
@@ -78,12 +77,7 @@ export class Planning {
     this.#failover = new Failover(options.config);
     this.#rolling = new Rollouts(options, this.hosts);
     this.#watcher = watcher ?? this.#rolling;
-    this.#automatic = new AutomaticPlanning(options, {
-      hosts: this.hosts,
-      desired: () => this.desired(),
-      inputsFor: (decided) => this.#withFiles({ ...this.#observedInputs(), ...decided }),
-      compute: (inputs) => this.compute(inputs),
-    });
+    this.#automatic = new AutomaticPlanning(options, this);
     this.kept = options.kept ?? new VolumeData(options.dataFile);
   }
 
@@ -128,9 +122,6 @@ export class Planning {
     this.kept.look(this.hosts.members(), this.#options.facts());
     this.#automatic.evaluate(committed, nowMs);
     if (committed === null) return false;
-    const services = new Map(
-      committed.inputs.services.map((service) => [service.id as string, service]),
-    );
     this.#evaluatedPlaces = this.#placesOf(committed);
     const outcome = this.#failover.evaluate({
       nowMs,
@@ -138,7 +129,7 @@ export class Planning {
       placements: this.#evaluatedPlaces,
       exclusive: exclusiveServices(committed.inputs),
       isBound: hostBoundPlacements(committed.inputs, this.kept),
-      services,
+      services: new Map(committed.inputs.services.map((service) => [service.id, service])),
       images: committed.inputs.images,
       hosts: this.hosts.forFailover(),
       seen: this.hosts.seen(),
@@ -181,10 +172,7 @@ export class Planning {
         text: `rolling back ${service.name} to its previous version because the new version did not become ready${warning === null ? '' : `; ${warning}`}`,
       });
     }
-    const next = {
-      ...this.#withFiles({ ...this.#observedInputs(), ...decidedOf(inputs) }),
-      changes,
-    };
+    const next = { ...this.inputs(decidedOf(inputs)), changes };
     const planEpoch = this.#options.leases.plannerLease() ?? 0;
     this.#options.commit({ inputs: next, plan: this.compute(next), planEpoch });
   }
@@ -243,11 +231,9 @@ export class Planning {
    * dead hosts are listed on the hosts that took them over, and exclusive services on their lease holder.
    */
   effective(): readonly Placement[] {
-    const hosts = new Map(this.hosts.members().map((host) => [host.id as string, host]));
+    const online = this.hosts.members().filter(isOnline);
+    const live = new Set([this.#options.self, ...online.map(({ id }) => id)]);
     const seen = this.hosts.seen();
-    const isLive = (host: HostId): boolean =>
-      host === this.#options.self ||
-      ['alive', 'suspect'].includes(hosts.get(host)?.liveness ?? 'dead');
     const committed = this.#options.committed();
     if (committed === null) return [];
     const holderOf = this.leases.holderOf();
@@ -255,8 +241,7 @@ export class Planning {
       const lease = leaseNameOfService(placement.service, committed.inputs);
       const holder = lease === null ? undefined : holderOf(lease);
       if (holder !== undefined) return { ...placement, host: holder };
-      if (lease !== null) return placement;
-      if (isLive(placement.host)) return placement;
+      if (lease !== null || live.has(placement.host)) return placement;
       const elsewhere = seen.get(slotKey(placement.service, placement.slot))?.[0];
       return elsewhere === undefined ? placement : { ...placement, host: elsewhere.host };
     });

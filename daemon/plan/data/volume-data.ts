@@ -89,12 +89,10 @@ export class VolumeData {
   /** The contents to write, or null if nothing has changed since the file was read. */
   #text: string | null = null;
   #byHost: ReadonlyMap<HostId, DataOfHost>;
-  #byInstance: ReadonlyMap<string, readonly HostId[]>;
 
   constructor(file: DataFile | null = null) {
     this.#file = file;
     this.#byHost = new Map(file?.read());
-    this.#byInstance = byInstance(this.#byHost);
   }
 
   /**
@@ -118,7 +116,6 @@ export class VolumeData {
       [...now].every(([host, data]) => this.#byHost.get(host) === data);
     if (!isSame) {
       this.#byHost = now;
-      this.#byInstance = byInstance(now);
       const lines = [...now].map(([host, data]) => [host, data.slice(0, volumesMax)]);
       this.#text = JSON.stringify({ v: 1, hosts: lines });
     }
@@ -135,7 +132,6 @@ export class VolumeData {
     const found = new VolumeData();
     const ids = new Set(hosts.map(({ id }) => id));
     found.#byHost = new Map([...this.#byHost].filter(([id]) => ids.has(id)));
-    found.#byInstance = byInstance(found.#byHost);
     return found;
   }
 
@@ -144,7 +140,7 @@ export class VolumeData {
   }
 
   hostsOf(instance: string): readonly HostId[] {
-    return this.#byInstance.get(instance) ?? [];
+    return byInstance(this.#byHost).get(instance) ?? [];
   }
 
   /** Returns the hosts whose data for the instance keeps it there. See `tiesToHost`. */
@@ -161,10 +157,10 @@ export class VolumeData {
   }
 }
 
-function byInstance(byHost: ReadonlyMap<HostId, DataOfHost>): ReadonlyMap<string, HostId[]> {
+const byInstance = memoized((byHost: ReadonlyMap<HostId, DataOfHost>) => {
   const found = new Map<string, HostId[]>();
   for (const [host, data] of byHost)
     for (const instance of new Set(data.map(([name]) => name)))
       found.set(instance, [...(found.get(instance) ?? []), host].toSorted());
   return found;
-}
+});

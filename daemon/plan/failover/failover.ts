@@ -58,31 +58,31 @@ export interface FailoverOutcome {
   readonly nextDeadlineMs: number;
 }
 
-interface SlotState {
+class SlotState {
   /**
    * Since when the instance's assigned host has been dead without any other host running it, or null if that is not the
    * case.
    */
-  vacantSinceMs: number | null;
+  vacantSinceMs: number | null = null;
   /**
    * Whether this instance's failover is delayed because too many hosts disappeared at once. The flag stays set after
    * that alarm ends; otherwise the shorter delays of several hosts could already have passed, and they would all start
    * the instance together.
    */
-  isBraked: boolean;
-  isTaken: boolean;
+  isBraked = false;
+  isTaken = false;
   /**
    * While this host runs a substitute, the time at which the original instance became healthy again on its assigned
    * host.
    */
-  ownerHealthySinceMs: number | null;
+  ownerHealthySinceMs: number | null = null;
   /** The times at which the instance was seen to fail over to another host, oldest first. */
-  moves: number[];
-  lastSeenOn: HostId | null;
-  wasOwnerAlive: boolean;
+  moves: number[] = [];
+  lastSeenOn: HostId | null = null;
+  wasOwnerAlive = true;
   /** Whether the instance's assigned host has died since the instance last failed over. */
-  isVacated: boolean;
-  isLimitReported: boolean;
+  isVacated = false;
+  isLimitReported = false;
 }
 
 const hourMs = 3_600_000;
@@ -116,15 +116,23 @@ export class Failover {
     this.#noteHosts(input, events);
     const hosts = new Map(input.hosts.map((host) => [host.id, host]));
     const claimsOf = claimsWith(input.images, input.hosts);
-    const reserved = reservations(input, claimsOf);
+    const planned = Map.groupBy(input.placements, ({ host }) => host);
+    const reserved = new Map(
+      [...planned].map(([host, own]) => [host, reservedFor(own, input, claimsOf)]),
+    );
     // The failover order of hosts is computed from the committed plan only, so that all hosts agree on it. When
     // checking its own capacity, this host also counts the instances that it has already taken over.
-    const here = this.#reservedHere(input, reserved.get(input.self), claimsOf);
+    const assigned = planned.get(input.self) ?? [];
+    const substitutes = input.placements.filter(
+      (one) => one.host !== input.self && this.#slots.get(keyOf(one))?.isTaken === true,
+    );
+    const here = reservedFor([...assigned, ...substitutes], input, claimsOf);
     let nextDeadlineMs = Number.POSITIVE_INFINITY;
-    const wake = (atMs: number): void => {
+    const waitFor = (atMs: number): boolean => {
       if (atMs > input.nowMs) nextDeadlineMs = Math.min(nextDeadlineMs, atMs);
+      return atMs > input.nowMs;
     };
-    const evaluation: Evaluation = { input, hosts, reserved, here, claimsOf, events, wake };
+    const evaluation: Evaluation = { input, hosts, reserved, here, claimsOf, events, waitFor };
     const taken: Placement[] = [];
     for (const placement of input.placements) {
       if (placement.host === input.self || input.exclusive.has(placement.service)) continue;
@@ -134,26 +142,9 @@ export class Failover {
     }
     this.#forget(input);
     const mayRun = (placement: Placement): boolean => this.#mayRun(placement, evaluation);
-    const own = input.placements.filter(
-      ({ host, service }) => host === input.self && !input.exclusive.has(service),
-    );
+    const own = assigned.filter(({ service }) => !input.exclusive.has(service));
     const running = taken.filter(mayRun);
     return { own: [...own.filter(mayRun), ...running], taken: running, events, nextDeadlineMs };
-  }
-
-  #reservedHere(
-    input: FailoverInput,
-    committed: Reserved | undefined,
-    claimsOf: ClaimsOf,
-  ): Reserved {
-    const here = copyOf(committed);
-    for (const placement of input.placements) {
-      const service = input.services.get(placement.service);
-      if (service === undefined || placement.host === input.self) continue;
-      const key = keyOf(placement);
-      if (this.#slots.get(key)?.isTaken === true) reserve(here, service, claimsOf);
-    }
-    return here;
   }
 
   /** Records host deaths since the last evaluation, and slows failover down if there are implausibly many. */
@@ -194,10 +185,11 @@ export class Failover {
 
   /** Whether this host should run a substitute for an instance that the plan assigns to another host. */
   #shouldRun(placement: Placement, service: Service, evaluation: Evaluation): boolean {
-    const { input, hosts, here, claimsOf, events, wake } = evaluation;
+    const { input, hosts, here, claimsOf, events, waitFor } = evaluation;
     const key = keyOf(placement);
     const seen = input.seen.get(key) ?? [];
-    const memory = this.#memory(key);
+    const memory = this.#slots.get(key) ?? new SlotState();
+    this.#slots.set(key, memory);
     const owner = hosts.get(placement.host);
     const isOwnerAlive = owner?.liveness === 'alive' || owner?.liveness === 'suspect';
     const others = seen.filter((instance) => instance.host !== placement.host);
@@ -232,10 +224,7 @@ export class Failover {
         ? this.#machines.silentSinceMs(owner.id, input) + this.#config.machineProbeMs
         : Infinity,
     );
-    if (input.nowMs < dueMs) {
-      wake(dueMs);
-      return false;
-    }
+    if (waitFor(dueMs)) return false;
     const self = hosts.get(input.self);
     if (self === undefined || !fitsOnHost(self, service, here, claimsOf)) return false;
     if (this.#isLimited(memory, placement, evaluation)) return false;
@@ -259,7 +248,7 @@ export class Failover {
     placement: Placement,
     memory: SlotState,
     isOwnerAlive: boolean,
-    { input, events, wake }: Evaluation,
+    { input, events, waitFor }: Evaluation,
   ): boolean {
     const seen = input.seen.get(keyOf(placement)) ?? [];
     const isOwnerHealthy =
@@ -280,10 +269,7 @@ export class Failover {
     }
     memory.ownerHealthySinceMs ??= input.nowMs;
     const dueMs = memory.ownerHealthySinceMs + this.#config.handBackHealthyMs;
-    if (input.nowMs < dueMs) {
-      wake(dueMs);
-      return true;
-    }
+    if (waitFor(dueMs)) return true;
     return this.#release(placement, memory, 'it is running on its original host again', events);
   }
 
@@ -303,14 +289,11 @@ export class Failover {
    * Whether an instance may keep running while this host is cut off from the others. False only for a service with
    * `onIsolation: stop`, once the isolation has lasted as long as the failover delay.
    */
-  #mayRun(placement: Placement, { input, events, wake }: Evaluation): boolean {
+  #mayRun(placement: Placement, { input, events, waitFor }: Evaluation): boolean {
     const service = input.services.get(placement.service);
     if (service?.onIsolation !== 'stop' || this.#aloneSinceMs === null) return true;
     const dueMs = this.#aloneSinceMs + this.#config.failoverHoldDownMs;
-    if (input.nowMs < dueMs) {
-      wake(dueMs);
-      return true;
-    }
+    if (waitFor(dueMs)) return true;
     if (!this.#isIsolationReported) {
       this.#isIsolationReported = true;
       events.push({
@@ -325,7 +308,7 @@ export class Failover {
   #isLimited(
     memory: SlotState,
     placement: Placement,
-    { input: { nowMs }, events, wake }: Evaluation,
+    { input: { nowMs }, events, waitFor }: Evaluation,
   ): boolean {
     memory.moves = memory.moves.filter((atMs) => nowMs - atMs < hourMs);
     const oldest = memory.moves[0];
@@ -333,7 +316,7 @@ export class Failover {
       memory.isLimitReported = false;
       return false;
     }
-    wake(oldest + hourMs);
+    waitFor(oldest + hourMs);
     if (!memory.isLimitReported) {
       const text = `${instanceOf(placement)} moved ${memory.moves.length} times within an hour, so its failover is paused`;
       events.push({ kind: 'failover.limited', severity: 'alarm', text });
@@ -368,25 +351,6 @@ export class Failover {
     memory.moves = memory.moves.slice(-16);
   }
 
-  #memory(key: string): SlotState {
-    let memory = this.#slots.get(key);
-    if (memory === undefined) {
-      memory = {
-        vacantSinceMs: null,
-        isBraked: false,
-        isTaken: false,
-        ownerHealthySinceMs: null,
-        moves: [],
-        lastSeenOn: null,
-        wasOwnerAlive: true,
-        isVacated: false,
-        isLimitReported: false,
-      };
-      this.#slots.set(key, memory);
-    }
-    return memory;
-  }
-
   /** Discards the failover state of instances that are no longer in the plan. */
   #forget(input: FailoverInput): void {
     if (this.#slots.size <= input.placements.length) return;
@@ -413,32 +377,32 @@ interface Evaluation {
   readonly here: Reserved;
   readonly claimsOf: ClaimsOf;
   readonly events: FailoverEvent[];
-  readonly wake: (atMs: number) => void;
+  /** Whether the time is still ahead, in which case another evaluation is scheduled for it. */
+  readonly waitFor: (atMs: number) => boolean;
 }
 
 function mayAct(input: FailoverInput): boolean {
   return input.hasLivePeer || (input.hosts.length <= 2 && input.hasGateway);
 }
 
-interface Reserved {
-  cpu: number;
-  memoryBytes: number;
-  diskBytes: number;
-  readonly byService: Map<string, number>;
+class Reserved {
+  cpu = 0;
+  memoryBytes = 0;
+  diskBytes = 0;
+  readonly byService = new Map<string, number>();
   /** Ports and names that only one service per host can use; see `host-claims.ts`. */
-  readonly ports: Map<string, readonly Claimed[]>;
+  readonly ports = new Map<string, readonly Claimed[]>();
 }
 
-function reservations(input: FailoverInput, claimsOf: ClaimsOf): ReadonlyMap<HostId, Reserved> {
-  const out = new Map<HostId, Reserved>();
-  for (const placement of input.placements) {
-    const service = input.services.get(placement.service);
-    if (service === undefined) continue;
-    let entry = out.get(placement.host);
-    if (entry === undefined) out.set(placement.host, (entry = copyOf(undefined)));
+function reservedFor(
+  placements: readonly Placement[],
+  { services }: FailoverInput,
+  claimsOf: ClaimsOf,
+): Reserved {
+  const entry = new Reserved();
+  for (const service of placements.flatMap((one) => services.get(one.service) ?? []))
     reserve(entry, service, claimsOf);
-  }
-  return out;
+  return entry;
 }
 
 function reserve(entry: Reserved, service: Service, claimsOf: ClaimsOf): void {
@@ -448,16 +412,6 @@ function reserve(entry: Reserved, service: Service, claimsOf: ClaimsOf): void {
   entry.byService.set(service.id, (entry.byService.get(service.id) ?? 0) + 1);
   for (const claim of claimsOf(service))
     entry.ports.set(claim.key, [...(entry.ports.get(claim.key) ?? []), { ...claim, service }]);
-}
-
-function copyOf(entry: Reserved | undefined): Reserved {
-  return {
-    cpu: entry?.cpu ?? 0,
-    memoryBytes: entry?.memoryBytes ?? 0,
-    diskBytes: entry?.diskBytes ?? 0,
-    byService: new Map(entry?.byService),
-    ports: new Map(entry?.ports),
-  };
 }
 
 /**

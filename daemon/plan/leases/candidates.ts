@@ -16,15 +16,14 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import type { LeaseName } from '../../lease/model.ts';
 import { emptyDynamics, type CandidateDynamics } from './candidate-dynamics.ts';
 import { LeaseView } from './lease-view.ts';
 import {
   plansInitialHost,
   leaseNameOf,
-  leaseNameOfService,
   leaseSubjects,
   type LeaseSubject,
+  leaseSubjectOf,
 } from './leases.ts';
 import { pairWeight } from '../../../crdt/hash32.ts';
 import { hasInventory } from '../placement/eligibility.ts';
@@ -63,9 +62,11 @@ export function candidatesOf(
   inputs: PlanInputs,
   dynamic: CandidateDynamics,
 ): Candidates {
-  const lease = leaseNameOfObject(subject, inputs);
-  const found = lease === null ? undefined : leaseSubjects(inputs).get(lease);
-  if (found === undefined) return { hosts: [], passedOver: [], leaving: null };
+  const found =
+    'driver' in subject
+      ? leaseSubjects(inputs).get(leaseNameOf(inputs.env, { kind: 'storage', id: subject.id }))
+      : leaseSubjectOf(subject.id, inputs);
+  if (!found) return { hosts: [], passedOver: [], leaving: null };
   return candidatesFor(found, inputs, dynamic);
 }
 
@@ -173,11 +174,6 @@ export function eligibleCandidates(
   for (const host of inputs.hosts)
     if (view.refusal(host) === null && found.push(host.id) >= max) break;
   return found;
-}
-
-function leaseNameOfObject(subject: Service | Storage, inputs: PlanInputs): LeaseName | null {
-  if (!('driver' in subject)) return leaseNameOfService(subject.id, inputs);
-  return subject.isExclusive ? leaseNameOf(inputs.env, { kind: 'storage', id: subject.id }) : null;
 }
 
 interface Ranked {

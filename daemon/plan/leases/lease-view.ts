@@ -193,7 +193,7 @@ export class LeaseView {
           if (this.#own.has(rival.id) || !isInTheWay({ ...claim, service }, other)) continue;
           const lease = leaseNameOfService(rival.id, this.#inputs);
           const holder = lease === null ? undefined : this.dynamic.holders?.get(lease)?.host;
-          if (holder === undefined ? other.hosts.has(host) : holder === host)
+          if (holder === undefined ? this.board.isOn(rival.id, host) : holder === host)
             yield { service, key: claim.key, rival };
         }
   }
@@ -210,10 +210,10 @@ class Reservations {
   /** Explains why a host is ineligible; see `obstaclesOf`. */
   readonly obstacleTo: (what: Placeable, host: PlanHost) => string | null;
   /**
-   * Maps each port or similar resource that only one service per host can use (see `host-claims.ts`) to the services
-   * that need it and their planned hosts.
+   * Maps each port or similar resource that only one service per host can use (see `host-claims.ts`) to the placed
+   * services that need it.
    */
-  readonly claims = new Map<string, Map<Service, Claimed & { readonly hosts: Set<HostId> }>>();
+  readonly claims = new Map<string, Map<Service, Claimed>>();
   readonly #byHost = new Map<HostId, Reserved>();
   readonly #placed = new Set<string>();
   readonly #homes = new Map<ObjectId, HostId>();
@@ -260,11 +260,8 @@ class Reservations {
     entry.cpu += service.resources.cpu ?? 0;
     entry.memoryBytes += service.resources.memoryBytes ?? 0;
     for (const claim of this.claimsOf(service)) {
-      const wanted: NonNullable<ReturnType<typeof this.claims.get>> =
-        this.claims.get(claim.key) ?? new Map();
-      this.claims.set(claim.key, wanted);
-      const { hosts } = wanted.get(service) ?? { hosts: new Set<HostId>() };
-      wanted.set(service, { ...claim, service, hosts: hosts.add(host) });
+      const claimants = this.claims.get(claim.key) ?? new Map<Service, Claimed>();
+      this.claims.set(claim.key, claimants.set(service, { ...claim, service }));
     }
   }
 }

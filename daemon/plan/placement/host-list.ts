@@ -70,10 +70,6 @@ export class HostList {
     return this.#members.has(load);
   }
 
-  get isSorted(): boolean {
-    return this.#sorted !== null;
-  }
-
   sort(): void {
     this.#sorted = this.loads
       .filter(({ host }) => idleReason(host) === null)

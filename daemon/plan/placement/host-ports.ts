@@ -11,7 +11,6 @@ import {
   mayShare,
   type Claimed,
   type ClaimsOf,
-  type HostClaim,
 } from '../../../crdt/addresses/host-claims.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -45,7 +44,8 @@ export class HostPorts {
       if (holder !== undefined) return describeClaimConflict(claim, holder.service.name);
       const owner =
         this.#lost.size === 0 ? undefined : this.#lost.get(`${service.id} ${claim.key}`);
-      if (owner !== undefined) return portOwnedReason(claim, owner);
+      if (owner !== undefined)
+        return `port ${claim.key.split('/')[0]} belongs to ${owner} on every host`;
     }
     return null;
   }
@@ -73,8 +73,4 @@ export class HostPorts {
     for (const claim of this.#claimsOf(service))
       taken.set(claim.key, [...(taken.get(claim.key) ?? []), { ...claim, service }]);
   }
-}
-
-function portOwnedReason({ key }: HostClaim, owner: string): string {
-  return `port ${key.split('/')[0]} belongs to ${owner} on every host`;
 }

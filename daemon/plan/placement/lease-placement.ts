@@ -104,9 +104,9 @@ export class LeasePlacer {
       const perHost = this.#hosts.byName
         .toSorted((a, b) => Number(passed.has(a.host.id)) - Number(passed.has(b.host.id)))
         .slice(0, reasonsMax)
-        .map(({ host }) => ({
-          host: host.name,
-          reason: passed.get(host.id) ?? this.#unavailableReason(core, host),
+        .map((load) => ({
+          host: load.host.name,
+          reason: passed.get(load.host.id) ?? this.#unavailableReason(core, load),
         }));
       for (const { name } of subject.services)
         this.#outcome.unplaceable.push({ service: name, slot: exclusiveSlot, perHost });
@@ -157,10 +157,8 @@ export class LeasePlacer {
   }
 
   /** Explains why an eligible host cannot take the lease right now. */
-  #unavailableReason(subject: LeaseSubject, host: PlanHost): string {
-    const load = this.#hosts.get(host.id);
-    if (!host.isAlive || load === undefined) return unreachableReason;
-    return this.#clash(subject, load) ?? passedOver;
+  #unavailableReason(subject: LeaseSubject, load: Load): string {
+    return load.host.isAlive ? (this.#clash(subject, load) ?? passedOver) : unreachableReason;
   }
 
   #clash({ services }: LeaseSubject, load: Load): string | null {

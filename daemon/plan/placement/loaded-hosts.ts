@@ -148,7 +148,7 @@ export class LoadedHosts {
   /** Returns the eligible hosts for a service, sorted so that the best one can be selected. */
   sorted(service: Service): HostList {
     const list = this.eligible(service);
-    if (list.isSorted) return list;
+    if (this.#sorted.has(list)) return list;
     const [oldest] = this.#sorted;
     if (oldest !== undefined && this.#sorted.size >= sortedMax) {
       oldest.forgetOrder();
@@ -307,31 +307,27 @@ export class LoadedHosts {
   }
 
   put(service: Service, slot: Slot, load: Load): void {
-    const { cpu = 0, memory = 0 } = this.needOf(service);
-    this.#change(load, cpu, memory, 1);
+    this.#change(service, load, 1);
     load.placed.push({ service, slot });
-    load.byService.set(service.id, (load.byService.get(service.id) ?? 0) + 1);
-    this.#counts.set(service.id, (this.#counts.get(service.id) ?? 0) + 1);
     this.ports.take(service, load.ports);
   }
 
   takeOff(instance: PlacedInstance, load: Load): void {
-    const { service } = instance;
-    const { cpu = 0, memory = 0 } = this.needOf(service);
-    this.#change(load, -cpu, -memory, -1);
+    this.#change(instance.service, load, -1);
     load.placed.splice(load.placed.indexOf(instance), 1);
-    const count = (load.byService.get(service.id) ?? 1) - 1;
-    if (count === 0) load.byService.delete(service.id);
-    else load.byService.set(service.id, count);
-    this.#counts.set(service.id, (this.#counts.get(service.id) ?? 1) - 1);
-    this.ports.release(service, load.ports);
+    this.ports.release(instance.service, load.ports);
   }
 
-  #change(load: Load, cpu: number, memory: number, instances: number): void {
+  #change(service: Service, load: Load, instances: 1 | -1): void {
+    const { cpu = 0, memory = 0 } = this.needOf(service);
+    const count = (load.byService.get(service.id) ?? 0) + instances;
+    if (count === 0) load.byService.delete(service.id);
+    else load.byService.set(service.id, count);
+    this.#counts.set(service.id, (this.#counts.get(service.id) ?? 0) + instances);
     this.changes++;
     for (const list of load.lists) list.takeOut(load);
-    load.cpu += cpu;
-    load.memory += memory;
+    load.cpu += instances * cpu;
+    load.memory += instances * memory;
     load.reserved = Math.max(
       load.all.cpu > 0 ? load.cpu / load.all.cpu : 0,
       load.all.memory > 0 ? load.memory / load.all.memory : 0,

@@ -48,15 +48,17 @@ import type {
   ExclusiveInstance,
 } from '../../../plugins/api.ts';
 import { placeholderOf } from '../../../crdt/files/secrets.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+
+const numbersOf = memoized(({ numbers }: PlanInputs) => new Map(numbers));
 
 export function renderView(given: RenderInput): DesiredView {
   // Exclude standby instances, which never receive traffic or supply a service's address.
   const input = { ...given, live: given.live.filter(activeOnly(given)) };
   const services = new Map(input.inputs.services.map((service) => [service.id as string, service]));
-  const numbers = new Map(input.inputs.numbers);
   const { level = knownLevel } = input;
   const unsupported: string[] = [];
-  const routes = renderRoutes(input, numbers);
+  const routes = renderRoutes(input, numbersOf(input.inputs));
   const namesOf = namesInNetworks(input.inputs.services, routes);
   const goals = new Goals(input.inputs, (bytes) => input.sha256(bytes));
   const conditionsOf = startConditions(input, goals);
@@ -65,7 +67,7 @@ export function renderView(given: RenderInput): DesiredView {
     if (service === undefined) return [];
     if ((service.needs ?? firstLevel) <= level) {
       const revision = goals.of(service.id)?.wanted.revision ?? '';
-      const instance = { revision, ...renderPlaced(service, placement, numbers, input) };
+      const instance = { revision, ...renderPlaced(service, placement, input) };
       return [
         {
           ...instance,
@@ -215,7 +217,7 @@ export function containerSpec(
 ): string {
   const { clusterId, self, slot, sha256 } = around;
   const placement = { service: service.id, serviceName: service.name, slot, host: self.id };
-  return renderInstance(service, placement, new Map(inputs.numbers), {
+  return renderInstance(service, placement, {
     clusterId,
     env: inputs.env,
     self: { ...self, advertise: '' },
@@ -233,29 +235,24 @@ export function containerSpec(
   }).spec;
 }
 
-function renderPlaced(
-  service: Service,
-  placement: Placement,
-  numbers: ReadonlyMap<string, number>,
-  input: RenderInput,
-): DesiredInstance {
+function renderPlaced(service: Service, placement: Placement, input: RenderInput): DesiredInstance {
   const changing = input.changing?.(placement) ?? null;
-  if (changing === null) return renderInstance(service, placement, numbers, input);
+  if (changing === null) return renderInstance(service, placement, input);
   return renderDuringRollout(changing, (described) =>
-    renderInstance(described.service, placement, numbers, input, described.image),
+    renderInstance(described.service, placement, input, described.image),
   );
 }
 
 function renderInstance(
   service: Service,
   placement: Placement,
-  numbers: ReadonlyMap<string, number>,
   input: RenderInput,
   image: ImageEntry | null = imageOf(service, input.inputs.images) ?? null,
 ): DesiredInstance {
   const instance = `${service.name}-${placement.slot}`;
-  const resolve = (ref: TemplateRef): string => resolveRef(ref, service, numbers, input);
+  const resolve = (ref: TemplateRef): string => resolveRef(ref, service, input);
   const lease = renderLease(service, input);
+  const isVolatile = service.given?.secrets?.some((secret) => secret.isVolatile) === true;
   const shape = {
     service: service.name,
     serviceId: service.id,
@@ -273,7 +270,7 @@ function renderInstance(
     ports: service.ports.toSorted((a, b) => compareText(a.name, b.name)),
     resources: limitsOf(service),
     ...healthOf(service),
-    ...volatilityOf(service),
+    ...(isVolatile && { hasVolatileSecrets: true as const }),
     dependsOn: [...service.dependsOn, ...sharedOrder(service)],
     stopGraceMs: service.stopGraceMs,
     restart: engineRestart(service, lease !== null),
@@ -340,17 +337,12 @@ function jobOf(
   return { work, ...(past === undefined ? {} : { endedElsewhere: past.end }) };
 }
 
-function resolveRef(
-  ref: TemplateRef,
-  service: Service,
-  numbers: ReadonlyMap<string, number>,
-  input: RenderInput,
-): string {
+function resolveRef(ref: TemplateRef, service: Service, input: RenderInput): string {
   switch (ref.kind) {
     case 'service-host':
       return serviceHost(ref.service, input.env);
     case 'service-port':
-      return String(numbers.get(`${ref.service}/${ref.port}`) ?? '');
+      return String(numbersOf(input.inputs).get(`${ref.service}/${ref.port}`) ?? '');
     case 'service-address':
       return addressOf(ref.service, service, input);
     case 'host-name':
@@ -382,12 +374,6 @@ function healthOf(service: Service): Pick<DesiredInstance, 'health'> {
   return {
     health: { ...health, command: health.command.map((word) => renderSecrets(word, resolve)) },
   };
-}
-
-function volatilityOf({ given }: Service): Pick<DesiredInstance, 'hasVolatileSecrets'> {
-  return given?.secrets?.some(({ isVolatile }) => isVolatile) === true
-    ? { hasVolatileSecrets: true }
-    : {};
 }
 
 /**

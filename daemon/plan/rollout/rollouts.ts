@@ -51,8 +51,6 @@ import { memoized } from '../../../crdt/memoized.ts';
 import { instancesOn } from '../reported.ts';
 import { plannedCount } from '../placement/capacity.ts';
 
-/** The topic under which hosts publish their rollout status, including permissions to replace instances. */
-
 /** How long a rollout must remain complete before a plan records it as done. */
 const settledMs = 2_000;
 /** Delay before retrying a plan that could not be committed. */
@@ -69,6 +67,11 @@ export type RolloutResults = ReadonlyMap<
   ObjectId,
   Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>
 >;
+
+interface Participant extends RolloutParticipant {
+  /** The steps that the host grants, if it is alive. */
+  readonly gives: GivenTurns | undefined;
+}
 
 interface RolloutInput {
   readonly nowMs: number;
@@ -147,17 +150,15 @@ export class Rollouts {
     if (!this.isInTurns()) return false;
     this.#evaluatedMs = look.nowMs;
     this.#noteDead(look.nowMs);
-    const facts = this.#facts();
-    const hosts = this.#participants(facts);
+    const hosts = this.#participants();
     const own = this.#ownSlots(look);
     const tried = triedIn(this.goals(look.committed));
     const proven = this.#provenIn(hosts, own, tried);
-    const hasProvenChanged =
-      proven.size !== this.#proven.size || [...proven].some((one) => !this.#proven.has(one));
+    const hasProvenChanged = proven.symmetricDifference(this.#proven).size > 0;
     this.#proven = proven;
     const gives = this.#grantSteps(look, hosts);
     const before = this.#own.busy;
-    const heard = facts.flatMap(({ fact, isAlive }) => (isAlive ? (fact.gives ?? []) : []));
+    const heard = [...hosts.values()].flatMap((host) => host.gives ?? []);
     this.#own = acceptSteps(this.#own, {
       heard: gives === null ? heard : [...heard, gives],
       own,
@@ -487,39 +488,22 @@ export class Rollouts {
   }
 
   /** Returns the rollout status that each other host last published, including unreachable hosts. */
-  #facts(): readonly {
-    readonly host: HostId;
-    readonly fact: TurnsFact;
-    readonly isAlive: boolean;
-    readonly isWhole: boolean;
-  }[] {
+  #participants(): ReadonlyMap<HostId, Participant> {
     const members = new Map(this.#hosts.members().map((host) => [host.node as string, host]));
     const runs = new Map(this.#options.facts().map(({ owner, run }) => [owner, run]));
-    return (this.#options.turns?.facts() ?? []).flatMap(({ owner, value, run }) => {
+    const found = new Map<HostId, Participant>();
+    for (const { owner, value, run } of this.#options.turns?.facts() ?? []) {
       const host = members.get(owner);
-      if (host === undefined || host.id === this.#options.self || value === null) return [];
+      if (host === undefined || host.id === this.#options.self || value === null) continue;
       const isAlive = host.liveness === 'alive';
       // Check that the host's rollout status and container status are from the same daemon run. After a restart, either
       // may still be from the previous one.
-      const isWhole = runs.get(owner) === run;
-      return [{ host: host.id, fact: value, isAlive, isWhole }];
-    });
-  }
-
-  #participants(facts = this.#facts()): ReadonlyMap<HostId, RolloutParticipant> {
-    return new Map(
-      facts.map(({ host, fact: { heeds, ticket, busy, passed }, isAlive, isWhole }) => [
-        host,
-        {
-          heeds,
-          ticket,
-          busy: new Map(busy),
-          passed,
-          isHeard: isAlive && isWhole,
-          isGone: this.#isGone(host),
-        },
-      ]),
-    );
+      const isHeard = isAlive && runs.get(owner) === run;
+      const gives = isAlive ? value.gives : undefined;
+      const isGone = this.#isGone(host.id);
+      found.set(host.id, { ...value, busy: new Map(value.busy), gives, isHeard, isGone });
+    }
+    return found;
   }
 
   #isGone(host: HostId, nowMs = this.#evaluatedMs): boolean {

@@ -35,8 +35,7 @@ function isDay(schedule: Schedule, day: number): boolean {
   const { month, dayOfMonth } = dateOf(day);
   if (!schedule.months.has(month)) return false;
   const isOfMonth = schedule.days.has(dayOfMonth);
-  // January 1, 1970 was a Thursday.
-  const isOfWeek = schedule.weekdays.has((((day + 4) % 7) + 7) % 7);
+  const isOfWeek = schedule.weekdays.has(weekdayOf(day));
   return schedule.isEitherDay ? isOfMonth || isOfWeek : isOfMonth && isOfWeek;
 }
 
@@ -113,4 +112,17 @@ function timestampsOf(
   ];
   if (isEveryHour) return timestamps;
   return [timestamps[0] ?? atMs];
+}
+
+/**
+ * Converts a local time to a timestamp. If the time occurs twice because clocks are set back, the first occurrence is
+ * used. If it is skipped because clocks are set forward, the time of the transition is used.
+ */
+export function timestampOf(localMs: number, offsetAt: Offset): number {
+  return timestampsOf(localMs, changeIn(localMs - dayMs, localMs + dayMs, offsetAt), false)[0]!;
+}
+
+/** Converts days since January 1, 1970, a Thursday, to a weekday, where 0 is Sunday. */
+export function weekdayOf(day: number): number {
+  return (((day + 4) % 7) + 7) % 7;
 }

@@ -13,7 +13,8 @@ import {
   type WindowSpan,
 } from '../../../crdt/window-text.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { localMsOf, timestampOf, type ZoneOffset } from './local-time.ts';
+import { localMsOf, type ZoneOffset } from './local-time.ts';
+import { timestampOf, weekdayOf } from './schedule-times.ts';
 
 /** This host's wall clock time and time zone data. */
 export interface WallTime {
@@ -117,17 +118,13 @@ function timesOf(
   { wallMs, offsetOf }: WallTime,
 ): readonly { readonly fromMs: number; readonly untilMs: number }[] {
   const today = Math.floor(localMsOf(wallMs, zone, offsetOf) / dayMs);
+  const offsetAt = (atMs: number): number => offsetOf(zone, atMs) ?? 0;
   const times = [];
   for (let day = today - daysBefore; day <= today + daysAfter; day++) {
     if (!days.includes(weekdayOf(day))) continue;
-    const fromMs = timestampOf(day * dayMs + from * minuteMs, zone, offsetOf);
-    const endMs = timestampOf(day * dayMs + to * minuteMs, zone, offsetOf);
+    const fromMs = timestampOf(day * dayMs + from * minuteMs, offsetAt);
+    const endMs = timestampOf(day * dayMs + to * minuteMs, offsetAt);
     times.push({ fromMs, untilMs: endMs > fromMs ? endMs : fromMs + (to - from) * minuteMs });
   }
   return times;
-}
-
-/** Converts days since January 1, 1970, a Thursday, to a weekday, where 0 is Sunday. */
-function weekdayOf(day: number): number {
-  return (((day + 4) % 7) + 7) % 7;
 }
