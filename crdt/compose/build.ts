@@ -122,11 +122,11 @@ function buildOf(
   const dockerfileNode = build.node('dockerfile');
   if (inline !== undefined && dockerfileNode !== undefined)
     build.error(dockerfileNode, 'dockerfile', 'and dockerfile_inline are mutually exclusive');
-  const secrets = secretsOf(build);
+  const { secrets, flags: secretFlags } = secretsOf(build);
   const flags = [
     ...plainFlags(build),
     ...listFlags(build),
-    ...secrets.flags,
+    ...secretFlags,
     ...platformFlags(service, build),
   ];
   const contexts = (build.pairs('additional_contexts') ?? []).map(
@@ -143,7 +143,7 @@ function buildOf(
     dockerfile: dockerfile === undefined ? null : dockerfileIn(context, dockerfile),
     ...(inline === undefined ? {} : { inline }),
     flags,
-    secrets: secrets.texts,
+    secrets,
     path,
     contexts,
     after: baseImageServices(service, contexts),
@@ -160,18 +160,18 @@ function dockerfileIn(context: string, dockerfile: string): string {
   return `${context.replace(/\/+$/, '')}/${dockerfile}`;
 }
 
+function each(flag: string, values: string | readonly string[] = []): string[] {
+  return [values].flat().flatMap((value) => [flag, value]);
+}
+
 function plainFlags(build: ServiceReading): string[] {
-  const text = (field: string, flag: string): string[] => {
-    const value = build.text(field);
-    return value === undefined ? [] : [flag, value];
-  };
   const node = build.node('shm_size');
   const bytes = parseDockerSize(build.text('shm_size') ?? '0');
   if (bytes === null && node !== undefined)
     build.error(node, 'shm_size', "must be a size such as '64m'");
   return [
-    ...text('target', '--target'),
-    ...text('network', '--network'),
+    ...each('--target', build.text('target')),
+    ...each('--network', build.text('network')),
     ...(node === undefined ? [] : ['--shm-size', String(bytes)]),
     ...(build.flag('no_cache') === true ? ['--no-cache'] : []),
     ...(build.flag('pull') === true ? ['--pull'] : []),
@@ -180,8 +180,6 @@ function plainFlags(build: ServiceReading): string[] {
 
 function listFlags(build: ServiceReading): string[] {
   const { variables } = build;
-  const each = (flag: string, values: readonly string[] | undefined): string[] =>
-    (values ?? []).flatMap((value) => [flag, value]);
   const args = (build.pairs('args') ?? []).flatMap(([name, value]) => {
     const found = value ?? variables[name];
     return found === undefined ? [] : [`${name}=${found}`];
@@ -217,14 +215,8 @@ function sshKeys(build: ServiceReading): string[] | undefined {
     : build.texts('ssh');
 }
 
-interface Secrets {
-  readonly flags: readonly string[];
-  /** Secret values by environment variable name. */
-  readonly texts: Readonly<Record<string, string>>;
-}
-
 /** Reads build secrets. The ID that the Dockerfile uses for a secret is its `target`, or else its top-level name. */
-function secretsOf(build: ServiceReading): Secrets {
+function secretsOf(build: ServiceReading): Pick<ImageBuild, 'flags' | 'secrets'> {
   const texts: Record<string, string> = {};
   const flags = itemsOf(build.node('secrets')).flatMap((item): string[] => {
     const name = scalarText(item) ?? textIn(item, 'source') ?? '';
@@ -239,7 +231,7 @@ function secretsOf(build: ServiceReading): Secrets {
     texts[variable] = from.text;
     return ['--secret', [`id=${id}`, `env=${variable}`].map(csv).join(',')];
   });
-  return { flags, texts };
+  return { flags, secrets: texts };
 }
 
 function csv(text: string): string {

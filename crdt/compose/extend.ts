@@ -73,17 +73,11 @@ class ExtendsResolver {
       );
     if (services === null || found === undefined) return own;
     const isOther = file !== from.file;
-    const replaced = isOther || from.file !== '' ? this.#replaced(found) : found;
-    const base = this.whole(replaced, { services, file }, way);
+    // Interpolate only the services that are extended, because the others may use variables that are not set.
+    const value =
+      isOther || from.file !== '' ? withVariables(found.value, this.#loading) : found.value;
+    const base = this.whole({ ...found, value }, { services, file }, way);
     return mergeService(isOther ? withoutExternalDependencies(base, this.#names) : base, own);
-  }
-
-  /**
-   * Interpolates variables only in services that are actually extended, because the others may use variables that are
-   * not set.
-   */
-  #replaced(entry: MapEntry): MapEntry {
-    return { ...entry, value: withVariables(entry.value, this.#loading) };
   }
 
   #servicesOf(file: string, at: Place, path: string): readonly MapEntry[] | null {

@@ -1,14 +1,8 @@
 /** Turns the warnings about ignored settings into differences, with one for all services that share a setting. */
 import { afterName } from '../reason.ts';
 import type { Difference } from './differences.ts';
-import type { ComposeMount, ComposeService } from './reading.ts';
 import type { ComposeWarning } from './warnings.ts';
-
-interface WarnedProject {
-  readonly services: readonly ComposeService[];
-  readonly mounts: readonly ComposeMount[];
-  readonly warnings: readonly ComposeWarning[];
-}
+import type { ComposeProject } from './read.ts';
 
 /** `fields` matches the start of a path within a service, or of a path from the top of the file. */
 const kinds = [
@@ -33,7 +27,7 @@ const kinds = [
 
 /** `others` are the warnings that are about the input, such as unset variables or missing paths. */
 export function ignoredDifferences(
-  { services, mounts, warnings }: WarnedProject,
+  { services, mounts, warnings }: Pick<ComposeProject, 'services' | 'mounts' | 'warnings'>,
   fileName: string,
 ): { readonly differences: readonly Difference[]; readonly others: readonly ComposeWarning[] } {
   const differences = new Map<string, Difference>();

@@ -31,11 +31,11 @@ const special: Readonly<Record<string, Merge>> = {
   'services.*.build.extra_hosts': mergeHosts,
   'services.*.build.labels': mergePairs,
   'services.*.command': replace,
-  'services.*.configs': mergeFileMounts,
+  'services.*.configs': mergeBy(fileTargetOf),
   'services.*.depends_on': (base, over, path) =>
     mergeMaps(names(base, started), names(over, started), path),
   'services.*.deploy.labels': mergePairs,
-  'services.*.devices': mergeMounts,
+  'services.*.devices': mergeBy(targetOf),
   'services.*.dns': append,
   'services.*.dns_search': append,
   'services.*.entrypoint': replace,
@@ -48,11 +48,11 @@ const special: Readonly<Record<string, Merge>> = {
   'services.*.logging': mergeLogging,
   'services.*.networks': (base, over, path) =>
     mergeMaps(names(base, nothing), names(over, nothing), path),
-  'services.*.secrets': mergeFileMounts,
+  'services.*.secrets': mergeBy(fileTargetOf),
   'services.*.sysctls': mergePairs,
   'services.*.tmpfs': append,
   'services.*.ulimits': (base, over, path) => mergeMaps(base, over, path, replace),
-  'services.*.volumes': mergeMounts,
+  'services.*.volumes': mergeBy(targetOf),
   'volumes.*.labels': mergePairs,
 };
 
@@ -193,21 +193,16 @@ function mergeSubnets(base: FileNode, over: FileNode, path: readonly string[]): 
   return { ...over, items };
 }
 
-function mergeMounts(base: FileNode, over: FileNode): FileNode {
-  return mergeBy(targetOf, base, over);
+function mergeBy(key: (item: FileNode) => string): Merge {
+  return (base, over) => {
+    const keys = new Set(itemsOf(over).map(key));
+    const kept = itemsOf(base).filter((item) => !keys.has(key(item)));
+    return { ...placeOf(over), kind: 'list', items: [...kept, ...itemsOf(over)] };
+  };
 }
 
-function mergeFileMounts(base: FileNode, over: FileNode): FileNode {
-  const placeIn = (one: FileNode): string =>
-    scalarText(one) ?? textIn(one, 'target') ?? textIn(one, 'source') ?? '';
-  return mergeBy(placeIn, base, over);
-}
-
-function mergeBy(key: (item: FileNode) => string, base: FileNode, over: FileNode): FileNode {
-  const above = itemsOf(over);
-  const keys = new Set(above.map(key));
-  const kept = itemsOf(base).filter((item) => !keys.has(key(item)));
-  return { ...placeOf(over), kind: 'list', items: [...kept, ...above] };
+function fileTargetOf(mount: FileNode): string {
+  return scalarText(mount) ?? textIn(mount, 'target') ?? textIn(mount, 'source') ?? '';
 }
 
 function targetOf(mount: FileNode): string {

@@ -1,5 +1,5 @@
 /** Helpers that read and modify the syntax tree of a Compose file. */
-import type { FileNode, MapEntry, MapNode, Place } from '../file/file-tree.ts';
+import type { FileNode, MapEntry, MapNode, Place, ScalarNode } from '../file/file-tree.ts';
 
 export function scalarText(node: FileNode | undefined): string | undefined {
   return node?.kind === 'scalar' && node.value !== null ? node.text : undefined;
@@ -49,4 +49,11 @@ export function textsOf(node: FileNode | undefined): string[] {
 
 export function placeOf({ line, column, file }: Place): Place {
   return { line, column, ...(file === undefined ? {} : { file }) };
+}
+
+/** Lists the scalar values at any depth. */
+export function scalarsIn(node: FileNode | undefined): readonly ScalarNode[] {
+  if (node?.kind === 'scalar') return [node];
+  if (node?.kind === 'list') return node.items.flatMap(scalarsIn);
+  return entriesOf(node).flatMap(({ value }) => scalarsIn(value));
 }

@@ -112,3 +112,21 @@ export function withVariables(tree: FileNode, loading: Loading): FileNode {
 
 /** The extension key for Trellis-specific settings in a Compose file. */
 export const extensionKey = 'x-trellis';
+
+export function loadingOf(
+  { files, base = '' }: { readonly files: ProjectFiles; readonly base?: string },
+  errors: FileErrors,
+  variables: Variables,
+): Loading {
+  return {
+    files,
+    errors,
+    warnings: [],
+    variables,
+    base,
+    unset: new Set(),
+    expansion: { chars: 0, warned: new Set() },
+    trail: [],
+    owners: new Map(),
+  };
+}

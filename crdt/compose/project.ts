@@ -19,18 +19,14 @@ import { flag } from '../file/field-reader.ts';
 
 export function projectOf(
   top: ReadonlyMap<string, MapEntry>,
-  found: Pick<Project, 'vault' | 'markedConfigs'> & {
-    readonly name: string;
+  found: Pick<Project, 'name' | 'services' | 'vault' | 'markedConfigs'> & {
     readonly loading: Loading;
-    /** Maps the name of each service in the Compose file to its cluster-wide name. */
-    readonly services: ReadonlyMap<string, string>;
     readonly active: readonly MapEntry[];
     readonly idle: readonly MapEntry[];
-    readonly imageChecks: ReadonlyMap<string, boolean>;
   },
-  projectNetworks: readonly string[],
+  cluster: Partial<Pick<Project, 'imageChecks'>> & { readonly projectNetworks?: readonly string[] },
 ): Project {
-  const { name, loading, services, active, idle, imageChecks, vault, markedConfigs } = found;
+  const { name, loading, active, idle, ...given } = found;
   const fromLabels = nodeAt(top.get(extensionKey)?.value, 'sitesFromLabels');
   const containers = new Map(
     active.flatMap(({ key, value }) => {
@@ -40,6 +36,7 @@ export function projectOf(
   );
   return {
     ...loading,
+    ...given,
     name,
     fieldNames,
     unpassed: new Set(),
@@ -49,7 +46,6 @@ export function projectOf(
       flag(fromLabels, `${extensionKey}.sitesFromLabels`, loading.errors) === true,
     middlewares: middlewaresIn([...active, ...idle]),
     adopted: textsOf(nodeAt(top.get(extensionKey)?.value, 'adopted')),
-    services,
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsOf(nodeAt(value, 'profiles'))])),
     off: new Set(
@@ -64,7 +60,7 @@ export function projectOf(
     images: new Map(
       active.map(({ key, value }) => [key, textIn(value, 'image') ?? builtName(name, key)]),
     ),
-    imageChecks,
+    imageChecks: cluster.imageChecks ?? new Map(),
     checkedImages: new Set(),
     links: linksIn(active, containers),
     volumes: readVolumes(top.get('volumes'), loading),
@@ -72,12 +68,10 @@ export function projectOf(
     networks: withDeclaredNames(
       name,
       readNetworks(name, top.get('networks'), loading),
-      projectNetworks,
+      cluster.projectNetworks ?? [],
     ),
     secrets: readDeclaredFiles('secrets', top.get('secrets'), loading),
     configs: readDeclaredFiles('configs', top.get('configs'), loading),
-    vault,
-    markedConfigs,
     privateFiles: [],
     mounts: [],
     bound: new Set(),

@@ -19,11 +19,11 @@ import { readFields, serviceFields, fieldAlternatives } from './fields.ts';
 import { fieldsOfServices, innerFields, isService } from './indentation.ts';
 import { loadFiles } from './load.ts';
 import { itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
-import { extensionKey, type ComposeText, type Loading } from './parse-file.ts';
+import { extensionKey, type ComposeText, loadingOf } from './parse-file.ts';
 import { mapErrorsToCompose } from './error-mapping.ts';
 import { projectOf } from './project.ts';
 import { clusterName, projectName, projectsDir, explicitName } from './project-name.ts';
-import { type SiteHint } from './proxies/site-hints.ts';
+import type { SiteHint } from './proxies/site-hints.ts';
 import {
   ServiceReading,
   type ComposeMount,
@@ -31,6 +31,7 @@ import {
   type DesiredFields,
   type Named,
   type Project,
+  unlessEmpty,
 } from './reading.ts';
 import type { PrivateFile, ProjectFiles } from './project-files.ts';
 import type { ComposeWarning } from './warnings.ts';
@@ -180,17 +181,16 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const active = all.entries.filter(({ value }) => isActive(value, input.profiles));
   const idle = all.entries.filter((entry) => !active.includes(entry));
   const services = namesIn(active, name, errors);
-  const { imageChecks = new Map() } = input;
   const markedConfigs = marked?.configs ?? new Set();
-  const found = { name, loading, services, active, idle, imageChecks, vault, markedConfigs };
-  const project = projectOf(top, found, input.projectNetworks ?? []);
+  const found = { name, loading, services, active, idle, vault, markedConfigs };
+  const project = projectOf(top, found, input);
   const extension = nodeAt(tree, extensionKey);
   const labeling = { name: explicitName(input, top.get('name')), extension };
   const { sites, read } = readServices(project, active, marked, extension);
   const named = withComposeLabels(read, project, labeling);
-  const settings = { ...storageSettings(top.get(extensionKey), errors), sites };
+  const storage = { [name]: storageOf(input, name, top.get(extensionKey), errors) };
   const secrets = vault?.values ?? new Map();
-  const text = JSON.stringify(desiredFile(input, { name, named, secrets, ...settings }), null, 1);
+  const text = JSON.stringify(desiredFile(input.role, named, secrets, { storage, sites }), null, 1);
   const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
   const later =
     'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, extension) : [];
@@ -245,24 +245,6 @@ function volumesOf({ volumes }: Project, section: FileNode | undefined): readonl
   }));
 }
 
-function loadingOf(
-  { files, base = '' }: ComposeInput,
-  errors: FileErrors,
-  variables: Variables,
-): Loading {
-  return {
-    files,
-    errors,
-    warnings: [],
-    variables,
-    base,
-    unset: new Set(),
-    expansion: { chars: 0, warned: new Set() },
-    trail: [],
-    owners: new Map(),
-  };
-}
-
 function readServices(
   project: Project,
   active: readonly MapEntry[],
@@ -285,14 +267,9 @@ function readServices(
     const fields = withExtension(service, withWrittenReferences(service, own[0][1]));
     return own.map(([name]): Named => [name, fields]);
   });
-  const [named, sites] = [
-    withWriters(waitingForAll(extended)),
-    projectSites(project, extension, single),
-  ];
-  return {
-    read: project.hasLabelSites ? withSitePorts(named, sites) : named,
-    sites,
-  };
+  const named = withWriters(waitingForAll(extended));
+  const sites = projectSites(project, extension, single);
+  return { read: project.hasLabelSites ? withSitePorts(named, sites) : named, sites };
 }
 
 function masked<T extends { readonly message: string }>(
@@ -312,35 +289,17 @@ function withLater(errors: FileErrors, later: readonly FileError[]): readonly Fi
 }
 
 function desiredFile(
-  { role, mayMove }: ComposeInput,
-  project: {
-    readonly name: string;
-    readonly named: readonly Named[];
-    readonly secrets: SecretValues;
-    readonly sites: unknown;
-    /** False if the project's data should not be replicated. */
-    readonly copied: boolean;
-    readonly replication: Readonly<Record<string, unknown>>;
-  },
-): Record<string, unknown> {
-  const { name, named, copied } = project;
-  const { volume, lease, placement, ...replication } = project.replication;
-  const secrets = [...project.secrets.keys()].toSorted().map((secret) => [secret, {}] as const);
-  const storage = {
-    role,
-    path: `${projectsDir}/${name}`,
-    ...(mayMove && copied ? { driver: 'sync' } : {}),
-    ...(mayMove ? { exclusive: true, lease, placement } : {}),
-    ...(volume === undefined ? {} : { driver: 'iscsi', exclusive: true, size: volume }),
-    ...(volume === undefined || copied ? {} : { copies: 1 }),
-    ...replication,
-  };
+  role: string,
+  named: readonly Named[],
+  secrets: SecretValues,
+  sections: DesiredFields,
+): DesiredFields {
+  const declared = [...secrets.keys()].toSorted().map((secret) => [secret, {}] as const);
   return {
     apiVersion: 'trellis/v1',
     services: Object.fromEntries(named.map(([service, fields]) => [service, { role, ...fields }])),
-    storage: { [name]: storage },
-    sites: project.sites,
-    ...(secrets.length > 0 && { secrets: Object.fromEntries(secrets) }),
+    ...sections,
+    secrets: unlessEmpty(Object.fromEntries(declared)),
   };
 }
 
@@ -372,34 +331,44 @@ function isActive(service: FileNode, asked: readonly string[]): boolean {
 }
 
 /** Reads the storage settings in the top-level `x-trellis`. `copies: 0` keeps the data on a single host. */
-function storageSettings(
+function storageOf(
+  { role, mayMove }: ComposeInput,
+  project: string,
   entry: MapEntry | undefined,
   errors: FileErrors,
-): { readonly copied: boolean; readonly replication: Record<string, unknown> } {
-  if (entry === undefined) return { copied: true, replication: {} };
-  const fields = fieldsOf(entry.value, extensionKey, errors, {
-    known: [
-      'adopted',
-      'composeLabels',
-      'copies',
-      'paths',
-      'secrets',
-      'role',
-      'sites',
-      'sitesFromLabels',
-      ...replicationKeys,
-    ],
-  });
-  const role = fields?.get('role');
-  if (role !== undefined) label(role.value, `${extensionKey}.role`, errors);
-  const copies = textIn(entry.value, 'copies');
-  if (copies !== undefined && copies !== '0')
+): DesiredFields {
+  const known = [
+    'adopted',
+    'composeLabels',
+    'copies',
+    'paths',
+    'secrets',
+    'role',
+    'sites',
+    'sitesFromLabels',
+    ...replicationKeys,
+  ];
+  const fields = entry && fieldsOf(entry.value, extensionKey, errors, { known });
+  const preferred = fields?.get('role');
+  if (preferred !== undefined) label(preferred.value, `${extensionKey}.role`, errors);
+  const copies = textIn(entry?.value, 'copies');
+  if (entry !== undefined && copies !== undefined && copies !== '0')
     errors.add(
       entry.at,
       extensionKey,
       `${extensionKey}.copies can only be 0: omit it to replicate the data to every host of the role`,
     );
-  return { copied: copies !== '0', replication: readReplication(fields ?? new Map(), errors) };
+  const { volume, lease, placement, ...replication } = readReplication(fields ?? new Map(), errors);
+  const isCopied = copies !== '0';
+  return {
+    role,
+    path: `${projectsDir}/${project}`,
+    ...(mayMove && isCopied ? { driver: 'sync' } : {}),
+    ...(mayMove ? { exclusive: true, lease, placement } : {}),
+    ...(volume === undefined ? {} : { driver: 'iscsi', exclusive: true, size: volume }),
+    ...(volume === undefined || isCopied ? {} : { copies: 1 }),
+    ...replication,
+  };
 }
 
 function namesIn(

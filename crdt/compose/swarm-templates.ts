@@ -2,10 +2,10 @@
  * Warns about templates such as `{{.Node.Hostname}}` and `{{.Task.Slot}}`, which only Docker Swarm expands, and only in
  * some fields. Templates in other fields or with other names, such as `{{.Names}}`, are meant for the application.
  */
-import type { FileNode } from '../file/file-tree.ts';
 import type { EnvLine } from './env-text.ts';
 import { warnAt, type ComposeWarning } from './warnings.ts';
 import type { ServiceReading } from './reading.ts';
+import { scalarsIn } from './nodes.ts';
 
 const template = /\{\{[^{}]*\.(?:Node|Service|Task)\.[A-Z][^{}]*\}\}/;
 
@@ -18,20 +18,13 @@ export function swarmTemplate(text: string): string | null {
 const filled = ['environment', 'volumes'] as const;
 
 export function warnOfTemplates(service: ServiceReading): void {
-  const visit = (field: string, node: FileNode): void => {
-    if (node.kind === 'map') for (const { value } of node.entries) visit(field, value);
-    else if (node.kind === 'list') for (const item of node.items) visit(field, item);
-    else {
+  for (const field of filled)
+    for (const node of scalarsIn(service.node(field))) {
       const found = swarmTemplate(node.text);
       const path = service.pathOf(field);
       if (found !== null)
         warnAt(service.project.warnings, node, path, `${path}: ${templateWarning(found)}`);
     }
-  };
-  for (const field of filled) {
-    const node = service.node(field);
-    if (node !== undefined) visit(field, node);
-  }
 }
 
 export function templatesIn(lines: readonly EnvLine[], file: string): ComposeWarning[] {

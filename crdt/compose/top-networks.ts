@@ -5,7 +5,7 @@
  */
 import { join, type MapEntry } from '../file/file-tree.ts';
 import { warnOfIgnored } from './ignored.ts';
-import { itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
+import { itemsOf, textIn, nodeAt } from './nodes.ts';
 import { warnAt } from './warnings.ts';
 import { readDeclarations, nonEmptyEntry } from './top.ts';
 import type { Loading } from './parse-file.ts';
@@ -41,23 +41,14 @@ export function readNetworks(
 ): ReadonlyMap<string, DeclaredNetwork> {
   const { errors, warnings } = loading;
   const found = readDeclarations('networks', entry, { errors, known }, (fields, own, path) => {
-    const driver = fields.get('driver');
-    if (
-      driver !== undefined &&
-      !['bridge', 'overlay', undefined].includes(scalarText(driver.value))
-    ) {
-      const words = `${path}.driver is ignored: the services use a bridge network on their host`;
-      warnAt(warnings, driver.at, join(path, 'driver'), words);
-    }
-    const options = nonEmptyEntry(fields, 'driver_opts');
-    if (options !== undefined) {
-      const words = `${path}.driver_opts is ignored: the network uses the default options`;
-      warnAt(warnings, options.at, join(path, 'driver_opts'), words);
-    }
+    const warn = (field: string, words: string): void =>
+      warnAt(warnings, fields.get(field)!.at, join(path, field), `${path}.${field} ${words}`);
+    if (!['bridge', 'overlay', undefined].includes(textIn(own.value, 'driver')))
+      warn('driver', 'is ignored: the services use a bridge network on their host');
+    if (nonEmptyEntry(fields, 'driver_opts') !== undefined)
+      warn('driver_opts', 'is ignored: the network uses the default options');
     warnOfIgnored(warnings, 'network', own.value, path);
-    const ipv4 = fields.get('enable_ipv4');
-    if (ipv4 !== undefined && scalarText(ipv4.value) === 'false')
-      warnAt(warnings, ipv4.at, join(path, 'enable_ipv4'), `${path}.enable_ipv4 is ignored`);
+    if (textIn(own.value, 'enable_ipv4') === 'false') warn('enable_ipv4', 'is ignored');
     const external = nonEmptyEntry(fields, 'external');
     const engineName =
       textIn(own.value, 'name') ?? (external && (textIn(external.value, 'name') ?? own.key));

@@ -11,7 +11,7 @@ import { formatNetworkVolume } from '../containers/network-volume.ts';
 import { isHostSpecific, missingPathWarning } from './host-paths.ts';
 import { scopeOf, type PathScope } from './path-scopes.ts';
 import { plainPath } from './paths.ts';
-import { scalarText, nodeAt, textIn, itemsOf } from './nodes.ts';
+import { scalarText, nodeAt, textIn, itemsOf, entriesOf } from './nodes.ts';
 import {
   unlessEmpty,
   type ComposeMount,
@@ -81,7 +81,9 @@ export function volumesOf(service: ServiceReading): DesiredFields {
     }
     const placed = resolveMount(service, { ...mount, target });
     if (placed === null) continue;
-    service.project.mounts.push(describeMount(service.name, { ...mount, target }, placed));
+    const { isReadOnly } = mount;
+    const described = describeMount(mount, placed);
+    service.project.mounts.push({ service: service.name, target, isReadOnly, ...described });
     if ('carried' in placed) {
       carries[target] = placed.carried;
       if (placed.kept !== undefined) keeps[target] = placed.kept;
@@ -106,24 +108,16 @@ export function volumesOf(service: ServiceReading): DesiredFields {
   };
 }
 
-function describeMount(service: string, mount: Mount, backing: MountBacking): ComposeMount {
-  const { target, isReadOnly } = mount;
-  const as = (
-    kind: ComposeMount['kind'],
-    source = mount.source.replace(/(?<=.)\/+$/, ''),
-  ): ComposeMount => ({
-    service,
-    source,
-    target,
-    isReadOnly,
-    kind,
-  });
-  if ('carried' in backing) return as(backing.kept === undefined || isReadOnly ? 'upload' : 'file');
-  if ('networkVolume' in backing) return as('share');
-  if ('memory' in backing) return as('memory');
-  if ('part' in backing) return as(backing.part.startsWith('files/') ? 'directory' : 'volume');
+function describeMount(mount: Mount, backing: MountBacking): Pick<ComposeMount, 'source' | 'kind'> {
+  const source = mount.source.replace(/(?<=.)\/+$/, '');
+  if ('carried' in backing)
+    return { source, kind: backing.kept === undefined || mount.isReadOnly ? 'upload' : 'file' };
+  if ('networkVolume' in backing) return { source, kind: 'share' };
+  if ('memory' in backing) return { source, kind: 'memory' };
+  if ('part' in backing)
+    return { source, kind: backing.part.startsWith('files/') ? 'directory' : 'volume' };
   const [path = ''] = backing.outside.split(':');
-  return as(backing.scope?.[1] ?? (isHostSpecific(path) ? 'pinned' : 'system'), path);
+  return { source: path, kind: backing.scope?.[1] ?? (isHostSpecific(path) ? 'pinned' : 'system') };
 }
 
 function mountsOf(service: ServiceReading, tmpfs: string[]): Mount[] {
@@ -173,11 +167,9 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
   if (service.fieldsIn(node, 'volumes', keys) === null) return [];
   const of = (key: string): string => textIn(node, key) ?? '';
   const optionsOf = (key: string, known: readonly string[]): ReadonlyMap<string, string> => {
-    const value = nodeAt(node, key);
-    const found = value === undefined ? null : service.fieldsIn(value, join('volumes', key), known);
-    return new Map(
-      [...(found ?? [])].map(([name, entry]) => [name, scalarText(entry.value) ?? '']),
-    );
+    const options = nodeAt(node, key);
+    if (options !== undefined) service.fieldsIn(options, join('volumes', key), known);
+    return new Map(entriesOf(options).map((one) => [one.key, scalarText(one.value) ?? '']));
   };
   const type = of('type');
   if (type === 'tmpfs') {

@@ -19,15 +19,14 @@ interface Checkout {
 
 /**
  * Packs each applied writable file again with the owner and mode that it was applied with, so that the same contents
- * change nothing. `text` is the new desired state. The notes say what happens to the project's copies.
+ * change nothing. Updates `desired`, and returns notes on what happens to the project's copies.
  */
 export function protectLiveFiles(
-  text: string,
+  desired: Desired,
   { made, files, fileName }: Checkout,
   { applied, salt }: { readonly applied: Desired; readonly salt: ProjectSalt | null },
-): { readonly text: string; readonly notes: readonly string[] } {
-  if (salt === null) return { text, notes: [] };
-  const desired = JSON.parse(text) as Desired;
+): readonly string[] {
+  if (salt === null) return [];
   const [before, after] = [storedFiles(applied), storedFiles(desired)];
   const notes: string[] = [];
   for (const [part, source] of sourcesOf(made)) {
@@ -55,7 +54,7 @@ export function protectLiveFiles(
         `${source} has another owner or mode in this checkout, which is ignored: to change them, run chown or chmod on ${copy} on the project's host`,
       );
   }
-  return { text: JSON.stringify(desired, null, 1), notes };
+  return notes;
 }
 
 /**

@@ -7,7 +7,7 @@ import { refuse } from '../errors.ts';
 /** The maximum number of a project's host paths whose existence is checked on other hosts. */
 const partsMax = 64;
 
-interface Bound {
+export interface Bound {
   readonly name: string;
   /** The host directories and devices that the project uses, such as '/mnt/photos'. */
   readonly parts: readonly string[];
@@ -21,7 +21,7 @@ interface Bound {
   readonly missing: readonly string[];
 }
 
-interface BoundHost {
+export interface BoundHost {
   readonly host: string;
   readonly notes: readonly string[];
   /** The directories that `apply` should create on this host, as Docker would. */
@@ -80,7 +80,6 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
       : [`${name} stays on ${host}: ${stranded.name} does not have ${missingPathsOf(stranded)}`];
   if (found?.isSelf !== true)
     return { host, notes: [...stays, ...missingPathNotes(hosts, found, bound)], toMake: [] };
-  if (missing.length === 0) return { host, notes: stays, toMake: [] };
   // Do not recreate a directory that an earlier apply used, because its disk may just be unmounted.
   const known = pathsIn(applied);
   const gone = missing.filter((path) => known.has(path));

@@ -20,13 +20,14 @@ import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError, refuse } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
+import { hasWritableMounts, storageParts, keepInitialContents } from './writable-mount-notes.ts';
 import {
-  localPathOf,
-  hasWritableMounts,
-  writableDirectoryMarker,
-  storageParts,
-} from './writable-mount-notes.ts';
-import { choosePinnedHost, pinToHost, pathsToCheck } from './pinned-host.ts';
+  choosePinnedHost,
+  pinToHost,
+  pathsToCheck,
+  type Bound,
+  type BoundHost,
+} from './pinned-host.ts';
 import {
   fileError,
   noDotEnv,
@@ -120,14 +121,14 @@ export async function readProject(
   const known = withoutNewLimits(made.text, info.level);
   const applied = isCompared(made, known.text, info) ? await appliedAs(client, name) : {};
   await reader.refuseLost(made, applied, reading);
-  const live = protectLiveFiles(known.text, { made, files, ...file }, { applied, salt });
-  const begun = await withInitialContents({ name, ...live }, applied, files);
-  const desired = JSON.parse(begun.text) as Desired;
+  const desired = JSON.parse(known.text) as Desired;
+  const fileNotes = protectLiveFiles(desired, { made, files, ...file }, { applied, salt });
+  const directoryNotes = keepInitialContents(desired, applied, name, files);
+  const text = JSON.stringify(desired, null, 1);
   const { project, refusal } = client.placeOf(info, made, Object.keys(desired.services ?? {}));
   const { first, notes } = await chooseStart(client, info, { made, desired, role, refusal });
   const said = textParam(client, 'beginOn') ?? first;
-  const uses = { name, role, applied, parts: made.bound, missing: made.missing, said };
-  const bound = choosePinnedHost(await withPathChecks(client, info, uses), uses);
+  const bound = await pinnedHost(client, info, { ...made, role, applied, parts: made.bound, said });
   const profiles = isSameValue(previous, reading.profiles) ? {} : { profiles: reading.profiles };
   const { report, warnings } = reportOn(made, file, info, reading.mayMove && bound === null);
   return {
@@ -135,7 +136,7 @@ export async function readProject(
     params: {
       source: name,
       fileName: file.fileName,
-      text: bound === null ? begun.text : pinToHost(begun.text, name, bound.host),
+      text: bound === null ? text : pinToHost(text, name, bound.host),
       ...secretsParam(made),
       ...volumeNamesParam(made, info),
       ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
@@ -156,7 +157,8 @@ export async function readProject(
       ...(stay === null ? notes : [stay, ...notes]),
       ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),
       ...(bound?.notes ?? []),
-      ...begun.notes,
+      ...fileNotes,
+      ...directoryNotes,
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
@@ -209,15 +211,23 @@ function isCompared(made: ComposeProject, text: string, info: ProjectGround): bo
   return info.project !== null && (reasons > 0 || hasWritableMounts(text));
 }
 
-/** Asks the hosts whether they have the project's directories and devices, if that affects the choice of host. */
-async function withPathChecks(
+/** Chooses the host to pin the project to, after asking the hosts for its paths if that affects the choice. */
+async function pinnedHost(
   client: ComposeClient,
   info: ProjectGround,
-  bound: Parameters<typeof pathsToCheck>[1],
-): Promise<ProjectGround> {
+  bound: Bound,
+): Promise<BoundHost | null> {
   const uses = pathsToCheck(info, bound);
-  if (uses.length === 0) return info;
-  return await client.call('project/ground', { ...envOf(client), project: bound.name, uses });
+  const checked = uses.length === 0 ? info : await askCluster(client, bound.name, { uses });
+  return choosePinnedHost(checked, bound);
+}
+
+function askCluster(
+  client: ComposeClient,
+  project: string,
+  more: Partial<CallParams<'project/ground'>> = {},
+): Promise<ProjectGround> {
+  return client.call('project/ground', { ...envOf(client), ...more, project });
 }
 
 /**
@@ -251,9 +261,7 @@ async function fetchProjectInfo(
   { name, text, checkedImages }: Pick<ComposeProject, 'name' | 'text' | 'checkedImages'>,
 ): Promise<ProjectGround> {
   const images = imagesOnHost(JSON.parse(text) as Desired);
-  const info = await client.call('project/ground', {
-    ...envOf(client),
-    project: name,
+  const info = await askCluster(client, name, {
     ...(images.length === 0 ? {} : { images }),
     ...(checkedImages.length === 0 ? {} : { checks: checkedImages }),
   });
@@ -312,7 +320,7 @@ class Reader {
     const made = this.made({ role: firstRole, mayMove: true, profiles: [] });
     const project = 'ok' in made ? made.ok.name : made.name;
     if (project === undefined) return undefined;
-    const info = await client.call('project/ground', { ...envOf(client), project });
+    const info = await askCluster(client, project);
     const { services = {} } = await appliedAs(client, project);
     this.secrets = secretOptions(client.params, project, info, services);
     return services;
@@ -404,8 +412,7 @@ function profileNote(profiles: readonly string[]): string {
 }
 
 function requireServices(file: { readonly fileName: string }, made: ComposeProject): void {
-  const { services = {} } = JSON.parse(made.text) as Desired;
-  if (Object.keys(services).length > 0) return;
+  if (made.services.length > 0) return;
   const names = made.idleProfiles.map((name) => `--profile ${name}`).join(' or ');
   const todo = names === '' ? '' : `; all services belong to profiles: enable one with ${names}`;
   throw new ClusterError('FILE_INVALID', {
@@ -438,21 +445,11 @@ async function chooseStart(
     return { first: null, notes: isFree && isMoved ? [stay] : [] };
   }
   const isBound = made.bound.length > 0;
+  const needs = { role, ports: hostPorts(desired, info), isBound, services: desired.services };
   const ask = (uses: readonly string[]): Promise<ProjectGround> =>
-    client.call('project/ground', { ...envOf(client), project: made.name, uses });
+    askCluster(client, made.name, { uses });
   const found =
-    requested === undefined
-      ? await withGpu(
-          firstHost(info, {
-            role,
-            ports: hostPorts(desired, info),
-            isBound,
-            services: desired.services,
-          }),
-          { ...made, role },
-          ask,
-        )
-      : null;
+    requested === undefined ? await withGpu(firstHost(info, needs), { ...made, role }, ask) : null;
   const first = found?.host ?? null;
   const parts = storageParts(desired).map(({ part }) => `${part}/`);
   const volumes = made.volumes.filter(({ part }) =>
@@ -569,27 +566,4 @@ export function unknownRole(preferred: string, roles: readonly string[]): Cluste
 async function appliedAs(client: ComposeClient, source: string): Promise<Desired> {
   const params = { ...envOf(client), source, format: 'json' } as const;
   return (await client.call('desired/export', params)) as Desired;
-}
-
-/**
- * Keeps the previously applied initial contents of writable directories mounted from the project directory. They are
- * copied to the cluster only once, so later local changes just print a note.
- */
-async function withInitialContents(
-  { name, text, notes: before }: { name: string; text: string; notes: readonly string[] },
-  applied: Desired,
-  files: ProjectFiles,
-): Promise<{ text: string; notes: readonly string[] }> {
-  if (applied.services === undefined || !text.includes(writableDirectoryMarker))
-    return { text, notes: before };
-  const { keepInitialContents } = await import('../../crdt/compose/initial-contents.ts');
-  const kept = keepInitialContents(text, applied);
-  const notes = kept.changed
-    .map((part) => ({ part, beside: localPathOf(part, files) }))
-    .filter(({ beside }) => files.kind(beside) === 'directory')
-    .map(
-      ({ part, beside }) =>
-        `${beside} has changed locally, in its contents, owner or mode, but the project keeps using its own copy in ${projectsDir}/${name}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`,
-    );
-  return { text: kept.text, notes: [...before, ...notes] };
 }

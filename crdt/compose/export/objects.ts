@@ -5,6 +5,7 @@ import { sectionInFile, type ObjectOf } from '../../kinds/kinds.ts';
 import { readObject } from '../../kinds/object.ts';
 import { compareText } from '../../codec.ts';
 import type { Service, Storage } from '../../objects.ts';
+import { entriesOf, nodeAt } from '../nodes.ts';
 
 interface FileObjects {
   readonly services: readonly Service[];
@@ -17,10 +18,8 @@ interface FileObjects {
 export function objectsIn(text: string): FileObjects {
   const errors = new FileErrors('export');
   const tree = parseTree(text, errors);
-  const sections = tree?.kind === 'map' ? tree.entries : [];
   const read = <Kind extends 'service' | 'storage'>(kind: Kind): ObjectOf<Kind>[] => {
-    const section = sections.find(({ key }) => key === sectionInFile(kind))?.value;
-    const specs = (section?.kind === 'map' ? section.entries : [])
+    const specs = entriesOf(nodeAt(tree ?? undefined, sectionInFile(kind)))
       .toSorted((a, b) => compareText(a.key, b.key))
       .map((entry) => readObject(kind, entry.key, entry, errors))
       .filter((spec) => spec !== null);

@@ -54,7 +54,7 @@ export function composeText(exported: Exported): string {
   const { project, services, storage } = exported;
   const context = exportContext(exported);
   const written = services.flatMap((service) => {
-    if (isReplica(service, services)) return [];
+    if (services.some((first) => isReplicaOf(service, first))) return [];
     const copies = 1 + services.filter((other) => isReplicaOf(other, service)).length;
     return [[context.keyOf(service.name), composeService(service, context, copies)] as const];
   });
@@ -117,10 +117,6 @@ function keysOf({
 function isReplicaOf(one: Service, first: Service): boolean {
   const number = one.name.startsWith(`${first.name}-`) ? one.name.slice(first.name.length + 1) : '';
   return /^([2-9]|[12]\d|3[0-2])$/.test(number) && contentOf(one) === contentOf(first);
-}
-
-function isReplica(service: Service, all: readonly Service[]): boolean {
-  return all.some((first) => isReplicaOf(service, first));
 }
 
 function contentOf(service: Service): string {

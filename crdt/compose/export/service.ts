@@ -148,8 +148,8 @@ function settingsIn(service: Service, { keyOf }: ExportContext): DesiredFields {
     ...securityOptions.map(escapeDollars),
   ];
   const options = withoutUndefined({
-    'max-size': logSize === undefined ? undefined : String(logSize),
-    'max-file': logFiles === undefined ? undefined : String(logFiles),
+    'max-size': logSize?.toString(),
+    'max-file': logFiles?.toString(),
   });
   return {
     user: service.user,
@@ -234,16 +234,14 @@ function deployFieldsOf(
   );
   const isSpread = follows !== project;
   const isGlobal = isSpread && perRole === undefined;
+  const limits = {
+    constraints: unlessEmpty(constraints),
+    max_replicas_per_node: perRole && perHost?.max,
+  };
   const deploy = withoutUndefined({
     mode: isGlobal ? 'global' : undefined,
     replicas: isSpread && perRole !== undefined && perRole.min !== 1 ? perRole.min : undefined,
-    placement:
-      constraints.length === 0 && (perRole === undefined || perHost === undefined)
-        ? undefined
-        : withoutUndefined({
-            constraints: unlessEmpty(constraints),
-            max_replicas_per_node: perRole === undefined ? undefined : perHost?.max,
-          }),
+    placement: unlessEmpty(withoutUndefined(limits)),
     update_config: updateIn(service),
   });
   const hasSharedStorage =

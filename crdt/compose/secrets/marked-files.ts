@@ -2,8 +2,8 @@
 import { FileErrors, join, type FileNode } from '../../file/file-tree.ts';
 import { secretNameError } from '../../files/secrets.ts';
 import { loadFiles } from '../load.ts';
-import { entriesOf, nodeAt, scalarText } from '../nodes.ts';
-import { extensionKey, treeOf, type ComposeText, type Loading } from '../parse-file.ts';
+import { entriesOf, nodeAt, scalarText, scalarsIn, entryOf } from '../nodes.ts';
+import { extensionKey, treeOf, type ComposeText, type Loading, loadingOf } from '../parse-file.ts';
 import type { Project } from '../reading.ts';
 import { readDeclaredFiles } from '../top-files.ts';
 import { warnAt } from '../warnings.ts';
@@ -49,17 +49,11 @@ export function loadMarked(
   vault: ProjectSecrets,
 ): MarkedFiles {
   const loading: Loading = {
-    ...real,
-    errors: new FileErrors(''),
-    warnings: [],
-    unset: new Set(),
-    expansion: { chars: 0, warned: new Set() },
-    owners: new Map(),
-    variables: vault.markAll(real.variables),
+    ...loadingOf(real, new FileErrors(''), vault.markAll(real.variables)),
     mark: (variables) => vault.mark(variables),
   };
   const tree = loadFiles(texts, loading) ?? undefined;
-  const section = entriesOf(tree).find(({ key }) => key === 'configs');
+  const section = entryOf(tree, 'configs');
   const configs = [...readDeclaredFiles('configs', section, loading)].flatMap(([name, { from }]) =>
     'text' in from && (vault.markers.areIn(from.text) || hasToken(from.text)) ? name : [],
   );
@@ -80,10 +74,8 @@ const protectedFields: ReadonlySet<string> = new Set([
 /** Warns about secret variables in fields that cannot refer to a secret, and refuses those whose value is missing. */
 export function checkOtherFields(project: Project, { tree }: MarkedFiles): void {
   const { markers } = project.vault!;
-  const visit = (path: string, node: FileNode): void => {
-    if (node.kind === 'map') for (const { value } of node.entries) visit(path, value);
-    else if (node.kind === 'list') for (const item of node.items) visit(path, item);
-    else
+  const visit = (path: string, field: FileNode): void => {
+    for (const node of scalarsIn(field))
       for (const marker of new Set(markers.in(node.text))) {
         const { name, text } = markers.get(marker)!;
         const words = `${path} uses ${name}, but only \`environment\`, \`command\` and \`healthcheck\` can refer to a secret`;
