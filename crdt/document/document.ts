@@ -75,16 +75,12 @@ const objectsOp = `3@${genesisActor}`;
  * list.
  */
 export function winningOp(ids: readonly string[]): string | null {
-  return ids.reduce<string | null>(
-    (best, id) => (best !== null && isLater(best, id) ? best : id),
-    null,
-  );
+  return ids.toSorted(compareOps).at(-1) ?? null;
 }
 
-/** Whether operation ID `a` is later than `b`. IDs have the form '<counter>@<actor>'. */
-function isLater(a: string, b: string): boolean {
-  const difference = Number.parseInt(a, 10) - Number.parseInt(b, 10);
-  return difference === 0 ? compareText(a, b) > 0 : difference > 0;
+/** Compares operation IDs by Lamport time. They have the form '<counter>@<actor>'. */
+function compareOps(a: string, b: string): number {
+  return Number.parseInt(a, 10) - Number.parseInt(b, 10) || compareText(a, b);
 }
 
 /** Decodes a change. Returns null if the bytes are invalid or contain an operation that `isAllowed` rejects. */
@@ -364,14 +360,11 @@ function notePatch(
   conflicted: Map<string, LeafRef>,
 ): void {
   const [root, first, second] = patch.path;
-  if (root === 'objects') {
-    if (typeof first === 'string') touched.add(first as ObjectId);
-  } else if (root === 'names' || root === 'settings') {
-    touched.add(root);
-  }
+  const container = (root === 'objects' ? first : root) as Container;
+  const isKnown = root === 'objects' || root === 'names' || root === 'settings';
+  if (isKnown && typeof container === 'string') touched.add(container);
   if (patch.action !== 'put' && patch.action !== 'conflict') return;
   if (patch.action === 'put' && patch.conflict !== true) return;
-  const container = (root === 'objects' ? first : root) as Container;
   const pointer = root === 'objects' ? second : first;
   if (typeof pointer === 'string') conflicted.set(`${container}${pointer}`, { container, pointer });
 }

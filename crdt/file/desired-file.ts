@@ -4,7 +4,7 @@
  */
 import { exclusiveErrors } from '../exclusive-errors.ts';
 import { splitZone } from '../schedule/schedule.ts';
-import { labelPattern } from './field-reader.ts';
+import { labelPattern, isNull } from './field-reader.ts';
 import { fieldsOf, FileErrors, nearest, notMap, parseTree } from './file-tree.ts';
 import type { FileError, FileNode, MapEntry } from './file-tree.ts';
 import { compareText } from '../codec.ts';
@@ -35,6 +35,8 @@ import { serviceReferencesOf, type ServiceReference } from './templates.ts';
 import { unknownZoneMessage, zonesOf } from '../window-text.ts';
 import { pluginSchemas } from '../../plugins/generated/schema.ts';
 import type { PluginSettings } from '../plugin-schema.ts';
+import { entriesOf, nodeAt } from '../compose/nodes.ts';
+import type { ObjectSpec } from '../kinds/field.ts';
 
 /**
  * The maximum number of service ports in an environment, because each needs its own cluster port from the range 20000
@@ -92,11 +94,7 @@ export function parseDesiredFile(
   });
   if (top === null) return { errors: errors.sorted() };
   checkVersion(tree, top.get('apiVersion'), errors);
-  const lists = listsOf((kind) => {
-    const [section, { countMax }] = [sectionInFile(kind), tableOf(kind)];
-    const read = (name: string, entry: MapEntry) => readObject(kind, name, entry, errors);
-    return readAll(top.get(section), { path: section, max: countMax }, errors, read);
-  });
+  const lists = listsOf((kind) => readSection(kind, top.get(sectionInFile(kind))?.value, errors));
   const file = { fileName, ...withSecretValues(lists as SpecLists) };
   const checking = { file, tree, errors, existing, report: reporterFor(tree, errors) };
   const ports = portsByService(checking);
@@ -132,8 +130,8 @@ function withSecretValues(lists: SpecLists): SpecLists {
 /** Recognizes files written for other tools, so that they get one clear error instead of a list of unknown fields. */
 function foreignFormat(tree: FileNode): string | null {
   const textOf = (name: string): string => {
-    const value = tree.kind === 'map' && tree.entries.find(({ key }) => key === name)?.value;
-    return value !== false && value?.kind === 'scalar' ? value.text : '';
+    const value = nodeAt(tree, name);
+    return value?.kind === 'scalar' ? value.text : '';
   };
   const kind = textOf('kind');
   if (kind !== '' && textOf('apiVersion') !== 'trellis/v1') return kubernetesMessage(kind);
@@ -144,11 +142,9 @@ function foreignFormat(tree: FileNode): string | null {
 
 /** Whether a file is a version 1 Compose file, which has only services at the top level. */
 function isComposeV1(tree: FileNode): boolean {
-  const entries = tree.kind === 'map' ? tree.entries : [];
+  const entries = entriesOf(tree);
   const isService = ({ key: name, value }: MapEntry): boolean =>
-    name !== 'services' &&
-    value.kind === 'map' &&
-    value.entries.some(({ key }) => key === 'image' || key === 'build');
+    name !== 'services' && entriesOf(value).some(({ key }) => key === 'image' || key === 'build');
   return entries.length > 0 && entries.every(isService);
 }
 
@@ -160,15 +156,13 @@ function checkVersion(tree: FileNode, entry: MapEntry | undefined, errors: FileE
   }
 }
 
-function readAll<T extends { readonly name: string }>(
-  entry: MapEntry | undefined,
-  { path, max }: { readonly path: string; readonly max: number },
+function readSection(
+  kind: ObjectKind,
+  value: FileNode | undefined,
   errors: FileErrors,
-  read: (name: string, entry: MapEntry) => T | null,
-): T[] {
-  if (entry === undefined) return [];
-  const { value } = entry;
-  if (value.kind === 'scalar' && value.value === null) return [];
+): readonly ObjectSpec[] {
+  if (value === undefined || isNull(value)) return [];
+  const [path, { countMax: max }] = [sectionInFile(kind), tableOf(kind)];
   if (value.kind !== 'map') {
     notMap(value, path, errors, 'must be a map of names to definitions');
     return [];
@@ -177,7 +171,7 @@ function readAll<T extends { readonly name: string }>(
     errors.add(value, path, `${path} has more than ${max} entries`);
     return [];
   }
-  const all = value.entries.map((item) => read(item.key, item)).filter((one) => one !== null);
+  const all = value.entries.flatMap((entry) => readObject(kind, entry.key, entry, errors) ?? []);
   return all.toSorted((a, b) => compareText(a.name, b.name));
 }
 

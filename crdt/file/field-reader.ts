@@ -44,11 +44,13 @@ export class FieldReader {
     return value === undefined ? {} : { [key]: value };
   }
 
-  required<T>(
-    key: string,
-    owner: { at: { line: number; column: number } },
-    reader: Reader<T>,
-  ): T | undefined {
+  /** Reports an error about a field, if the file has it. */
+  report(key: string, words: string): void {
+    const [entry, path] = [this.fields.get(key), join(this.path, key)];
+    if (entry !== undefined) this.errors.add(entry.at, path, `${path} ${words}`);
+  }
+
+  required<T>(key: string, owner: Pick<MapEntry, 'at'>, reader: Reader<T>): T | undefined {
     if (!this.fields.has(key))
       this.errors.add(owner.at, join(this.path, key), `${join(this.path, key)} is missing`);
     return this.optional(key, reader);

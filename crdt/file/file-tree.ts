@@ -218,14 +218,13 @@ export function fieldsOf(
     notMap(node, path, errors, `must be a map with ${rules.known.join(', ')}`);
     return null;
   }
+  const { unsupported = {} } = rules;
   const fields = new Map<string, MapEntry>();
   let before: MapEntry | null = null;
   for (const entry of node.entries) {
     if (rules.known.includes(entry.key)) before = entry;
     const at = join(path, entry.key);
-    const feature = Object.hasOwn(rules.unsupported ?? {}, entry.key)
-      ? rules.unsupported?.[entry.key]
-      : undefined;
+    const feature = Object.hasOwn(unsupported, entry.key) ? unsupported[entry.key] : undefined;
     if (rules.known.includes(entry.key)) fields.set(entry.key, entry);
     // As in Compose files, `x-` keys are free for anchors and notes.
     else if (entry.key.startsWith('x-')) continue;

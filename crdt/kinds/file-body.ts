@@ -1,13 +1,14 @@
 /** Field types for the contents of a configuration file and its variants. */
 import { compareText } from '../codec.ts';
-import { listOf, scalarText, reportInvalid, type FieldReader } from '../file/field-reader.ts';
+import { scalarText, reportInvalid, type FieldReader } from '../file/field-reader.ts';
 import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
 import { inlineBytesMax, type FileBody, type FileVariant } from '../files/model.ts';
 import type { Hash } from '../ids.ts';
 import type { Form, PartsOf } from './field.ts';
-import { isText, isTexts, oneLeaf, textMap } from './forms.ts';
+import { isText, oneLeaf, textMap } from './forms.ts';
 import { group } from './group.ts';
 import { jsonOrNull } from '../json.ts';
+import { groupList } from './lists.ts';
 
 const variantsMax = 16;
 const conditionsMax = 16;
@@ -159,39 +160,16 @@ const variant = group<FileVariant, FileVariant>(variantParts, {
 
 const isVariant = (one: unknown): boolean => variant.fits(one) && bodiesIn(one as FileBody) === 1;
 
-function areVariants(value: unknown): value is readonly FileVariant[] {
-  return Array.isArray(value) && value.length <= variantsMax && value.every(isVariant);
+function formatVariant({ when, template, content, blob: hash }: FileVariant): string {
+  const sorted = Object.entries(when).toSorted(([a], [b]) => compareText(a, b));
+  return JSON.stringify({ when: Object.fromEntries(sorted), template, content, blob: hash });
 }
 
 /**
  * The `variants` field of a configuration file. Their order matters, so they are stored together as one list of JSON
  * strings.
  */
-export const variantsForm: Form<readonly FileVariant[]> = {
-  type: `a list of at most ${variantsMax} maps`,
-  schema: { type: 'array', maxItems: variantsMax, items: variant.schema },
-  parts: variantParts,
-  isList: true,
-  leaves: '',
-  read: (node, path, errors) => {
-    const items = listOf(node, path, errors, variantsMax)?.items ?? [];
-    const all = items.flatMap((item, i) => variant.read(item, `${path}[${i}]`, errors) ?? []);
-    return all.length === 0 ? undefined : all;
-  },
-  store: (leaves, at, spec) =>
-    leaves.set(
-      at,
-      spec.map(({ when, template, content, blob: hash }) => {
-        const sorted = Object.entries(when).toSorted(([a], [b]) => compareText(a, b));
-        return JSON.stringify({ when: Object.fromEntries(sorted), template, content, blob: hash });
-      }),
-    ),
-  find: (leaves, at) => {
-    const isGood = (value: unknown): boolean =>
-      isTexts(value) && areVariants(value.map(jsonOrNull));
-    const found = leaves.value(at, isGood) as readonly string[] | undefined;
-    return found?.map(jsonOrNull) as readonly FileVariant[] | undefined;
-  },
-  print: (all) => all.map((one) => variant.print(one)),
-  fits: areVariants,
-};
+export const variantsForm: Form<readonly FileVariant[]> = groupList(
+  { ...variant, fits: isVariant },
+  { countMax: variantsMax, format: (all) => all.map(formatVariant), parse: jsonOrNull },
+);

@@ -2,7 +2,6 @@
 import { needsAdmin, unlistedPathGrants } from '../privileges/host-paths.ts';
 import type { Grant, Rules } from '../privileges/privilege.ts';
 import { reportInvalid } from '../file/field-reader.ts';
-import { join } from '../file/file-tree.ts';
 import { filesLevel, type ConfigFile } from '../files/model.ts';
 import { fileNameError, hostPathError } from '../files/names.ts';
 import type { Form, Kind, Named, ObjectSpec } from './field.ts';
@@ -125,16 +124,11 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
     },
   },
   check: (_said, file) => {
-    const { fields, path, errors } = file;
+    const { fields } = file;
     const [first] = fields.values();
     if (first !== undefined) checkBody(file, first.at, false);
-    for (const [one, other] of [
-      ['path', 'role'],
-      ['role', 'path'],
-    ] as const) {
-      const at = fields.has(other) ? undefined : fields.get(one)?.at;
-      if (at !== undefined) errors.add(at, join(path, one), `${path}.${one} requires ${other}`);
-    }
+    if (!fields.has('role')) file.report('path', 'requires role');
+    if (!fields.has('path')) file.report('role', 'requires path');
   },
   judge: (file, leaves) => {
     if (bodiesIn(file) > 1) leaves.refuse('it has both template and content');

@@ -3,16 +3,10 @@ import { FieldReader, isNull, type Reader } from '../file/field-reader.ts';
 import { fieldsOf, type FileErrors, type FileNode, type MapEntry } from '../file/file-tree.ts';
 import type { LeafSet, Reading } from '../document/leaf-reading.ts';
 import { segmentsOf } from '../document/pointer.ts';
-import type { Described, Form, Part, Parts, PartsOf, Schema } from './field.ts';
+import type { Described, Form, Part, Parts, PartsOf, Schema, Kind } from './field.ts';
 import { memoized } from '../memoized.ts';
 
-interface Rules<Value, Spec> {
-  /** Fields that come last in the stored encoding; see `Kind.storedLast`. */
-  readonly storedLast?: readonly string[];
-  /** Fields that are part of the format but not supported by this release, with a description for the error. */
-  readonly later?: Readonly<Record<string, string>>;
-  /** Maps field names from other formats to the Trellis equivalent. */
-  readonly otherNames?: Readonly<Record<string, string>>;
+interface Rules<Value, Spec> extends Pick<Kind, 'storedLast' | 'later' | 'otherNames'> {
   /** Reports fields in a file that contradict each other. */
   check?(spec: Spec, file: FieldReader, node: FileNode): void;
   /**
@@ -23,7 +17,7 @@ interface Rules<Value, Spec> {
 }
 
 /** A group of fields. Reading and printing it never depends on fields outside the group. */
-interface Group<Value, Spec> extends Form<Value, Spec> {
+export interface Group<Value, Spec> extends Form<Value, Spec> {
   read(node: FileNode, path: string, errors: FileErrors): Spec | undefined;
   print(value: Value): unknown;
 }

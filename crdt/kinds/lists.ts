@@ -1,9 +1,10 @@
-/** Field types for lists whose items have a canonical form, such as networks and domains. */
+/** Field types for lists that are stored as one value, such as networks, domains and mounts. */
 import { networkHint, readNetwork } from '../addresses/networks.ts';
-import { reportInvalid } from '../file/field-reader.ts';
+import { reportInvalid, listOf } from '../file/field-reader.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import type { Form } from './field.ts';
 import { isTexts, oneLeaf } from './forms.ts';
+import type { Group } from './group.ts';
 
 interface Items {
   /** A description of a valid list item, such as 'a domain', for use in error messages. */
@@ -56,3 +57,44 @@ function wordsIn(node: FileNode): readonly FileNode[] {
 }
 
 export const networksForm = listForm({ words: networkHint, countMax: 1_000, read: readNetwork });
+
+interface GroupItems<Item> {
+  readonly countMax: number;
+  readonly format: (items: readonly Item[]) => readonly string[];
+  readonly parse: (text: string) => unknown;
+  /** Explains why items that are valid by themselves cannot be combined. */
+  readonly conflict?: (items: readonly Item[]) => string | null;
+}
+
+/** Defines a list of maps that is stored as a list of strings. An empty list counts as unset. */
+export function groupList<Item>(
+  item: Group<Item, Item>,
+  { countMax, format, parse, conflict = () => null }: GroupItems<Item>,
+): Form<readonly Item[]> {
+  const fits = (value: unknown): boolean =>
+    Array.isArray(value) &&
+    value.length <= countMax &&
+    value.every((one) => item.fits(one)) &&
+    conflict(value) === null;
+  return {
+    type: `a list of at most ${countMax} maps`,
+    schema: { type: 'array', maxItems: countMax, items: item.schema },
+    parts: item.parts!,
+    isList: true,
+    leaves: '',
+    read: (node, path, errors) => {
+      const nodes = listOf(node, path, errors, countMax)?.items ?? [];
+      const all = nodes.flatMap((one, i) => item.read(one, `${path}[${i}]`, errors) ?? []);
+      const error = conflict(all);
+      if (error !== null) return reportInvalid(node, path, errors, error);
+      return all.length === 0 ? undefined : all;
+    },
+    store: (leaves, at, spec) => leaves.set(at, format(spec)),
+    find: (leaves, at) => {
+      const stored = leaves.value(at, (value) => isTexts(value) && fits(value.map(parse)));
+      return isTexts(stored) ? (stored.map(parse) as Item[]) : undefined;
+    },
+    print: (all) => all.map((one) => item.print(one)),
+    fits,
+  };
+}

@@ -15,7 +15,7 @@ function cleanRun(given: string): { readonly text: string } | { readonly fault: 
 const runText = oneLeaf<string>({
   type: 'once, or a schedule such as `0 3 * * *`',
   schema: { type: 'string' },
-  read: (node, path, errors) => {
+  read: (node, path, errors, beside) => {
     const given = scalarText(node, path, errors);
     if (given === undefined) return undefined;
     const { run, timeZone } = splitZone(given);
@@ -29,6 +29,8 @@ const runText = oneLeaf<string>({
         errors,
         `has the invalid time zone ${timeZone}; use a name such as Europe/Berlin`,
       );
+    const twice = 'includes a time zone, but `timeZone` is also set: remove one of them';
+    if (beside.fields.has('timeZone')) return reportInvalid(node, path, errors, twice);
     return `CRON_TZ=${timeZone} ${read.text}`;
   },
   isGood: isText,
@@ -44,18 +46,6 @@ const runText = oneLeaf<string>({
  */
 export const runForm: Form<string> = {
   ...runText,
-  read: (node, path, errors, beside) => {
-    const spec = runText.read(node, path, errors, beside);
-    const hasZone = spec !== undefined && splitZone(spec).timeZone !== undefined;
-    return hasZone && beside.fields.has('timeZone')
-      ? reportInvalid(
-          node,
-          path,
-          errors,
-          'includes a time zone, but `timeZone` is also set: remove one of them',
-        )
-      : spec;
-  },
   store: (leaves, at, spec) => {
     const { run, timeZone } = splitZone(spec);
     leaves.set(at, run);

@@ -1,15 +1,15 @@
 /** Declares secrets, and the field with which a service mounts them. */
 import { compareText } from '../codec.ts';
-import { listOf, reportInvalid } from '../file/field-reader.ts';
-import { join } from '../file/file-tree.ts';
+import { reportInvalid } from '../file/field-reader.ts';
 import { mountError } from '../files/names.ts';
 import { mountPathOf, secretNameError, secretsLevel, versionPattern } from '../files/secrets.ts';
 import type { Secret, SecretMount } from '../files/secrets.ts';
 import type { Field, Form, Kind, Named, ObjectSpec } from './field.ts';
 import { fileKind } from './file.ts';
-import { checkedText, isTexts, mark, oneOf, whole } from './forms.ts';
-import { group } from './group.ts';
+import { checkedText, mark, oneOf, whole } from './forms.ts';
+import { group, type Group } from './group.ts';
 import { valueKind } from './value.ts';
+import { groupList } from './lists.ts';
 
 type Flag = 'isPerHost' | 'isVolatile' | 'isConfig';
 
@@ -94,10 +94,8 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
       privilege: 'none',
     },
   },
-  check: ({ isPerHost, generate }, { fields, path, errors }) => {
-    const at = fields.get('perHost')?.at;
-    if (at !== undefined && isPerHost === true && generate === undefined)
-      errors.add(at, join(path, 'perHost'), `${path}.perHost requires generate`);
+  check: ({ isPerHost, generate }, file) => {
+    if (isPerHost === true && generate === undefined) file.report('perHost', 'requires generate');
   },
 };
 
@@ -144,17 +142,20 @@ const mount = group<SecretMount, SecretMount>(
   { otherNames: { source: 'secret', name: 'secret', target: 'file', mount: 'file', uid: 'owner' } },
 );
 
-function repeatedPath(mounts: readonly SecretMount[]): string | undefined {
-  return mounts.map(mountPathOf).find((path, index, all) => all.indexOf(path) !== index);
-}
+const nameOrMount: Group<SecretMount, SecretMount> = {
+  ...mount,
+  schema: { anyOf: [{ type: 'string' }, mount.schema] },
+  read: (node, path, errors) => {
+    if (node.kind !== 'scalar') return mount.read(node, path, errors);
+    const fault = secretNameError(node.text);
+    return fault === null ? { secret: node.text } : reportInvalid(node, path, errors, fault);
+  },
+  print: (one) => (Object.keys(one).length === 1 ? one.secret : mount.print(one)),
+};
 
-function areMounts(value: unknown): value is readonly SecretMount[] {
-  return (
-    Array.isArray(value) &&
-    value.length <= mountsMax &&
-    value.every((one) => mount.fits(one)) &&
-    repeatedPath(value) === undefined
-  );
+function repeatedPathError(mounts: readonly SecretMount[]): string | null {
+  const repeated = mounts.map(mountPathOf).find((path, index, all) => all.indexOf(path) !== index);
+  return repeated === undefined ? null : `mounts two secrets at ${repeated}`;
 }
 
 function formatMount({ secret, ...options }: SecretMount): string {
@@ -168,38 +169,12 @@ function parseMount(text: string): SecretMount {
 }
 
 /** A service's `secrets` field, stored as one sorted list of strings such as 'db-password file=pw mode=0400'. */
-const mountsForm: Form<readonly SecretMount[]> = {
-  type: `a list of at most ${mountsMax} names or maps`,
-  schema: {
-    type: 'array',
-    maxItems: mountsMax,
-    items: { anyOf: [{ type: 'string' }, mount.schema] },
-  },
-  parts: mount.parts!,
-  isList: true,
-  leaves: '',
-  read: (node, path, errors) => {
-    const all = (listOf(node, path, errors, mountsMax)?.items ?? []).flatMap((item, i) => {
-      const at = `${path}[${i}]`;
-      if (item.kind !== 'scalar') return mount.read(item, at, errors) ?? [];
-      const fault = secretNameError(item.text);
-      return fault === null
-        ? { secret: item.text }
-        : (reportInvalid(item, at, errors, fault) ?? []);
-    });
-    const repeated = repeatedPath(all);
-    if (repeated !== undefined)
-      return reportInvalid(node, path, errors, `mounts two secrets at ${repeated}`);
-    return all.length === 0 ? undefined : all;
-  },
-  store: (leaves, at, spec) => leaves.set(at, spec.map(formatMount).toSorted(compareText)),
-  find: (leaves, at) => {
-    const isGood = (value: unknown): boolean => isTexts(value) && areMounts(value.map(parseMount));
-    return (leaves.value(at, isGood) as readonly string[] | undefined)?.map(parseMount);
-  },
-  print: (all) => all.map((one) => (Object.keys(one).length === 1 ? one.secret : mount.print(one))),
-  fits: areMounts,
-};
+const mountsForm: Form<readonly SecretMount[]> = groupList(nameOrMount, {
+  countMax: mountsMax,
+  format: (all) => all.map(formatMount).toSorted(compareText),
+  parse: parseMount,
+  conflict: repeatedPathError,
+});
 
 export const secretsField: Field<readonly SecretMount[]> = {
   title: 'secrets',
@@ -207,7 +182,7 @@ export const secretsField: Field<readonly SecretMount[]> = {
   about:
     "Secrets to mount in the service's containers as read-only files, by default at /run/secrets/NAME.",
   example: '[db-password]',
-  form: mountsForm,
+  form: { ...mountsForm, type: `a list of at most ${mountsMax} names or maps` },
   level: secretsLevel,
   change: 'restart',
   privilege: 'parts',

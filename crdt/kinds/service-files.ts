@@ -3,7 +3,7 @@
  * the service uses.
  */
 import { compareText } from '../codec.ts';
-import { listOf, texts, reportInvalid } from '../file/field-reader.ts';
+import { texts, reportInvalid } from '../file/field-reader.ts';
 import type { FileMount, ResolvedInputs } from '../files/model.ts';
 import { fileNameError, isAtOrBelow, mountError } from '../files/names.ts';
 import type { Form, Parts } from './field.ts';
@@ -12,6 +12,7 @@ import { checkedText, isText, isTexts, isWhole, oneLeaf } from './forms.ts';
 import { fitsParts, group } from './group.ts';
 import { valueError } from './value.ts';
 import { secretNameError, versionPattern, type SecretRef } from '../files/secrets.ts';
+import { groupList } from './lists.ts';
 
 const mountsMax = 32;
 
@@ -48,43 +49,18 @@ function clashIn(mounts: readonly FileMount[]): string | null {
   return null;
 }
 
-function areMounts(value: unknown): value is readonly FileMount[] {
-  return (
-    Array.isArray(value) &&
-    value.length <= mountsMax &&
-    value.every((one) => mount.fits(one)) &&
-    clashIn(value) === null
-  );
-}
-
 function mountOf(text: string): FileMount {
   const [file = '', ...rest] = text.split(':');
   return { file, mount: rest.join(':') };
 }
 
 /** A service's `files` field, stored as one sorted list of 'FILE:MOUNT' strings. */
-export const mountsForm: Form<readonly FileMount[]> = {
-  type: `a list of at most ${mountsMax} maps`,
-  schema: { type: 'array', maxItems: mountsMax, items: mount.schema },
-  parts: mount.parts!,
-  isList: true,
-  leaves: '',
-  read: (node, path, errors) => {
-    const items = listOf(node, path, errors, mountsMax)?.items ?? [];
-    const all = items.flatMap((item, i) => mount.read(item, `${path}[${i}]`, errors) ?? []);
-    const clash = clashIn(all);
-    if (clash !== null) return reportInvalid(node, path, errors, clash);
-    return all.length === 0 ? undefined : all;
-  },
-  store: (leaves, at, spec) =>
-    leaves.set(at, spec.map((one) => `${one.file}:${one.mount}`).toSorted(compareText)),
-  find: (leaves, at) => {
-    const isGood = (value: unknown): boolean => isTexts(value) && areMounts(value.map(mountOf));
-    return (leaves.value(at, isGood) as readonly string[] | undefined)?.map(mountOf);
-  },
-  print: (all) => all.map((one) => mount.print(one)),
-  fits: areMounts,
-};
+export const mountsForm: Form<readonly FileMount[]> = groupList(mount, {
+  countMax: mountsMax,
+  format: (all) => all.map((one) => `${one.file}:${one.mount}`).toSorted(compareText),
+  parse: mountOf,
+  conflict: clashIn,
+});
 
 const signals = ['HUP', 'USR1', 'USR2', 'WINCH'];
 const reloadTypeName = `${signals.join(', ')}, or a command as a list of arguments`;

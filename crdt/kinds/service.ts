@@ -59,6 +59,7 @@ interface PartialFields {
  */
 const secondsMax = 2 ** 39;
 const variablesMax = 512;
+const coresTypeName = "a number of cores such as 0.5 or '500m', at least 0.01";
 
 const amount = (value: unknown): boolean => Number.isFinite(value) && (value as number) >= 0;
 
@@ -85,17 +86,12 @@ const resources: PartsOf<Service['resources']> = {
       'The number of CPU cores that the container may use. The same amount is reserved for it.',
     example: '0.5',
     form: oneLeaf<number>({
-      type: "a number of cores such as 0.5 or '500m', at least 0.01",
+      type: coresTypeName,
       schema: { type: ['number', 'string'] },
       read: (node, path, errors) => {
         const cores = parseCpu(valueOf(node));
         if (cores !== null && cores >= cpuMin && cores <= 1_024) return cores;
-        return reportInvalid(
-          node,
-          path,
-          errors,
-          "must be a number of cores such as 0.5 or '500m', at least 0.01",
-        );
+        return reportInvalid(node, path, errors, `must be ${coresTypeName}`);
       },
       isGood: amount,
       // Older releases accepted CPU limits below Docker's minimum. Export the minimum instead, since that is what such
@@ -535,9 +531,7 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
         join(path, name),
         `${path}.${name} ${words}`,
       );
-    const entry = isJobWithRestart(run, restart) ? fields.get('restart') : undefined;
-    if (entry !== undefined)
-      errors.add(entry.at, join(path, 'restart'), `${path}.restart ${jobRestartError}`);
+    if (isJobWithRestart(run, restart)) file.report('restart', jobRestartError);
   },
   judge: (service, leaves) => {
     const { run, restart, isExclusive } = service;

@@ -284,10 +284,8 @@ export const storageKind: Kind<Omit<Storage, keyof StorageFields>, StorageSpec, 
   },
 };
 
-function checkCombinations(
-  spec: Partial<StorageSpec>,
-  { fields, path, errors }: FieldReader,
-): void {
+function checkCombinations(spec: Partial<StorageSpec>, file: FieldReader): void {
+  const { fields, path, errors } = file;
   const report = (field: string, words: string): void => {
     const entry = fields.get(field);
     if (entry !== undefined)
@@ -306,11 +304,8 @@ function checkCombinations(
       'driver',
       'sync replication requires the storage to be active on one host at a time; set `exclusive: true`',
     );
-  for (const field of ['lease', 'placement'] as const) {
-    const at = fields.get(field)?.at;
-    if (spec.isExclusive !== true && at !== undefined)
-      errors.add(at, join(path, field), `${path}.${field} requires \`exclusive: true\``);
-  }
+  if (spec.isExclusive !== true)
+    for (const field of ['lease', 'placement']) file.report(field, 'requires `exclusive: true`');
 }
 
 /** Returns the fields that do not fit the choice of `driver: iscsi`, each with the reason. */

@@ -7,6 +7,7 @@ import { reservedPathProblem } from '../storage-path.ts';
 import { projectsDir } from '../compose/project-name.ts';
 import type { LeafReader, LeafValue } from '../document/leaves.ts';
 import type { Grant, Rules } from './privilege.ts';
+import { plainPath } from '../compose/paths.ts';
 
 /**
  * Host directories that only an admin may use, in addition to those that can never be used as storage. Root runs
@@ -46,12 +47,7 @@ const publicPaths = [
 
 /** Resolves '.', '..' and repeated slashes, and maps /var/run to /run, as on every host. */
 export function normalizePath(path: string): string {
-  const parts: string[] = [];
-  for (const part of path.split('/')) {
-    if (part === '..') parts.pop();
-    else if (part !== '' && part !== '.') parts.push(part);
-  }
-  return `/${parts.join('/')}`.replace(/^\/var\/run(?=\/|$)/, '/run');
+  return plainPath(`/${path}`).replace(/^\/var\/run(?=\/|$)/, '/run');
 }
 
 /** Whether a path is reserved, so that it cannot be used as storage. */

@@ -1,6 +1,5 @@
 /** Types that describe a container setting: its documentation, value type and validation. */
-import type { Privilege } from '../../privileges/privilege.ts';
-import type { Promotion } from '../../kinds/field.ts';
+import type { Field } from '../../kinds/field.ts';
 
 /** The value types of settings. `pairs` is a map of strings, and `lists` is a map of string lists. */
 export interface SettingValues {
@@ -13,14 +12,9 @@ export interface SettingValues {
   lists: Readonly<Record<string, readonly string[]>>;
 }
 
-export interface Setting {
-  /** A short name for the setting, used to explain why a container is replaced, as in 'changed: entrypoint'. */
-  readonly title: string;
-  readonly promotion: Promotion;
-  /** One or two sentences for the file format reference. */
-  readonly about: string;
-  /** An example value, as one line of YAML. */
-  readonly example: string;
+type Declared = 'title' | 'promotion' | 'about' | 'example' | 'level' | 'privilege';
+
+export interface Setting extends Required<Pick<Field, Declared>>, Pick<Field, 'isFreeText'> {
   readonly as: keyof SettingValues;
   /** Validates each string in the value. */
   readonly isText?: (text: string) => boolean;
@@ -28,11 +22,6 @@ export interface Setting {
   /** A description of the valid values that completes the error message 'must be …'. */
   readonly words?: string | readonly [type: string, example: string];
   readonly max?: number;
-  /** The feature level of the first release that supported the setting; see `levels.ts`. */
-  readonly level: number;
-  /** Set if the value may contain passwords, so that the history hides it. */
-  readonly isFreeText?: true;
-  readonly privilege: Privilege;
   /** Set to 'nothing' if changing the setting does not affect running containers. By default they are recreated. */
   readonly change?: 'nothing';
 }
