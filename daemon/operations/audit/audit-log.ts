@@ -96,7 +96,13 @@ export class AuditLog {
     try {
       // Do not rotate during an fsync, because that would close the file descriptor while another thread uses it.
       if (this.#bytes >= fileBytesMax && !this.#isSyncing) this.#rotate();
-      this.#bytes += writeSync(this.#fd, `${text}\n`);
+      const bytes = Buffer.from(`${text}\n`);
+      if (writeSync(this.#fd, bytes) < bytes.length) {
+        // The next entry would continue the partial line, which looks like tampering.
+        ftruncateSync(this.#fd, this.#bytes);
+        throw new Error('the disk is full');
+      }
+      this.#bytes += bytes.length;
       this.#head = { seq, hash: lineHash(text) };
       this.#sync();
     } catch (error) {
