@@ -320,6 +320,8 @@ function addBundle(app: FastifyInstance, { context }: RouteOptions): void {
     const isPlain = path.split('/').every((part) => /^[\w.+-]+$/.test(part) && !/^\.+$/.test(part));
     const file = isPlain ? await context.bundleFile(path) : null;
     if (file === null) throw notFound('bundle file', path.slice(0, 100), 'GET /join');
+    // Preparing a bundle can take a minute. A client that has left by now would never free its slot.
+    if (reply.raw.destroyed) return reply.hijack();
     const from = addressGroup(clientAddress(context, request));
     const own = [...sending.values()].filter((address) => address === from).length;
     if (sending.size >= bundlesMax || own >= bundlesPerAddressMax)

@@ -573,3 +573,27 @@ test('rejects an unterminated line before it exhausts memory', async () => {
   }
   await expect(readJsonLines(source()).next()).rejects.toMatchObject({ code: 'INVALID' });
 });
+
+test('clients that leave while a bundle is prepared do not use up the downloads', async () => {
+  const prepared = Promise.withResolvers<void>();
+  let waiting = 0;
+  const prepareBundle = () => {
+    waiting++;
+    return prepared.promise;
+  };
+  const slow = await startWorld(cluster, { prepareBundle });
+  const get = (path: string) => overHttps(slow, cluster.founding.caPem, { path, method: 'GET' });
+  try {
+    const clients = Array.from({ length: 8 }, () =>
+      tlsConnect({ host: '127.0.0.1', port: slow.port, ca: cluster.founding.caPem }),
+    );
+    for (const one of clients) one.write('GET /bundle/trellis.tar HTTP/1.1\r\nHost: h1\r\n\r\n');
+    await eventually(() => waiting === clients.length, { withinMs: 10_000 });
+    for (const one of clients) one.destroy();
+    await get('/healthz');
+    prepared.resolve();
+    expect((await get('/bundle/trellis.tar')).status).toBe(200);
+  } finally {
+    await slow.stop();
+  }
+});

@@ -65,6 +65,7 @@ export async function startWorld(
     isMember?: boolean;
     certificate?: Certificate;
     limits?: Partial<ApiLimits>;
+    prepareBundle?: () => Promise<void>;
     /** The clock that the login throttle uses to expire failed attempts. */
     loginClock?: Clock;
   } = {},
@@ -182,7 +183,10 @@ export async function startWorld(
       joinScript: () => '#!/bin/sh\necho joining\n',
       pinnedScript: () => '#!/bin/sh\necho joining by the pinned script\n',
       pageFile: (name) => page.file(name),
-      bundleFile: async (path) => (path === 'trellis.tar' ? join(dir, 'bundle.tar') : null),
+      bundleFile: async (path) => {
+        await options.prepareBundle?.();
+        return path === 'trellis.tar' ? join(dir, 'bundle.tar') : null;
+      },
       metrics: () => [
         {
           name: 'trellis_members',
