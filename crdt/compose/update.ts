@@ -8,12 +8,7 @@ import type { MapEntry } from '../file/file-tree.ts';
 import type { UpdateSettings } from '../objects.ts';
 import { durationMs } from './health.ts';
 import { entryOf, scalarText, nodeAt } from './nodes.ts';
-import {
-  unlessEmpty,
-  withoutUndefined,
-  type DesiredFields,
-  type ServiceReading,
-} from './reading.ts';
+import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
 
 const place = 'deploy.update_config';
 
@@ -35,7 +30,8 @@ const readers: Readonly<Record<string, Reader>> = {
     return { maxUnavailable: text === '0' ? '100%' : Number(text) };
   },
   order: (text) => (text === 'start-first' || text === 'stop-first' ? { order: text } : null),
-  failure_action: (text) => withoutUndefined({ onFailure: failureActions[text] }),
+  failure_action: (text) =>
+    Object.hasOwn(failureActions, text) ? { onFailure: failureActions[text] } : null,
   monitor: (text) => {
     const ms = durationMs(text);
     return ms === null ? null : { watch: formatDuration(ms) };

@@ -18,6 +18,7 @@ test.each([
 test.each([
   ['delay: 10s', /update_config\.delay is ignored: each instance is replaced .* `monitor`/],
   ['max_failure_ratio: 0.3', /max_failure_ratio is ignored/],
+  ['failure_action: puase', /failure_action is not recognized/],
   ['failure_action: continue', /failure_action cannot be `continue`/],
   ['order: sideways', /order is not recognized and is ignored: sideways/],
   ['speed: 7', /speed is not recognized/],
