@@ -192,10 +192,8 @@ function unexpectedArgument(command: Command, word: string | undefined): Cluster
   const words = command.words.join(' ');
   const isFile = command.flags?.some(({ name, short }) => name === 'file' && short === 'f');
   const hint = isFile === true ? `; to pass a file, use -f: \`trellis ${words} -f ${word}\`` : '';
-  return usageError(
-    `\`trellis ${words}\` does not accept the argument ${JSON.stringify(word)}${hint}`,
-    words,
-  );
+  const reason = `\`trellis ${words}\` does not accept the argument ${JSON.stringify(word)}${hint}`;
+  return usageError(reason, words);
 }
 
 type FlagValue = boolean | string | number | string[] | Record<string, string | null>;

@@ -76,14 +76,9 @@ export function completionAtCursor(
   if (done.includes('--')) return { ...nothing, completer: 'file' };
   if (typed.startsWith('--') && typed.includes('=')) {
     const equals = typed.indexOf('=');
-    const flag = flagOf(flags, typed.slice(0, equals));
+    const completer = flagOf(flags, typed.slice(0, equals))?.complete ?? null;
     const before = typed.slice(0, equals + 1);
-    return {
-      ...nothing,
-      completer: flag?.complete ?? null,
-      typed: typed.slice(equals + 1),
-      before,
-    };
+    return { ...nothing, completer, typed: typed.slice(equals + 1), before };
   }
   if (typed.startsWith('-')) return { ...nothing, fixed: flagCandidates(flags, done) };
   if (next.length > 0 && (found === null || found.taken === bare.length)) {

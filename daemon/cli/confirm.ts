@@ -8,6 +8,7 @@ import { rollbackPreview } from './views/versions.ts';
 import { undoLines } from './views/history.ts';
 import type { Params } from './client.ts';
 import { callOperation } from './show.ts';
+import type { AnswerTo } from '../operations/call.ts';
 
 /**
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
@@ -71,17 +72,13 @@ export interface DryRun {
   readonly from?: string | null;
 }
 
-export async function dryRun(run: Run): Promise<DryRun> {
-  return (await callOperation(run, { ...run.params, dryRun: true }, {})) as DryRun;
+export async function dryRun<Answer = DryRun>(run: Run): Promise<NoInfer<Answer>> {
+  return (await callOperation(run, { ...run.params, dryRun: true }, {})) as Answer;
 }
 
 /** Lists the fields that `operator revert` would change, with their current and restored values. */
 export async function previewRevert(run: Run): Promise<ToConfirm> {
-  const { changes } = await callOperation<'operator/revert'>(
-    run,
-    { ...run.params, dryRun: true },
-    {},
-  );
+  const { changes } = await dryRun<AnswerTo<'operator/revert'>>(run);
   const lines = changes.map(
     ({ field, now, before }) => `${field}: ${now ?? '(none)'} -> ${before ?? '(none)'}`,
   );
@@ -93,13 +90,13 @@ export async function previewRevert(run: Run): Promise<ToConfirm> {
  * is empty if there is nothing to revert.
  */
 export async function previewUndo(run: Run): Promise<ToConfirm> {
-  const answer = await callOperation<'history/undo'>(run, { ...run.params, dryRun: true }, {});
+  const answer = await dryRun<AnswerTo<'history/undo'>>(run);
   if (answer.changes.length === 0) return { lines: [] };
   return { lines: undoLines(answer, makeStyle(false)), plan: answer.planned?.id };
 }
 
 export async function previewRollback(run: Run): Promise<ToConfirm> {
-  const answer = await callOperation<'project/rollback'>(run, { ...run.params, dryRun: true }, {});
+  const answer = await dryRun<AnswerTo<'project/rollback'>>(run);
   return { lines: rollbackPreview(answer, makeStyle(false)), plan: answer.planned?.id };
 }
 

@@ -1,6 +1,6 @@
 /** Flags, arguments and access rules that many commands share. */
 import type { Flag, Positional, Run, ToConfirm } from './spec.ts';
-import { dryRun } from './views/edits.ts';
+import { dryRun, edited } from './views/edits.ts';
 import type { Operation } from '../operations/operation.ts';
 
 type FlagOptions = Omit<Flag, 'name' | 'kind' | 'value' | 'summary'>;
@@ -148,6 +148,9 @@ export function mutation<const Access extends Operation['access']>(access: Acces
 
 /** The rules of a command that changes the configuration and can wait for the result. */
 export const changes = { ...mutation('operator'), timeLimitMs: waitTimeLimitMs } as const;
+
+/** The rules, flags and view of a command that makes one edit and has no flags of its own. */
+export const edits = { ...changes, flags: editFlags, view: edited } as const;
 
 /** Asks for confirmation with the result of a dry run. */
 export async function confirmDryRun(run: Run): Promise<ToConfirm> {

@@ -1,5 +1,5 @@
 /** Command names that people may expect, with what to use instead. */
-import { ClusterError } from '../errors.ts';
+import { usageError } from './args.ts';
 
 const replacements = new Map<string, readonly [command: string, advice: string]>([
   ['branch', ['change', 'label edits with --change NAME, or collect them with --draft NAME']],
@@ -13,8 +13,5 @@ export function rejectForeignCommand(argv: readonly string[]): void {
   const replacement = replacements.get(name);
   if (replacement === undefined) return;
   const [command, advice] = replacement;
-  throw new ClusterError('USAGE', {
-    reason: `there is no \`trellis ${name}\`: ${advice}`,
-    command,
-  });
+  throw usageError(`there is no \`trellis ${name}\`: ${advice}`, command);
 }

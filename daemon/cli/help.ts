@@ -55,8 +55,7 @@ export function overview(table: readonly Command[], style: Style): string {
   const groups = [...Map.groupBy(table, ({ words }) => words[0]!)];
   for (const section of sections) {
     const names = groups.flatMap(([name, [first]]) => (first!.section === section ? name : []));
-    lines.push(style.bold(sectionTitles[section]));
-    for (const [line] of names.join(', ').matchAll(/\S.{0,76}(?= |$)/g)) lines.push(`  ${line}`);
+    lines.push(style.bold(sectionTitles[section]), ...wrappedList(names, 79));
   }
   const more = columns([
     ['trellis help COMMAND', 'Subcommands, flags and examples'],
@@ -159,4 +158,10 @@ export function columns(rows: readonly (readonly [string, string])[]): string[] 
       ? `  ${left}\n  ${' '.repeat(width)}  ${right}`
       : `  ${left.padEnd(width)}  ${right}`,
   );
+}
+
+/** Joins words with commas into indented lines of at most `width` characters. A longer word gets its own line. */
+export function wrappedList(words: readonly string[], width: number): string[] {
+  const lines = new RegExp(String.raw`\S.{0,${Math.max(0, width - 3)}}(?= |$)|\S+`, 'g');
+  return [...words.join(', ').matchAll(lines)].map(([line]) => `  ${line}`);
 }

@@ -49,6 +49,13 @@ export async function knownPassphrase(run: Run): Promise<string> {
   throw new ClusterError('USAGE', { reason, command: run.command.words.join(' ') });
 }
 
+/** Reads a key or a code from `file` if one is given, or else from a prompt or standard input. */
+export async function readSecretInput(run: Run, file: unknown, prompt: string): Promise<string> {
+  if (typeof file === 'string') return readTextFile(file);
+  if (run.terminal.isInTty) return run.terminal.askSecret(prompt);
+  return (await run.terminal.readInput()).toString('utf8');
+}
+
 /** Reads a UTF-8 file. Throws INVALID with the underlying reason if it cannot be read. */
 export function readTextFile(file: string): string {
   return readLimited(file, textBytesMax).toString('utf8');

@@ -16,6 +16,8 @@ import { withChainWarnings } from './chain-warnings.ts';
 import { withEnvInHints } from './env-hints.ts';
 import { isWritable } from '../../plugins/shared/system-calls.ts';
 
+type Connect = (socket: string, env?: unknown) => Client;
+
 /**
  * Runs the CLI and returns the exit code: 0 success, 1 failure, 2 usage error, 3 rejected, 4 not found, 5 timeout, 130
  * interrupted. `exec` returns the exit code of the remote command.
@@ -23,12 +25,11 @@ import { isWritable } from '../../plugins/shared/system-calls.ts';
 export async function runCli(
   argv: readonly string[],
   terminal: Terminal,
-  connect: (socket: string, env?: unknown) => Client = (socket, env) =>
-    makeClient(socket, terminal.env['TRELLIS_OPERATOR'], env),
+  connect: Connect = (socket, env) => makeClient(socket, terminal.env['TRELLIS_OPERATOR'], env),
 ): Promise<number> {
   const isJson = wantsJson(argv);
   try {
-    return await dispatch(argv, terminal, connect);
+    return (await dispatch(argv, terminal, connect)) ?? 0;
   } catch (error) {
     if (error instanceof Interrupted) return interruptedExit;
     return showError(asClusterError(error), isJson, terminal);
@@ -38,8 +39,8 @@ export async function runCli(
 async function dispatch(
   argv: readonly string[],
   terminal: Terminal,
-  connect: (socket: string, env?: unknown) => Client,
-): Promise<number> {
+  connect: Connect,
+): Promise<number | void> {
   if (argv[0] === '--version' || argv[0] === '-V' || argv[0] === 'version') {
     const { version } = await import('../version.ts');
     terminal.out(wantsJson(argv) ? `${JSON.stringify({ version })}\n` : `trellis ${version}\n`);
@@ -53,32 +54,23 @@ async function dispatch(
   }
   if (argv.length === 0 || (argv.length === 1 && (argv[0] === '--help' || argv[0] === '-h'))) {
     const { overview } = await import('./help.ts');
-    terminal.out(overview(commands, terminal.style));
-    return 0;
+    return terminal.out(overview(commands, terminal.style));
   }
   rejectForeignCommand(argv);
   const isGroupHelp = argv.includes('--help') || argv.includes('-h');
   if (isGroupHelp) {
     const { groupHelp } = await import('./help.ts');
     const text = groupHelp(commands, argv, terminal.style);
-    if (text !== null) {
-      terminal.out(text);
-      return 0;
-    }
+    if (text !== null) return terminal.out(text);
   }
-  const { command, params, globals } = await parsed(argv, terminal);
+  const line = await parsed(argv, terminal);
+  const { command, params, globals } = line;
   if (globals.isHelp) {
     const { commandHelp } = await import('./help.ts');
-    terminal.out(commandHelp(commands, command, terminal.style));
-    return 0;
+    return terminal.out(commandHelp(commands, command, terminal.style));
   }
   const path = globals.socket ?? socket();
-  const { client, context } = await connectFor(
-    { command, params, globals },
-    terminal,
-    path,
-    connect,
-  );
+  const { client, context } = await connectFor(line, terminal, path, connect);
   const { isJson, isConfirmed } = globals;
   const options = { context, isJson, isConfirmed, socket: path };
   const run: Run = {
@@ -94,9 +86,8 @@ async function dispatch(
     ) as TypedClient,
   };
   try {
-    return command.handler === undefined
-      ? await runPlain(run)
-      : await (await command.handler()).run(run);
+    const handler = (await command.handler?.()) ?? { run: runPlain };
+    return await handler.run(run);
   } catch (error) {
     throw await inTermsOfCommand(error, run);
   } finally {
@@ -119,7 +110,7 @@ async function connectFor(
   { command, params: { env }, globals }: Parsed,
   terminal: Terminal,
   socket: string,
-  connect: (socket: string, env?: unknown) => Client,
+  connect: Connect,
 ): Promise<{ client: Client; context: string | undefined }> {
   const isOffline = ['context', 'daemon', 'dev', 'help', 'completion'].includes(command.words[0]!);
   const { TRELLIS_TOKEN, TRELLIS_HOST } = terminal.env;
@@ -180,13 +171,9 @@ async function runPlain(run: Run): Promise<number> {
   const isInteractive = isAsked && run.terminal.isInTty && !run.options.isJson;
   for (const argv of (isInteractive && command.offers?.(data as never)) || []) {
     const answer = await run.terminal.ask(`Run \`trellis ${argv.join(' ')}\` now? [y/N] `);
-    const exit = /^y(es)?$/i.test(answer.trim())
-      ? await runCli(
-          ['--context', run.options.context ?? localContext, ...argv],
-          run.terminal,
-          () => run.client as Client,
-        )
-      : 0;
+    if (!/^y(es)?$/i.test(answer.trim())) continue;
+    const line = ['--context', run.options.context ?? localContext, ...argv];
+    const exit = await runCli(line, run.terminal, () => run.client as Client);
     if (exit !== 0) return exit;
   }
   return command.isFailure?.(data as never) === true ? 1 : 0;

@@ -1,5 +1,5 @@
 /** Prints a command's progress and result, as text or as JSON. */
-import { warningMark } from '../operations/wire.ts';
+import { warningMark, type ProgressCode } from '../operations/wire.ts';
 import { camelCase } from './args.ts';
 import { planTable } from './layout.ts';
 import { plainData, plainText } from './plain-text.ts';
@@ -11,6 +11,12 @@ import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
 
+const interruptMessages: Partial<Record<ProgressCode, string>> = {
+  'change-saved':
+    'the change was saved and continues in the background; check it with `trellis status`',
+  'no-change': 'nothing was changed; check the cluster with `trellis status`',
+};
+
 export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>> {
   const { terminal, options } = run;
   return {
@@ -20,17 +26,8 @@ export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>>
         terminal.out(lines);
         printedPlans.set(options, lines);
       }
-      if (code === 'change-saved')
-        terminal.setInterruptMessage(
-          withEnvInHints(
-            'the change was saved and continues in the background; check it with `trellis status`',
-            run,
-          ),
-        );
-      if (code === 'no-change')
-        terminal.setInterruptMessage(
-          withEnvInHints('nothing was changed; check the cluster with `trellis status`', run),
-        );
+      const message = code && interruptMessages[code];
+      if (message) terminal.setInterruptMessage(withEnvInHints(message, run));
       const { style } = terminal;
       const words = plainText(text);
       if (code !== undefined && terminal.showProgress !== undefined) terminal.showProgress(words);
@@ -60,19 +57,11 @@ export function callOperation<Name extends CallName = CallName>(
 /** Prints the result as a single JSON value with `--json`, and otherwise as text, by default with the command's view. */
 export function show(run: Run, data: unknown, ownView = run.command.view): void {
   const { terminal, options, command } = run;
-  if (options.isJson) {
-    terminal.out(`${JSON.stringify(data ?? null)}\n`);
-    return;
-  }
+  if (options.isJson) return terminal.out(`${JSON.stringify(data ?? null)}\n`);
   const { draft } = run.params;
   if (typeof draft === 'string' && run.params['dryRun'] !== true) {
-    terminal.out(
-      withEnvInHints(
-        `added to draft ${draft}, and not applied; review it with \`trellis change show ${draft}\` and deploy it with \`trellis promote ${draft}\`\n`,
-        run,
-      ),
-    );
-    return;
+    const text = `added to draft ${draft}, and not applied; review it with \`trellis change show ${draft}\` and deploy it with \`trellis promote ${draft}\`\n`;
+    return terminal.out(withEnvInHints(text, run));
   }
   const flag = command.flags?.find(
     ({ name, param, view }) => view !== undefined && run.params[param ?? camelCase(name)] === true,

@@ -1,3 +1,5 @@
+import { resolvePaths } from '../paths.ts';
+
 /** Socket of a daemon that runs as root. All members of the group `trellis` can use it. */
 export const rootSocket = '/run/trellis/trellis.sock';
 
@@ -11,18 +13,7 @@ export function socketPath(
   isOpen: (socket: string) => boolean = () => false,
 ): string {
   if (env['TRELLIS_SOCKET']) return env['TRELLIS_SOCKET'];
-  const own = `${runDir(env, user)}/trellis.sock`;
+  const own = resolvePaths(env, { ...user, state: null }).socket;
   const isChosen = (env['TRELLIS_RUN'] ?? '') !== '' || (env['TRELLIS_STATE'] ?? '') !== '';
   return !isChosen && own !== rootSocket && !isOpen(own) && isOpen(rootSocket) ? rootSocket : own;
-}
-
-function runDir(
-  env: Readonly<Record<string, string | undefined>>,
-  user: { readonly isRoot: boolean; readonly home: string },
-): string {
-  if (env['TRELLIS_RUN']) return env['TRELLIS_RUN'];
-  if (user.isRoot) return '/run/trellis';
-  if (env['XDG_RUNTIME_DIR']) return `${env['XDG_RUNTIME_DIR']}/trellis`;
-  if (env['TRELLIS_STATE']) return `${env['TRELLIS_STATE']}/run`;
-  return `${env['XDG_STATE_HOME'] || `${user.home}/.local/state`}/trellis/run`;
 }

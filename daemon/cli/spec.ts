@@ -127,8 +127,8 @@ export interface GlobalOptions {
 }
 
 export interface Handler {
-  /** Runs the command and returns its exit code. Throws ClusterError on failure. */
-  run(run: Run): Promise<number>;
+  /** Runs the command, and may return an exit code. The default is 0. Throws ClusterError on failure. */
+  run(run: Run): Promise<number | void>;
 }
 
 export interface Command {

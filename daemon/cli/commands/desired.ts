@@ -4,7 +4,6 @@ import {
   booleanFlag,
   changes,
   dryRunFlag,
-  editFlags,
   expectedPlanFlag,
   expectedPlanParam,
   labelFlags,
@@ -19,6 +18,7 @@ import {
   waitFlag,
   waitFlags,
   watchFlag,
+  edits,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import {
@@ -29,7 +29,6 @@ import {
   planReport,
   planSpread,
 } from '../views/desired.ts';
-import { edited } from '../views/edits.ts';
 import { historyList, undone } from '../views/history.ts';
 import type { ProjectSalt } from '../../compose/salt.ts';
 import type {
@@ -348,15 +347,13 @@ export const desiredCommands = section('desired state', {
     summary: 'Resolve a conflict by choosing one of its values',
     about:
       'Give either the number that `trellis conflicts ls` shows or the value itself, as JSON or text.',
-    ...changes,
+    ...edits,
     positionals: [
       { name: 'ID', param: 'id', complete: 'conflict', min: 4, max: 64 },
       { name: 'N|VALUE', param: 'choice' },
     ],
-    flags: editFlags,
     examples: ['trellis conflicts pick 5d41402abc4b 1'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   history: command({
     summary: 'Show who changed the configuration, newest edit first',

@@ -18,6 +18,7 @@ import {
   timeoutFlag,
   waitFlag,
   waitTimeLimitMs,
+  edits,
 } from '../flags.ts';
 import { command, section, typed } from '../command.ts';
 import { edited } from '../views/edits.ts';
@@ -76,12 +77,7 @@ const roleChangeFlags = [
   ...editFlags,
 ] as const;
 
-const roleChange = {
-  ...changes,
-  positionals: [rolesArg],
-  flags: roleChangeFlags,
-  view: edited,
-} as const;
+const roleChange = { ...edits, positionals: [rolesArg], flags: roleChangeFlags } as const;
 
 export const hostCommands = section('hosts', {
   'host ls': command({
@@ -150,12 +146,10 @@ export const hostCommands = section('hosts', {
   }),
   'host rename': command({
     summary: 'Rename a host',
-    ...changes,
+    ...edits,
     positionals: [hostArg, { name: 'NAME', param: 'name', isName: true }],
-    flags: editFlags,
     examples: ['trellis host rename h2 web-1'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'host reconnect': command({
     summary: 'Reconnect to a host at its new address',
@@ -218,12 +212,10 @@ export const hostCommands = section('hosts', {
   }),
   'host undrain': command({
     summary: 'Allow a drained host to run services again',
-    ...changes,
+    ...edits,
     positionals: [hostArg],
-    flags: editFlags,
     examples: ['trellis host undrain h2'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'host remove': command({
     summary: 'Permanently remove a host from the cluster',

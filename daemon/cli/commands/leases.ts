@@ -18,17 +18,15 @@ import type {
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,
-  changes,
   confirmDryRun,
   dryRunFlag,
   durationFlag,
-  editFlags,
   hostFlag,
   mutation,
   reads,
   stringFlag,
+  edits,
 } from '../flags.ts';
-import { edited } from '../views/edits.ts';
 import {
   envReport,
   envTable,
@@ -143,21 +141,17 @@ export const leaseCommands = section('leases', {
   'lease freeze': command({
     summary: 'Disable automatic failover and handover for a lease',
     about: `${leaseNameHelp} The current holder keeps the lease, but its workload is still stopped if the holder loses contact with the hosts that vote on the lease.`,
-    ...changes,
+    ...edits,
     positionals: [leaseArg],
-    flags: editFlags,
     examples: ['trellis lease freeze db'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'lease unfreeze': command({
     summary: 'Re-enable automatic failover for a lease',
-    ...changes,
+    ...edits,
     positionals: [leaseArg],
-    flags: editFlags,
     examples: ['trellis lease unfreeze db'],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'lease park': command({
     summary: 'Pin leases to their current host during maintenance',
@@ -322,7 +316,7 @@ export const leaseCommands = section('leases', {
       'For other providers, `acme.dnsHook PROGRAM` names a program that sets the records and gets those variables. ' +
       '`lb.trust NETWORKS` lists upstream proxies that are trusted ' +
       "to report the client's address. Use `off` to clear any of these settings.",
-    ...changes,
+    ...edits,
     positionals: [
       {
         name: 'KEY',
@@ -346,15 +340,9 @@ export const leaseCommands = section('leases', {
           'outgoing.deny',
           'outgoing.allow',
           'outgoing.role',
-          'dns.role',
-          'dns.upstream',
-          'dns.local',
-          'time.role',
-          'time.upstream',
-          'time.local',
-          'mail.role',
-          'mail.upstream',
-          'mail.local',
+          ...['dns', 'time', 'mail'].flatMap((server) =>
+            ['role', 'upstream', 'local'].map((key) => `${server}.${key}`),
+          ),
           'host-lifetime',
           'acme.email',
           'acme.directory',
@@ -371,7 +359,6 @@ export const leaseCommands = section('leases', {
         complete: ['auto', 'pair', 'witness', 'on', 'off', 'safe', 'own', 'declared', 'closed'],
       },
     ],
-    flags: editFlags,
     examples: [
       'trellis env set voters h1,h2,h3 --wait',
       'trellis env set voters witness h3',
@@ -383,7 +370,6 @@ export const leaseCommands = section('leases', {
       "trellis env set window 'Sun 02:00-05:00 Europe/Berlin'",
     ],
     answer: typed<EditAnswer>(),
-    view: edited,
   }),
   'env force-voters': command({
     summary: 'Recover from lost quorum by making the surviving hosts the voters',

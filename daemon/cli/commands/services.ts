@@ -85,6 +85,8 @@ const changeFlags = [{ ...noPlanFlag, only: 'api' }, dryRunFlag, ...waitForServi
 const versionId = { min: 4, max: 64, pattern: [/^[0-9a-f]+$/] } as const;
 const imageList = { kind: 'strings', max: 512, countMax: 1_000 } as const;
 
+const serviceChange = { ...changes, flags: changeFlags, view: serviceChanged } as const;
+
 export const serviceCommands = section('services', {
   ps: command({
     call: 'service/ps',
@@ -150,21 +152,17 @@ export const serviceCommands = section('services', {
   }),
   'service start': command({
     summary: 'Start a stopped service',
-    ...changes,
+    ...serviceChange,
     positionals: [serviceArg],
-    flags: changeFlags,
     examples: ['trellis service start site --wait'],
     answer: typed<EditAnswer>(),
-    view: serviceChanged,
   }),
   'service stop': command({
     summary: 'Stop all instances of a service, keeping them assigned to their hosts',
-    ...changes,
+    ...serviceChange,
     positionals: [serviceArg],
-    flags: changeFlags,
     examples: ['trellis service stop site'],
     answer: typed<EditAnswer>(),
-    view: serviceChanged,
   }),
   'service rm': command({
     summary: 'Remove a service that was created by a command, not by a file',
@@ -285,31 +283,25 @@ export const serviceCommands = section('services', {
   },
   'project start': command({
     summary: 'Start the stopped services of a project',
-    ...changes,
+    ...serviceChange,
     positionals: [projectArg],
-    flags: changeFlags,
     examples: ['trellis project start shop --wait'],
     answer: typed<EditAnswer>(),
-    view: serviceChanged,
   }),
   'project stop': command({
     summary: 'Stop all services of a project, keeping them assigned to their hosts',
     about: 'PROJECT is the name of a Compose project or the path of an applied desired-state file.',
-    ...changes,
+    ...serviceChange,
     positionals: [projectArg],
-    flags: changeFlags,
     examples: ['trellis project stop shop --dry-run', 'trellis project stop shop'],
     answer: typed<EditAnswer>(),
-    view: serviceChanged,
   }),
   'project restart': command({
     summary: 'Recreate all running instances of a project',
-    ...changes,
+    ...serviceChange,
     positionals: [projectArg],
-    flags: changeFlags,
     examples: ['trellis project restart shop --wait'],
     answer: typed<EditAnswer>(),
-    view: serviceChanged,
   }),
   'project versions': command({
     summary: 'List the versions of a project, or show what one of them changed',

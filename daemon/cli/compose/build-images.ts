@@ -96,15 +96,9 @@ function missingOf({ context, dockerfile, inline }: ImageBuild, directory: strin
   const at = path.resolve(directory, context);
   if (statSync(at, { throwIfNoEntry: false })?.isDirectory() !== true)
     return `${context}, which is not a directory on this host`;
-  const file = dockerfile ?? path.join(context, 'Dockerfile');
-  const isThere = inline !== undefined || isFile(path.resolve(directory, file));
-  return isThere
-    ? null
-    : `${formatBuildContext({ context })}, which has no ${path.relative(at, path.resolve(directory, file))}`;
-}
-
-function isFile(name: string): boolean {
-  return statSync(name, { throwIfNoEntry: false })?.isFile() === true;
+  const file = path.resolve(directory, dockerfile ?? path.join(context, 'Dockerfile'));
+  if (inline !== undefined || statSync(file, { throwIfNoEntry: false })?.isFile()) return null;
+  return `${formatBuildContext({ context })}, which has no ${path.relative(at, file)}`;
 }
 
 /** Checks that the current user can access the Docker socket. The daemon may run as root while the CLI does not. */
@@ -228,9 +222,7 @@ async function buildImage(
 function environment(own: Terminal['env']): Terminal['env'] {
   return {
     ...own,
-    ...(own['DOCKER_BUILDKIT'] === undefined && needsBuildKitOptIn(own)
-      ? { DOCKER_BUILDKIT: '1' }
-      : {}),
+    DOCKER_BUILDKIT: own['DOCKER_BUILDKIT'] ?? (needsBuildKitOptIn(own) ? '1' : undefined),
     // Use Docker's default builder, because a custom one would not load the image into the container engine.
     BUILDX_BUILDER: undefined,
     // Disable build attestations. They include the build time, which would make every rebuilt image different.

@@ -19,6 +19,7 @@ import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { Confinement } from './confinement.ts';
 import { sendBlob } from '../../compose/send-blob.ts';
+import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
 
 export async function composeInput(run: Run, file: ComposeFile): Promise<DesiredInput> {
   const { confine } = run.params;
@@ -72,18 +73,15 @@ function hasOwnFile(project: string, { directory, fileName, isPipe }: ComposeFil
   if (isPipe || fileName === '') return false;
   const defines = (name: string): boolean => {
     const path = join(directory, name);
-    try {
-      if (statSync(path).size > siblingBytesMax) return false;
-      const [, named] = /^name:\s*["']?([\w-]+)/m.exec(readFileSync(path, 'utf8')) ?? [];
-      const isDefault = /^(docker-)?compose\.ya?ml$/.test(name);
-      return plainName(named ?? (isDefault ? basename(directory) : '')) === project;
-    } catch {
-      // A file that this user cannot read says nothing about the project.
-      return false;
-    }
+    if (statSync(path).size > siblingBytesMax) return false;
+    const [, named] = /^name:\s*["']?([\w-]+)/m.exec(readFileSync(path, 'utf8')) ?? [];
+    const isDefault = /^(docker-)?compose\.ya?ml$/.test(name);
+    return plainName(named ?? (isDefault ? basename(directory) : '')) === project;
   };
+  // A file that this user cannot read says nothing about the project.
   return readdirSync(directory).some(
-    (name) => name !== fileName && /\.ya?ml$/.test(name) && defines(name),
+    (name) =>
+      name !== fileName && /\.ya?ml$/.test(name) && unlessFailing(() => defines(name), false),
   );
 }
 
@@ -240,10 +238,6 @@ function isSameDirectory(before: string, now: string): boolean {
 }
 
 function isGone(directory: string): boolean {
-  try {
-    return statSync(directory, { throwIfNoEntry: false }) === undefined;
-  } catch {
-    // The directory may exist but be inaccessible, for example in another user's home.
-    return false;
-  }
+  // The directory may exist but be inaccessible, for example in another user's home.
+  return unlessFailing(() => statSync(directory, { throwIfNoEntry: false }) === undefined, false);
 }

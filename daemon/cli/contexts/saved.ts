@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { Terminal } from '../terminal.ts';
+import { usageError } from '../args.ts';
 
 export interface ContextHost {
   /** `ssh://[USER@]HOST[:PORT]` or `https://HOST[:PORT]`. */
@@ -87,10 +88,7 @@ export function selectContext(
   flags: { readonly context?: string | undefined; readonly socket?: string | null } = {},
 ): Context | undefined {
   if (flags.socket && flags.context !== undefined)
-    throw new ClusterError('USAGE', {
-      reason: '--context and --socket cannot be combined',
-      command: 'context',
-    });
+    throw usageError('--context and --socket cannot be combined', 'context');
   const name = flags.socket
     ? localContext
     : (flags.context ?? (variables['TRELLIS_CONTEXT'] || undefined));

@@ -20,7 +20,7 @@ import type { Run } from '../spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../errors.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: true });
   printNotes(run, input.notes);
   try {
@@ -30,18 +30,12 @@ export async function run(run: Run): Promise<number> {
     if (params === null) throw error;
     await applyInput(run, { ...input, params });
   }
-  return 0;
 }
 
 async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const { params: file, project, send } = input;
-  const directory = project?.directory ?? null;
-  const plain: Params = {
-    ...file,
-    ...(directory === null ? {} : { directory }),
-    ...(project?.profiles === undefined ? {} : { profiles: project.profiles }),
-    ...(project?.secretChoices === undefined ? {} : { secretChoices: project.secretChoices }),
-  };
+  const { directory, profiles, secretChoices } = project ?? {};
+  const plain: Params = { ...file, directory: directory ?? undefined, profiles, secretChoices };
   if (plain['dryRun'] === true) return await previewFile(run, input, plain);
   const isOthers = project?.isOthers === true;
   const params = { ...plain, ...(await withImages(run, input, plain)) };

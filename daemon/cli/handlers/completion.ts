@@ -1,15 +1,12 @@
 /** Implements `trellis completion SHELL`, which prints a script that calls `trellis __complete` on every Tab press. */
-import { ClusterError } from '../../errors.ts';
 import type { Run } from '../spec.ts';
+import { usageError } from '../args.ts';
 
-export function run({ params, terminal }: Run): Promise<number> {
+export async function run({ params, terminal }: Run): Promise<void> {
   const script = completionScript(String(params['shell']));
-  if (script === null) {
-    const reason = `completion is not available for ${String(params['shell'])}: the supported shells are bash, zsh and fish`;
-    return Promise.reject(new ClusterError('USAGE', { reason, command: 'completion' }));
-  }
-  terminal.out(script);
-  return Promise.resolve(0);
+  if (script !== null) return terminal.out(script);
+  const reason = `completion is not available for ${String(params['shell'])}: the supported shells are bash, zsh and fish`;
+  throw usageError(reason, 'completion');
 }
 
 /** Returns the completion script for a shell, or null if the shell is not supported. */

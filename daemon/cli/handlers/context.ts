@@ -17,11 +17,10 @@ import type { Run } from '../spec.ts';
 
 const hostsMax = 10;
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const action = run.command.words[1] as 'add' | 'ls' | 'use' | 'rm' | 'relay';
   if (action === 'relay') await relay(run.options.socket);
   else await { add, ls: list, use, rm: remove }[action](run, String(run.params['name']));
-  return 0;
 }
 
 async function add(run: Run, name: string): Promise<void> {

@@ -28,7 +28,7 @@ interface RemainingState {
   readonly services: readonly string[];
 }
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { file, project } = run.params;
   const named = run.params['source'] ?? (file === undefined ? project : undefined);
   if (typeof named === 'string')
@@ -41,7 +41,7 @@ export async function run(run: Run): Promise<number> {
  * Removes the objects that were applied from one file or project (`source`). `input` is null if the user gave a name
  * instead of a file.
  */
-async function removeSource(run: Run, source: string, input: DesiredInput | null): Promise<number> {
+async function removeSource(run: Run, source: string, input: DesiredInput | null): Promise<void> {
   const overwrite = run.params['overwrite'] === true;
   const scope = { env: run.params.env };
   const services = input?.project?.services;
@@ -71,10 +71,7 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
     printNotes(run, [
       `keeping ${left.services.join(', ')}, which this file does not define: ${whole}`,
     ]);
-  if (run.params['dryRun'] === true) {
-    show(run, dry);
-    return 0;
-  }
+  if (run.params['dryRun'] === true) return show(run, dry);
   const rows = await run.client.call('storage/ls', scope);
   const kept = rows.filter(({ name, id }) => id !== '' && pruned.includes(`storage ${name}`));
   await askForConfirmation(
@@ -105,7 +102,6 @@ async function removeSource(run: Run, source: string, input: DesiredInput | null
         ? hooks.onProgress('waiting for the containers to stop', plan, 'change-saved')
         : hooks.onProgress(text, plan, code),
   });
-  return 0;
 }
 
 /**

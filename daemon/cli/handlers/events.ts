@@ -12,7 +12,7 @@ import { maxFlag } from '../flags.ts';
 import { state, when } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { terminal, options } = run;
   const { verbose, ...params } = run.params;
   if (params['around'] !== undefined) return showEventsAround(run);
@@ -36,7 +36,6 @@ export async function run(run: Run): Promise<number> {
   });
   if (options.isJson && !isFollowing) show(run, events);
   else for (const event of events.slice(Math.max(0, events.length - max))) print(event);
-  return 0;
 }
 
 async function leaseTitles({ client, params: { env } }: Run): Promise<ReadonlyMap<string, string>> {
@@ -44,7 +43,7 @@ async function leaseTitles({ client, params: { env } }: Run): Promise<ReadonlyMa
   return new Map(rows.map(({ name, title }) => [name, title]));
 }
 
-async function showEventsAround(run: Run): Promise<number> {
+async function showEventsAround(run: Run): Promise<void> {
   const { terminal, options, client } = run;
   const { around: at, env, verbose: _, ...others } = run.params;
   const [other] = Object.keys(others);
@@ -53,10 +52,7 @@ async function showEventsAround(run: Run): Promise<number> {
     throw new ClusterError('USAGE', { reason, command: 'events' });
   }
   const answer = await client.call('cluster/moment', { at: String(at), env }, progressHooks(run));
-  if (options.isJson) {
-    show(run, answer);
-    return 0;
-  }
+  if (options.isJson) return show(run, answer);
   const { rows, leftOut, unheard } = plainData(answer);
   for (const { at: time, what, host, operator = '', severity, kind = what, text } of rows) {
     const event = { at: time, host: host ?? operator, seq: 0, severity, kind, text };
@@ -69,7 +65,6 @@ async function showEventsAround(run: Run): Promise<number> {
     );
   for (const { host, reason } of unheard)
     terminal.note(`${host} ${reason}: only its most recent process exits are shown`);
-  return 0;
 }
 
 /** What the events of a lease mean for the storage or service that needs it. */

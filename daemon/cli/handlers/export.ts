@@ -2,10 +2,9 @@
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const format = run.options.isJson ? 'json' : (run.params['format'] ?? 'yaml');
   const data = await callOperation(run, { ...run.params, format }, {});
   if (format === 'json') show(run, data);
   else run.terminal.out((data as { text: string }).text);
-  return 0;
 }

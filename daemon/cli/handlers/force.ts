@@ -8,13 +8,10 @@ import { askForConfirmation, dryRun } from '../confirm.ts';
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { command, params, terminal } = run;
   const preview = await dryRun(run);
-  if (params['dryRun'] === true) {
-    show(run, preview);
-    return 0;
-  }
+  if (params['dryRun'] === true) return show(run, preview);
   const { plan = [], from } = preview;
   await askForConfirmation(run, plan);
   const { name, confirm } = params;
@@ -38,5 +35,4 @@ export async function run(run: Run): Promise<number> {
   // host has acquired the lease since.
   const of = from === undefined ? {} : { of: from ?? '' };
   show(run, await callOperation(run, { ...params, ...of, confirm: given }));
-  return 0;
 }

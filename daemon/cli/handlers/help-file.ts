@@ -12,7 +12,7 @@ import {
   type KindReference,
 } from '../../../crdt/kinds/reference.ts';
 import { ClusterError } from '../../errors.ts';
-import { columns } from '../help.ts';
+import { columns, wrappedList } from '../help.ts';
 import type { Run } from '../spec.ts';
 import { suggest } from '../suggest.ts';
 import type { Style } from '../terminal.ts';
@@ -20,24 +20,19 @@ import type { Style } from '../terminal.ts';
 const closestMax = 3;
 const plainColumns = 100;
 
-export function helpFile({ params, options, terminal }: Run, asked: readonly string[]): number {
+export function helpFile({ params, options, terminal }: Run, asked: readonly string[]): void {
   const kinds = fileReference();
-  if (params['schema'] === true) {
-    terminal.out(`${JSON.stringify(fileSchema(), null, 2)}\n`);
-    return 0;
-  }
+  if (params['schema'] === true) return terminal.out(`${JSON.stringify(fileSchema(), null, 2)}\n`);
   const name = asked.join('.').replaceAll(/\[\d*\]/g, '');
   const { style } = terminal;
   if (name === 'compose') {
     const compose = composeReference();
-    terminal.out(options.isJson ? asJson(compose) : composeText(compose, style));
-    return 0;
+    return terminal.out(options.isJson ? asJson(compose) : composeText(compose, style));
   }
   const kind = kinds.find((one) => one.name === name);
   if (name === '' || kind !== undefined) {
     const shown = kind === undefined ? kinds : [kind];
-    terminal.out(options.isJson ? asJson(shown) : overview(shown, style));
-    return 0;
+    return terminal.out(options.isJson ? asJson(shown) : overview(shown, style));
   }
   const found = fieldsNamed(everyField(), name);
   // Group fields that have the same description, because services and storage share some fields.
@@ -45,7 +40,6 @@ export function helpFile({ params, options, terminal }: Run, asked: readonly str
   terminal.out(
     options.isJson ? asJson(found) : groups.map((own) => explain(own, style)).join('\n'),
   );
-  return 0;
 }
 
 function composeText(
@@ -56,7 +50,7 @@ function composeText(
     'Service keys of a Compose file, for `trellis apply -f compose.yaml`',
     '',
     style.bold('Supported'),
-    ...wrapped(taken.toSorted(), style.columns ?? plainColumns),
+    ...wrappedList(taken.toSorted(), style.columns ?? plainColumns),
     '',
     '`trellis plan -f compose.yaml` lists the keys in your file that have no effect in a cluster.',
     '',
@@ -64,17 +58,6 @@ function composeText(
     ...columns(Object.entries(refused)),
     '',
   ].join('\n');
-}
-
-function wrapped(words: readonly string[], width: number): readonly string[] {
-  const lines = [' '];
-  for (const [place, word] of words.entries()) {
-    const text = place === words.length - 1 ? word : `${word},`;
-    const longer = `${lines.at(-1) ?? ''} ${text}`;
-    if (longer.length <= width) lines[lines.length - 1] = longer;
-    else lines.push(`  ${text}`);
-  }
-  return lines;
 }
 
 function asJson(value: unknown): string {
@@ -136,9 +119,7 @@ function explain(same: readonly FieldReference[], style: Style): string {
     ],
     ['example', field.example],
   ];
-  const shownRows = rows.flatMap(([name, value]) =>
-    value === null ? [] : [[name, value] as const],
-  );
+  const shownRows = rows.filter((row): row is [string, string] => row[1] !== null);
   const parts = field.fields.map((part) => [part.name, firstSentence(part.about)] as const);
   return [
     `${style.bold(same.map(({ path }) => path).join(', '))}: ${field.about}`,

@@ -4,7 +4,7 @@ import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
 import { rejectForeignCommand } from '../foreign-commands.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { params, terminal } = run;
   const words = (params['words'] as readonly string[] | undefined) ?? [];
   // `help file put` asks about the `file put` command, not about a field of the desired-state file.
@@ -15,7 +15,6 @@ export async function run(run: Run): Promise<number> {
   }
   rejectForeignCommand(words);
   terminal.out(helpText(run, words));
-  return 0;
 }
 
 function helpText({ commands, terminal, params }: Run, words: readonly string[]): string {

@@ -5,10 +5,9 @@
 import { show, callOperation } from '../show.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { object, ...params } = run.params;
   const text = Array.isArray(object) ? object.join(' ').trim() : '';
   const asked = text === '' ? {} : text.includes(' ') ? { object: text } : { path: text };
   show(run, await callOperation(run, { ...params, ...asked }));
-  return 0;
 }

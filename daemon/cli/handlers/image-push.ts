@@ -2,12 +2,11 @@
 import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const params = { ...run.params };
   if (run.options.context !== undefined) {
     const { uploadImage } = await import('../compose/upload-image.ts');
     params['manifest'] = await uploadImage(run, String(params['image']));
   }
   show(run, await callOperation(run, params));
-  return 0;
 }

@@ -9,7 +9,7 @@ import type { Run } from '../spec.ts';
 import { clusterCreated } from '../views/cluster.ts';
 import { loginLink } from '../views/operators.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, keyFile, recoveryFile, restore, ...params } = run.params;
   const usage = (reason: string): Error => new ClusterError('USAGE', { reason, command: 'init' });
   if (restore === undefined && params['name'] === undefined) throw usage('--name is required');
@@ -23,7 +23,6 @@ export async function run(run: Run): Promise<number> {
   show(run, created, clusterCreated);
   // Print the login link only on a terminal, so that this secret does not end up in a log.
   if (run.terminal.isOutTty && !run.options.isJson) await showLoginLink(run);
-  return 0;
 }
 
 async function newAdmin(run: Run, defaultName = 'admin'): Promise<Params> {

@@ -6,16 +6,15 @@ import { progressHooks, callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { invitation } from '../views/cluster.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { wait, ...params } = run.params;
   const made = await callOperation<'invite/create'>(run, params);
   show(run, made, invitation);
-  if (wait !== true) return 0;
+  if (wait !== true) return;
   const { terminal } = run;
   terminal.setInterruptMessage('the invitation is still valid; check it with `trellis invite ls`');
   terminal.note(terminal.style.dim('waiting for the host to join'));
   // Print nothing more to stdout, because scripts expect exactly one result and the invitation has already been
   // printed.
   await run.client.call('invite/watch', { id: made.id }, progressHooks(run));
-  return 0;
 }

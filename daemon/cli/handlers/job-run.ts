@@ -15,11 +15,9 @@ export async function run(run: Run): Promise<number> {
   const startedRun = await callOperation<'job/run'>(run, asked);
   const job = String(params['job']);
   if (follow !== true) {
+    const text = `started ${job} on ${startedRun.host}; run \`trellis logs ${job}\` to see its output`;
     if (options.isJson) show(run, startedRun);
-    else
-      terminal.out(
-        `started ${job} on ${startedRun.host}; run \`trellis logs ${job}\` to see its output\n`,
-      );
+    else terminal.out(`${text}\n`);
     return 0;
   }
   const isOver = client.call('job/wait', { ...asked, job, number: startedRun.number });

@@ -2,12 +2,12 @@
  * Implements `trellis join`. The invitation code is never a command-line argument, because other users of the machine
  * could read it.
  */
-import { ClusterError } from '../../errors.ts';
-import { readTextFile } from '../passphrase.ts';
+import { readTextFile, readSecretInput } from '../passphrase.ts';
 import type { Run } from '../spec.ts';
 import { joinedCluster } from '../views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
+import { usageError } from '../args.ts';
 
 interface Ticket {
   readonly code: string;
@@ -15,12 +15,11 @@ interface Ticket {
   readonly caPem?: string;
 }
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { codeFile, caFile, ...params } = run.params;
   const ticket = parseTicket(await readCode(run, codeFile));
   const ca = typeof caFile === 'string' ? { caPem: readTextFile(caFile) } : {};
   show(run, await callOperation(run, { ...ticket, ...params, ...ca }), joinedCluster);
-  return 0;
 }
 
 /**
@@ -28,19 +27,13 @@ export async function run(run: Run): Promise<number> {
  * closed.
  */
 async function readCode(run: Run, file: unknown): Promise<string> {
-  const fromEnvironment = run.terminal.env['TRELLIS_CODE'];
+  const fromEnvironment = typeof file === 'string' ? '' : run.terminal.env['TRELLIS_CODE'];
   delete process.env['TRELLIS_CODE'];
-  let code: string;
-  if (typeof file === 'string') code = readTextFile(file);
-  else if (fromEnvironment !== undefined && fromEnvironment !== '') code = fromEnvironment;
-  else if (run.terminal.isInTty) code = await run.terminal.askSecret('Invitation code: ');
-  else code = (await run.terminal.readInput()).toString('utf8');
-  if (code.trim() === '') {
-    const reason =
-      'an invitation code is required: provide it with --code-file, TRELLIS_CODE or standard input';
-    throw new ClusterError('USAGE', { reason, command: 'join' });
-  }
-  return code.trim();
+  const code = fromEnvironment || (await readSecretInput(run, file, 'Invitation code: '));
+  if (code.trim() !== '') return code.trim();
+  const reason =
+    'an invitation code is required: provide it with --code-file, TRELLIS_CODE or standard input';
+  throw usageError(reason, 'join');
 }
 
 /**

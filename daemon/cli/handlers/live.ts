@@ -7,7 +7,7 @@ import { plainData } from '../plain-text.ts';
 import { progressHooks } from '../show.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { terminal, options, params } = run;
   await run.client.call('cluster/live', params, {
     ...progressHooks(run),
@@ -17,7 +17,6 @@ export async function run(run: Run): Promise<number> {
         for (const line of formatMessage(plainData(data) as LiveMessage)) terminal.out(`${line}\n`);
     },
   });
-  return 0;
 }
 
 const texts: { readonly [T in Topic]: (row: LiveRows[T]) => string } = {
@@ -38,15 +37,13 @@ function formatMessage({ at, set, gone }: LiveMessage): string[] {
   const happened = Object.values(set.events ?? {}).map((event) =>
     withTime(event.at, texts.events(event)),
   );
-  const changed = (Object.keys(set) as Topic[]).flatMap((topic) =>
-    topic === 'events'
-      ? []
-      : Object.values(set[topic] ?? {}).map((row) =>
-          (texts[topic] as (row: unknown) => string)(row),
-        ),
+  const topicsIn = (rows: object): Topic[] =>
+    (Object.keys(rows) as Topic[]).filter((topic) => topic !== 'events');
+  const changed = topicsIn(set).flatMap((topic) =>
+    Object.values(set[topic] ?? {}).map(texts[topic] as (row: unknown) => string),
   );
-  const over = (Object.keys(gone) as Topic[]).flatMap((topic) =>
-    topic === 'events' ? [] : (gone[topic] ?? []).map((id) => `${topic}: ${id} was removed`),
+  const over = topicsIn(gone).flatMap((topic) =>
+    (gone[topic] ?? []).map((id) => `${topic}: ${id} was removed`),
   );
   return [...happened, ...[...changed, ...over].map((line) => withTime(at, line))];
 }

@@ -238,10 +238,7 @@ class Lock {
     if (reply.isOk) this.#epoch = reply.epoch ?? 0;
     const isBusy = !reply.isOk && reply.code === 'LEASE_BUSY' && leftMs > retryMs;
     const isNew = !reply.isOk && reply.code === 'GUARD_UNREACHABLE' && now < this.#newUntilMs;
-    if (!isBusy && !isNew) {
-      this.#reply.resolve(reply);
-      return;
-    }
+    if (!isBusy && !isNew) return this.#reply.resolve(reply);
     const waitMs = Math.max(0, Math.round(leftMs - retryMs));
     this.#timers.after(retryMs, () => this.#requestLease(waitMs));
   }
@@ -346,7 +343,8 @@ async function killAll(
   const isOver = ended.then(() => true);
   for (let round = 0; round < 50; round++) {
     child.kill('SIGKILL');
-    for (const pid of others()) killQuietly(pid);
+    // A process may already have exited.
+    for (const pid of others()) unlessFailing(() => process.kill(pid, 'SIGKILL'), false);
     if (await Promise.race([isOver, sleep(100, false)])) return;
   }
 }
@@ -365,12 +363,4 @@ function pidsIn(gateProcs: readonly string[]): number[] {
 function read(file: string): string | null {
   // The file may be gone, because the lease's cgroup is removed once its processes have been killed.
   return unlessFailing(() => readFileSync(file, 'utf8'), null);
-}
-
-function killQuietly(pid: number): void {
-  try {
-    process.kill(pid, 'SIGKILL');
-  } catch {
-    // The process has already exited.
-  }
 }

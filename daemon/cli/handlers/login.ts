@@ -5,7 +5,7 @@ import { ClusterError, invalid } from '../../errors.ts';
 import { loggedIn } from '../views/cluster.ts';
 import { callOperation, show } from '../show.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, ...params } = run.params;
   const fromFile = passphraseFromFile(run);
   const isAsked =
@@ -22,7 +22,6 @@ export async function run(run: Run): Promise<number> {
     },
   );
   show(run, answer, run.command.view ?? loggedIn);
-  return 0;
 }
 
 /** Fails if there are several operators to choose from, so that the user is not prompted for a passphrase in vain. */

@@ -10,16 +10,13 @@ import type { Run } from '../spec.ts';
 import { count } from '../../../crdt/listed.ts';
 import { mapText } from '../views/map.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { output, ...params } = run.params;
   const format = formatOf(run);
   const data = await callOperation(run, { ...params, format }).catch((error: unknown) => {
     throw explainOlderDaemon(error);
   });
-  if (typeof output !== 'string') {
-    show(run, data, mapText);
-    return 0;
-  }
+  if (typeof output !== 'string') return show(run, data, mapText);
   const file = data as MapFile;
   const bytes = file.format === 'svg' ? Buffer.from(file.text) : Buffer.from(file.base64, 'base64');
   try {
@@ -31,7 +28,6 @@ export async function run(run: Run): Promise<number> {
   const pages = file.format === 'svg' ? 1 : file.pages;
   if (run.options.isJson) show(run, { file: output, bytes: bytes.length, pages });
   else run.terminal.out(`${output}: ${count(pages, 'page')}\n`);
-  return 0;
 }
 
 /** Derives the output format from the file extension. Returns 'json' if no output file was given. */

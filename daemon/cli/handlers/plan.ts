@@ -6,7 +6,7 @@ import { composeDirectory, desiredInput } from '../desired-input.ts';
 import { previewFile, printNotes } from '../file-call.ts';
 import type { Run } from '../spec.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: false });
   const directory = run.params['file'] === undefined ? composeDirectory() : null;
   if (directory !== null)
@@ -15,5 +15,4 @@ export async function run(run: Run): Promise<number> {
     );
   printNotes(run, input.notes);
   await previewFile(run, input, input.params);
-  return 0;
 }

@@ -5,25 +5,19 @@ import { callOperation, show } from '../show.ts';
 import type { Run } from '../spec.ts';
 import { usageError } from '../args.ts';
 
-export async function run(run: Run): Promise<number> {
+export async function run(run: Run): Promise<void> {
   const { passphraseFile: _, setup, code, ...rest } = run.params;
   if ((setup === undefined) !== (code === undefined))
     throw usageError('give both --setup and --code, or neither', 'totp enable');
   const params = { ...rest, passphrase: passphraseFromFile(run) ?? (await knownPassphrase(run)) };
-  const enable = async (more: object): Promise<number> => {
+  const enable = async (more: object): Promise<void> =>
     show(run, await callOperation(run, { ...params, ...more }), formatEnabled);
-    return 0;
-  };
   if (setup !== undefined) return await enable({ setup, code });
   const made = await run.client.call('totp/prepare', params);
   const finish = `run \`trellis totp enable --setup ${made.setup} --code CODE\` with your passphrase`;
   if (!run.terminal.isInTty) {
-    show(
-      run,
-      made,
-      () => `not enabled yet: add the key ${made.secret} to your authenticator app, and ${finish}`,
-    );
-    return 0;
+    const text = `not enabled yet: add the key ${made.secret} to your authenticator app, and ${finish}`;
+    return show(run, made, () => text);
   }
   await run.terminal.write('stderr', Buffer.from(drawQrCode(made.qr)));
   run.terminal.note(`Scan this with your authenticator app, or enter the key ${made.secret}`);

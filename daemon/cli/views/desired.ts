@@ -22,6 +22,7 @@ import {
 import { count, listed, firstOf } from '../../../crdt/listed.ts';
 import type { ViewContext } from '../view.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+import { camelCase } from '../args.ts';
 
 const valueCharsMax = 60;
 const briefChangesMax = 10;
@@ -137,21 +138,17 @@ export function planApproved({ steps }: PlanAnswer, { params }: ViewContext): st
   return `approved and applied plan ${String(params['id'])} (${count(steps.length, 'step')})`;
 }
 
-export function planSpread(data: PlanAnswer, { style, params }: ViewContext): string {
-  return data.steps.length === 0
-    ? ['nothing to do: all services are already balanced across hosts', ...adviceLines(data)].join(
-        '\n',
-      )
-    : movedText(data, style, params['dryRun'] === true ? 'spread' : null);
+export function planSpread(data: PlanAnswer, context: ViewContext): string {
+  if (data.steps.length > 0) return movedText(data, context, 'spread');
+  const text = 'nothing to do: all services are already balanced across hosts';
+  return [text, ...adviceLines(data)].join('\n');
 }
 
-export function planRoom(data: PlanAnswer, { style, params }: ViewContext): string {
-  return data.steps.length === 0
-    ? [
-        ...planLines(data, style),
-        'nothing to move: no move would free enough capacity; run `trellis plan advise` for other options',
-      ].join('\n')
-    : movedText(data, style, params['dryRun'] === true ? 'make-room' : null);
+export function planRoom(data: PlanAnswer, context: ViewContext): string {
+  if (data.steps.length > 0) return movedText(data, context, 'make-room');
+  const text =
+    'nothing to move: no move would free enough capacity; run `trellis plan advise` for other options';
+  return [...planLines(data, context.style), text].join('\n');
 }
 
 export function planApplied({ id, steps }: PlanAnswer): string {
@@ -172,15 +169,12 @@ export function conflictList(rows: readonly ConflictRow[], { style }: ViewContex
 }
 
 /**
- * Formats a plan that moves instances. `command` is the subcommand to suggest for applying the plan, or null if it has
- * already been applied. The usual `plan apply` cannot be suggested, because it would compute a new plan without these
- * moves.
+ * Formats a plan that moves instances. `command` is the subcommand to suggest after a dry run. The usual
+ * `plan apply` cannot be suggested, because it would compute a new plan without these moves.
  */
-function movedText(data: PlanAnswer, style: Style, command: string | null): string {
-  const end =
-    command === null
-      ? [planApplied(data)]
-      : ['', `Run \`trellis plan ${command} --plan ${data.id}\` to apply this plan.`];
+function movedText(data: PlanAnswer, { style, params }: ViewContext, command: string): string {
+  const hint = `Run \`trellis plan ${command} --plan ${data.id}\` to apply this plan.`;
+  const end = params['dryRun'] === true ? ['', hint] : [planApplied(data)];
   return [...planLines(data, style), ...summaryLines(data, style), ...end].join('\n');
 }
 
@@ -201,30 +195,18 @@ function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly st
   );
 }
 
-function applyCommand(params: Readonly<Record<string, unknown>>): string {
-  const { file, moreFiles = [] } = params;
-  const files = typeof file === 'string' ? [file, ...(moreFiles as readonly string[])] : [];
-  const named = files.map((one) => ` -f ${shellQuote(one)}`).join('');
-  return `trellis apply${named}${flagsOf(params)}`;
-}
+/** The flags that a suggested `trellis apply` repeats, in addition to its files. */
+const repeatedFlags = ['project', 'role', 'source', 'profile', 'env-file', 'secret', 'plain'];
+const repeatedSwitches = ['keep-secrets', 'prune', 'overwrite'];
 
-function flagsOf(params: Readonly<Record<string, unknown>>): string {
-  const { prune, overwrite } = params;
-  const flags = [
-    ...['project', 'role', 'source'].flatMap((name) => {
-      const value = params[name];
-      return typeof value === 'string' ? [`--${name} ${shellQuote(value)}`] : [];
-    }),
-    ...['profile', 'envFile', 'secret', 'plain'].flatMap((name) =>
-      ((params[name] ?? []) as readonly string[]).map(
-        (value) => `--${name === 'envFile' ? 'env-file' : name} ${shellQuote(value)}`,
-      ),
-    ),
-    ...(params['keepSecrets'] === true ? ['--keep-secrets'] : []),
-    ...(prune === true ? ['--prune'] : []),
-    ...(overwrite === true ? ['--overwrite'] : []),
-  ];
-  return flags.map((flag) => ` ${flag}`).join('');
+function applyCommand(params: Readonly<Record<string, unknown>>): string {
+  const valuesOf = (name: string): string[] => [params[camelCase(name)] ?? []].flat() as string[];
+  return [
+    'trellis apply',
+    ...[...valuesOf('file'), ...valuesOf('moreFiles')].map((file) => `-f ${shellQuote(file)}`),
+    ...repeatedFlags.flatMap((name) => valuesOf(name).map((one) => `--${name} ${shellQuote(one)}`)),
+    ...repeatedSwitches.flatMap((name) => (params[camelCase(name)] === true ? `--${name}` : [])),
+  ].join(' ');
 }
 
 function changeLines(

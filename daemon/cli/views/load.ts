@@ -8,7 +8,7 @@ import type {
 import { size, table } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
-import { availabilityPeriods, availabilityText, usageRows } from '../../load/usage.ts';
+import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../load/usage.ts';
 
 const levels = '▁▂▃▄▅▆▇█';
 /** Shown in place of a bar for a period that has no samples. */
@@ -52,7 +52,7 @@ export function serviceLoad(
   ]);
   const head = ['INSTANCE', 'HOST', '', 'LAST HOUR', 'NOW, PEAK'];
   const text = table(head, rows, style) || `no usage data for ${service} yet\n`;
-  return `${text}${formatUnreachable(unheard, style)}`;
+  return text + unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
 }
 
 function historyText(name: string, history: UsageHistory, style: Style): string {
@@ -77,10 +77,6 @@ function historyText(name: string, history: UsageHistory, style: Style): string 
   ].join('\n');
 }
 
-function formatUnreachable(unheard: ServiceLoadAnswer['unheard'], style: Style): string {
-  return unheard.map(({ host, reason }) => `${style.warn(`${host} ${reason}`)}\n`).join('');
-}
-
 /** Draws a series as a sparkline. `all` is the value of a full bar and defaults to the highest value in the series. */
 function bars(series: LoadSeries, stepMs: number, all = peakOf(series) ?? 0): string {
   const perBar = Math.max(Math.ceil(series.length / barsMax), Math.round(60_000 / stepMs), 1);
@@ -99,10 +95,6 @@ function bars(series: LoadSeries, stepMs: number, all = peakOf(series) ?? 0): st
 function peakOf(series: LoadSeries): number | null {
   const known = series.filter((value) => value !== null);
   return known.length === 0 ? null : Math.max(...known);
-}
-
-function lastOf(series: LoadSeries): number | null {
-  return series.findLast((value) => value !== null) ?? null;
 }
 
 function percent(value: number | null, all: number): string {

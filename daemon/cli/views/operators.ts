@@ -17,7 +17,7 @@ import type {
   RecoverAnswer,
 } from '../../operations/cluster/cluster-answers.ts';
 import { loginLinkLines } from '../../operations/operators/format-login-link.ts';
-import { table, when, listView } from '../layout.ts';
+import { table, when, listView, recordTable } from '../layout.ts';
 import type { Style } from '../terminal.ts';
 import type { ViewContext } from '../view.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
@@ -119,16 +119,15 @@ export function operatorReverted(data: RevertAnswer, { style, params }: ViewCont
       : `\nkept ${data.kept} more because other operators have modified them since`;
   if (data.changes.length === 0)
     return `none of this operator's changes are left to revert${stays}`;
-  const rows = data.changes.map((row) => [
-    row.field,
-    row.now ?? '(none)',
-    row.before ?? '(none)',
-    when(row.at),
-    row.host,
-    row.login,
-  ]);
-  const head = ['FIELD', 'CURRENT', 'PREVIOUS', 'TIME', 'HOST', 'LOGIN'];
-  const text = `${table(head, rows, style).trimEnd()}${stays}`;
+  const rows = data.changes.map((row) => ({
+    FIELD: row.field,
+    CURRENT: row.now ?? '(none)',
+    PREVIOUS: row.before ?? '(none)',
+    TIME: when(row.at),
+    HOST: row.host,
+    LOGIN: row.login,
+  }));
+  const text = `${recordTable(rows, style).trimEnd()}${stays}`;
   return params['dryRun'] === true ? text : `${text}\n\nreverted`;
 }
 
