@@ -28,7 +28,7 @@ interface FileExtras {
   /** Uploads the additional files to the cluster. Omitted if there are none. */
   readonly send?: (onProgress: (text: string) => void) => Promise<void>;
   /** Translates an error in the generated configuration into an error that refers to the user's original file. */
-  readonly inFile?: (error: unknown) => unknown;
+  readonly inFile?: DesiredInput['inFile'];
 }
 
 /** Apply options that the user must explicitly confirm after seeing a warning. */

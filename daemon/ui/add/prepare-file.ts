@@ -84,13 +84,8 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile<'de
   const file = { text, fileName, directory: '', isPipe: true, isChosen: true };
   const { params: read, project, notes, inFile, images, report } = await readProject(bringer, file);
   const { profiles, secretChoices } = project ?? {};
-  const params = {
-    ...read,
-    text: String(read['text']),
-    ...(profiles === undefined ? {} : { profiles }),
-    ...(secretChoices === undefined ? {} : { secretChoices }),
-    ...(images === undefined ? {} : await checkImages(images)),
-  };
+  const lookups = images && (await checkImages(images));
+  const params = { ...read, text: String(read['text']), profiles, secretChoices, ...lookups };
   const send = async (onProgress: (text: string) => void): Promise<void> => {
     const named = [...files.packed].filter(([hash]) => params.text.includes(hash));
     for (const [hash, archive] of named) {
@@ -103,13 +98,7 @@ export async function prepareFile(given: UploadedFile): Promise<PreparedFile<'de
   const empty = [...files.missing].map(
     (path) => `${path} will start empty; upload the directory if the service needs its contents`,
   );
-  return {
-    params,
-    notes: [...notes, ...empty],
-    report,
-    send,
-    ...(inFile === undefined ? {} : { inFile }),
-  };
+  return { params, notes: [...notes, ...empty], report, send, inFile };
 }
 
 /** The chunk size, chosen so that a base64-encoded chunk and its JSON wrapper fit in one request. */

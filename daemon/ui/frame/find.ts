@@ -28,18 +28,12 @@ const places: readonly SearchResult[] = [
   offer('Add service', { path: ['services', 'new'] }),
   offer('Invite host', { path: ['hosts', 'invite'] }),
   offer('New project', { path: ['services', 'new'], query: { by: 'file' } }),
-  {
-    word: 'Preferences',
-    kind: 'Page',
-    also: ['dark', 'light', 'theme', 'colors', 'keyboard', 'shortcuts'],
-    opens: { path: ['me'], query: { to: 'look' } },
-  },
-  {
-    word: 'Wall displays',
-    kind: 'Page',
-    also: ['kiosk'],
-    opens: { path: ['me'], query: { to: 'displays' } },
-  },
+  page(
+    'Preferences',
+    { path: ['me'], query: { to: 'look' } },
+    'dark light theme colors keyboard shortcuts',
+  ),
+  page('Wall displays', { path: ['me'], query: { to: 'displays' } }, 'kiosk'),
 ];
 
 type Service = Pick<
@@ -80,12 +74,7 @@ export function find(text: string, known: Known): readonly SearchResult[] {
       kind: `Host, ${statusLabel(state).toLowerCase()}`,
       opens: { path: ['hosts', name] },
     })),
-    ...known.pages.map(({ path, title, about }) => ({
-      word: title,
-      kind: 'Page',
-      also: [about],
-      opens: { path: [path] },
-    })),
+    ...known.pages.map(({ path, title, about }) => page(title, { path: [path] }, about)),
     ...rolesIn(known),
   ];
   return [...things, ...matchingActions(wanted, known)]
@@ -166,4 +155,8 @@ function hostActions({ name, state }: Known['hosts'][number]): readonly SearchRe
 
 function offer(word: string, opens: SearchResult['opens']): SearchResult {
   return { word, kind: 'Action', opens };
+}
+
+function page(word: string, opens: SearchResult['opens'], keywords: string): SearchResult {
+  return { word, kind: 'Page', also: [keywords], opens };
 }

@@ -33,16 +33,12 @@ export function LogLines({ look }: { readonly look: LogViewState }) {
     onScroll();
   }, [current.value]);
   const point = (event: Event): void => void (active.value = rowAt(event.target, feed));
-  const classes = [
-    'log-lines',
-    ...(isWrapped.value ? ['wrapped'] : []),
-    ...(areTimesShown.value ? [] : ['timeless']),
-  ];
+  const classes = ['log-lines', isWrapped.value && 'wrapped', !areTimesShown.value && 'timeless'];
   return (
     <div class="log-frame">
       <div
         ref={element}
-        class={classes.join(' ')}
+        class={classes.filter(Boolean).join(' ')}
         role="region"
         aria-label={`Logs of ${look.instance ?? look.service}; use the arrow keys to select a line`}
         tabIndex={0}

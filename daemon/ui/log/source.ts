@@ -88,11 +88,6 @@ function yielding(onMessage: (message: LogMessage) => void) {
 }
 
 function paramsOf({ service, instance, attempt }: LogChoice): Params<'service/logs'> {
-  return {
-    service,
-    text: true,
-    ends: true,
-    ...(instance === null ? {} : { instance }),
-    ...(attempt === null ? {} : { attempt }),
-  };
+  const run = { instance: instance ?? undefined, attempt: attempt ?? undefined };
+  return { service, text: true, ends: true, ...run };
 }

@@ -40,8 +40,8 @@ export function ActionButton({ of, children = of.word, ...rest }: ButtonProps & 
   );
 }
 
-export function AdminAction(action: Action & { readonly word: string }) {
-  return <AdminButton label={action.word} onClick={() => confirmAction(action)} />;
+export function AdminAction({ label, ...action }: Action & { readonly label?: string }) {
+  return <AdminButton label={label ?? action.word ?? ''} onClick={() => confirmAction(action)} />;
 }
 
 export function ExpandButton({ isOpen, ...rest }: ButtonProps & { isOpen: Signal<boolean> }) {

@@ -17,7 +17,7 @@ import { CopyButton } from './copy-button.tsx';
 
 /** Returns the attributes that keep a text field and a signal in sync. */
 export function bound(text: Signal<string>) {
-  const onInput = (event: { readonly currentTarget: HTMLInputElement }): void =>
+  const onInput = (event: { readonly currentTarget: { readonly value: string } }): void =>
     void (text.value = event.currentTarget.value);
   return { value: text, onInput };
 }
@@ -58,7 +58,7 @@ export function Field(props: FieldProps) {
   const { label, text, fault, hint, placeholder = '', choices = [], rows } = props;
   const id = useId();
   const shared = {
-    value: text,
+    ...bound(text),
     placeholder,
     spellcheck: false,
     autocapitalize: 'none' as const,
@@ -67,7 +67,6 @@ export function Field(props: FieldProps) {
     'data-field': label,
     'aria-invalid': fault !== undefined,
     'aria-describedby': `${id}-more`,
-    onInput: (event: Event) => (text.value = (event.currentTarget as HTMLInputElement).value),
   };
   return (
     <div class="field">
@@ -217,7 +216,8 @@ export function ActionForm({ action, ...form }: ActionFormProps) {
 }
 
 /** A form whose `onSubmit` makes requests. If one fails, the form stays open and shows the reason. */
-export function RequestForm({ onSubmit, children, ...form }: FormDialogProps) {
+export function RequestForm(props: FormDialogProps & { readonly busyWord?: string }) {
+  const { onSubmit, children, busyWord = 'Working…', ...form } = props;
   const { problem, isBusy, attempt } = useRequest();
   const lifetime = useLifetime();
   const submit = async (event: Event): Promise<void> => {
@@ -230,7 +230,7 @@ export function RequestForm({ onSubmit, children, ...form }: FormDialogProps) {
   return (
     <FormDialog
       {...form}
-      {...(isBusy.value && { word: 'Working…', disabled: true })}
+      {...(isBusy.value && { word: busyWord, disabled: true })}
       onSubmit={submit}
     >
       {children}

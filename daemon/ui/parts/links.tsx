@@ -4,16 +4,12 @@ import type { ComponentChildren } from 'preact';
 import { useEffect, useRef } from 'preact/hooks';
 
 export function ServiceLinks({ names }: { readonly names: readonly string[] }) {
-  return (
-    <>
-      {names.map((name, i) => (
-        <span key={name}>
-          {i > 0 && ', '}
-          <a href={at(['services', name])}>{name}</a>
-        </span>
-      ))}
-    </>
-  );
+  return names.map((name, i) => (
+    <span key={name}>
+      {i > 0 && ', '}
+      <a href={at(['services', name])}>{name}</a>
+    </span>
+  ));
 }
 
 /** Makes a URL such as '?to=log' focus a section. Returns the attributes for the section. */

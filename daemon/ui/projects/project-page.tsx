@@ -13,8 +13,8 @@ import { Tabs } from '../parts/links.tsx';
 import { useMemo } from 'preact/hooks';
 import { useInstancesOf } from '../data/live.ts';
 import { UsageGraphs } from '../parts/load.tsx';
-import { ServiceLog } from '../views/service-log.tsx';
 import { Warning } from '../parts/status.tsx';
+import { LogSection } from '../views/service-log.tsx';
 
 const titles: Readonly<Record<ProjectTab, string>> = {
   overview: 'Summary',
@@ -99,6 +99,7 @@ function OfService({ tab, name, services }: Summary & { readonly tab: 'logs' | '
   const service =
     names.find((one) => one === (route.value.query.get('service') ?? first)) ?? names[0]!;
   const urlOf = (one: string): string => at(['projects', name, tab], { service: one });
+  const View = tab === 'usage' ? UsageGraphs : LogSection;
   useInstancesOf({ service });
   return (
     <>
@@ -107,13 +108,7 @@ function OfService({ tab, name, services }: Summary & { readonly tab: 'logs' | '
         links={names.map((one) => [urlOf(one), one])}
         current={urlOf(service)}
       />
-      {tab === 'usage' ? (
-        <UsageGraphs key={service} service={service} />
-      ) : (
-        <section id="log" class="card" aria-label="Logs">
-          <ServiceLog key={service} service={service} />
-        </section>
-      )}
+      <View key={service} service={service} />
     </>
   );
 }

@@ -28,7 +28,8 @@ interface ProgressProps {
 }
 
 export function Progress({ change }: ProgressProps) {
-  const { what, since, cause, slots } = change;
+  const { service, what, since, cause, slots, from, back } = change;
+  const previous = change.state === 'back' ? keepPrevious : rollback;
   const todo = nextStep(change);
   const there = slots.filter(({ state }) => state === 'there').length;
   return (
@@ -63,19 +64,11 @@ export function Progress({ change }: ProgressProps) {
           {slots.length - slotsShown} more not shown; {there} of {slots.length} updated
         </p>
       )}
-      <RolloutActions change={change} />
+      <div class="buttons">
+        {canSkipWait(change) && <ActionButton of={updateNow(service)} />}
+        {back !== null && <ActionButton of={previous(service, from)} />}
+      </div>
     </section>
-  );
-}
-
-function RolloutActions({ change }: ProgressProps) {
-  const { service, state, from, back } = change;
-  const previous = state === 'back' ? keepPrevious : rollback;
-  return (
-    <div class="buttons">
-      {canSkipWait(change) && <ActionButton of={updateNow(service)} />}
-      {back !== null && <ActionButton of={previous(service, from)} />}
-    </div>
   );
 }
 

@@ -73,26 +73,18 @@ export function progressTone({ state }: Pick<ChangeAnswer, 'state'>): Tone {
   return state === 'back' || state === 'halted' ? 'warn' : 'busy';
 }
 
-const slotTones: Readonly<Record<ChangedSlot['state'], Tone>> = {
-  there: 'ok',
-  replacing: 'busy',
-  waiting: 'idle',
-  refused: 'bad',
-  missing: 'warn',
+const slotBadges: Readonly<Record<ChangedSlot['state'], { tone: Tone; label: string }>> = {
+  there: { tone: 'ok', label: 'Updated' },
+  replacing: { tone: 'busy', label: 'Updating' },
+  waiting: { tone: 'idle', label: 'Pending' },
+  refused: { tone: 'bad', label: 'Failed' },
+  missing: { tone: 'warn', label: 'Not ready' },
 };
 
 export function slotTone({ state }: Pick<ChangedSlot, 'state'>): Tone {
   // A newer host may report states that this web UI does not know.
-  return slotTones[state] ?? 'unknown';
+  return slotBadges[state]?.tone ?? 'unknown';
 }
-
-const slotLabels: Readonly<Record<ChangedSlot['state'], string>> = {
-  there: 'Updated',
-  replacing: 'Updating',
-  waiting: 'Pending',
-  refused: 'Failed',
-  missing: 'Not ready',
-};
 
 export function slotLabel(
   { state }: Pick<ChangedSlot, 'state'>,
@@ -100,7 +92,7 @@ export function slotLabel(
 ): string {
   if (rollout.state === 'back' && state === 'there') return 'Rolled back';
   if (rollout.state === 'back' && state === 'replacing') return 'Rolling back';
-  return slotLabels[state] ?? capitalize(state);
+  return slotBadges[state]?.label ?? capitalize(state);
 }
 
 /** Explains the status of one instance in a rollout. Returns '' if there is nothing to add. */

@@ -40,15 +40,14 @@ function SingleMinute({ at }: { readonly at: string }) {
     });
   return (
     <>
-      <div class="over-list">
-        <h1>Activity around {formatTime(at)}</h1>
+      <PageHead title={`Activity around ${formatTime(at)}`}>
         <span class="muted">{formatDay(at)}</span>
         <div class="buttons">
           <ButtonLink href={step(-1)}>Previous minute</ButtonLink>
           <ButtonLink href={step(1)}>Next minute</ButtonLink>
           <ButtonLink href={addressOf(['activity'])}>All activity</ButtonLink>
         </div>
-      </div>
+      </PageHead>
       <ActivityFilters filter={filter} />
       <section class="card activity">
         <MinuteActivity key={at} at={at} filter={filter} />

@@ -202,41 +202,24 @@ function candidateCells({ host, isHolder, mayTake, reasons }: CandidateRow, posi
  * host name.
  */
 function Timeline({ history }: { readonly history: readonly LeaseHistoryRow[] }) {
-  const terms = termsOf(history).slice(-termsShown);
+  const starts = [...Map.groupBy(history, ({ epoch }) => epoch).values()].map((rows) => rows[0]!);
+  const terms = starts.slice(-termsShown);
   if (terms.length === 0) return null;
   return (
     <ol class="turns" aria-label="Lease history">
-      {terms.map(({ epoch, host, from, untilMs }) => (
-        <li
-          key={epoch}
-          style={{
-            flexGrow: Math.log2(2 + ((untilMs ?? nowMs.peek()) - Date.parse(from)) / 60_000),
-          }}
-        >
-          <b>{host}</b>
-          <small>
-            <Clock of={from} />
-            {untilMs === null ? ' to now' : `, ${duration(untilMs - Date.parse(from))}`}
-          </small>
-        </li>
-      ))}
+      {terms.map(({ epoch, host, at: from }, i) => {
+        const next = terms[i + 1];
+        const heldMs = (next === undefined ? nowMs.peek() : Date.parse(next.at)) - Date.parse(from);
+        return (
+          <li key={epoch} style={{ flexGrow: Math.log2(2 + heldMs / 60_000) }}>
+            <b>{host}</b>
+            <small>
+              <Clock of={from} />
+              {next === undefined ? ' to now' : `, ${duration(heldMs)}`}
+            </small>
+          </li>
+        );
+      })}
     </ol>
   );
-}
-
-interface Term {
-  readonly epoch: number;
-  readonly host: string;
-  readonly from: string;
-  readonly untilMs: number | null;
-}
-
-function termsOf(history: readonly LeaseHistoryRow[]): readonly Term[] {
-  const begins = history.filter(
-    (row, i) => history.findIndex(({ epoch }) => epoch === row.epoch) === i,
-  );
-  return begins.map(({ epoch, host, at: from }, i) => {
-    const next = begins[i + 1];
-    return { epoch, host, from, untilMs: next === undefined ? null : Date.parse(next.at) };
-  });
 }

@@ -141,40 +141,36 @@ function addressOf({ kind, name }: MapBox): string | null {
 }
 
 function Shapes({ shapes }: { readonly shapes: readonly Shape[] }) {
-  return (
-    <>
-      {shapes.map((shape, i) =>
-        shape.kind === 'path' ? (
-          <path
-            key={i}
-            d={shape.outline}
-            fill={shape.fill === undefined ? 'none' : `var(--${shape.fill})`}
-            stroke={shape.stroke === undefined ? 'none' : `var(--${shape.stroke})`}
-            stroke-width={shape.width ?? 1}
-            stroke-dasharray={shape.isDashed === true ? '5 4' : 'none'}
-          />
-        ) : (
-          <text
-            key={i}
-            font-size={shape.size}
-            font-weight={shape.isBold ? 600 : 400}
-            fill={`var(--${shape.colour})`}
+  return shapes.map((shape, i) =>
+    shape.kind === 'path' ? (
+      <path
+        key={i}
+        d={shape.outline}
+        fill={shape.fill === undefined ? 'none' : `var(--${shape.fill})`}
+        stroke={shape.stroke === undefined ? 'none' : `var(--${shape.stroke})`}
+        stroke-width={shape.width ?? 1}
+        stroke-dasharray={shape.isDashed === true ? '5 4' : 'none'}
+      />
+    ) : (
+      <text
+        key={i}
+        font-size={shape.size}
+        font-weight={shape.isBold ? 600 : 400}
+        fill={`var(--${shape.colour})`}
+      >
+        {shape.lines.map((line, n) => (
+          <tspan
+            key={n}
+            x={shape.x}
+            y={shape.y + n * shape.lineHeight}
+            textLength={fittedLength(line, shape)}
+            lengthAdjust="spacingAndGlyphs"
           >
-            {shape.lines.map((line, n) => (
-              <tspan
-                key={n}
-                x={shape.x}
-                y={shape.y + n * shape.lineHeight}
-                textLength={fittedLength(line, shape)}
-                lengthAdjust="spacingAndGlyphs"
-              >
-                {line}
-              </tspan>
-            ))}
-          </text>
-        ),
-      )}
-    </>
+            {line}
+          </tspan>
+        ))}
+      </text>
+    ),
   );
 }
 

@@ -9,8 +9,8 @@ import { useEditableList } from '../data/requests.ts';
 import { forget, session } from '../data/session.ts';
 import { Clock } from '../parts/age.tsx';
 import { CopyButton } from '../parts/copy-button.tsx';
-import { Card, Table } from '../parts/page.tsx';
-import { bound, Select, submitting, Switch } from '../parts/forms.tsx';
+import { Card, Table, PageHead } from '../parts/page.tsx';
+import { bound, submitting, Switch, SelectField } from '../parts/forms.tsx';
 import { OperatorButton, Button } from '../parts/buttons.tsx';
 import { Problem } from '../parts/status.tsx';
 import { theme } from '../theme.ts';
@@ -30,13 +30,12 @@ export default function Me() {
   if (own === null) return null;
   return (
     <>
-      <div class="over-list">
-        <h1>{own.operator}</h1>
+      <PageHead title={own.operator}>
         <span class="muted">
           Session expires in {duration(Date.parse(own.expiresAt) - nowMs.value)}
         </span>
         <Button onClick={() => void logOut()}>Log out</Button>
-      </div>
+      </PageHead>
       {hasPermission('viewer') && <Logins />}
       {hasAccess.value && <SecondFactor operator={own.operator} />}
       {hasPermission('viewer') && selectedEnv === null && <Displays />}
@@ -48,10 +47,7 @@ export default function Me() {
 function Preferences() {
   return (
     <Card id="look" title="Preferences" class="form">
-      <label>
-        Theme
-        <Select value={theme.value} choices={themes} onChange={(one) => (theme.value = one)} />
-      </label>
+      <SelectField label="Theme" value={theme} choices={themes} />
       <Switch word="Enable single-key shortcuts (press ? to list them)" isOn={areKeysOn} />
     </Card>
   );

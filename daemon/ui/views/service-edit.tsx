@@ -5,9 +5,14 @@ import { store } from '../data/store.ts';
 import { at, route } from '../route.ts';
 import { exportService } from '../services/export-service.ts';
 import { composeProjectOf, projectOf } from '../services/list-order.ts';
+import type { PreparedFile } from '../add/file-plan.ts';
 
 export default function ServiceEdit() {
   const name = route.value.path[1] ?? '';
+  const prepare = async (text: string, was: string): Promise<PreparedFile> => {
+    const source = store.services.row(name)?.source || undefined;
+    return { params: { text, was, fileName: name, source }, notes: [] };
+  };
   return (
     <>
       <h1>
@@ -19,17 +24,7 @@ export default function ServiceEdit() {
         fileName={name}
         load={(signal) => exportService(name, signal)}
         missing={`Service not found: ${name}`}
-        bring={(text, was) =>
-          Promise.resolve({
-            params: {
-              text,
-              was,
-              fileName: name,
-              source: store.services.row(name)?.source || undefined,
-            },
-            notes: [],
-          })
-        }
+        bring={prepare}
         next={at(['services', name])}
         onPasted={pastedIntoFile}
       >

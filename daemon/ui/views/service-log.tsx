@@ -15,6 +15,7 @@ import { Icon } from '../parts/icon.tsx';
 import { OperatorButton } from '../parts/buttons.tsx';
 import { Shell } from '../parts/shell.tsx';
 import { route, setQuery, validTime } from '../route.ts';
+import { useLinkTarget } from '../parts/links.tsx';
 
 /** The URL parameters of a log view, set to null. Used to reset them when another log is opened. */
 export const logNames = { instance: null, try: null, at: null } as const;
@@ -71,4 +72,12 @@ export function ServiceLog({ service }: { readonly service: string }) {
 
 function choose({ instance, attempt }: LogChoice): void {
   setQuery({ ...logNames, instance, try: attempt === null ? null : String(attempt) });
+}
+
+export function LogSection({ service }: { readonly service: string }) {
+  return (
+    <section id="log" class="card" {...useLinkTarget('log')} aria-label="Logs">
+      <ServiceLog service={service} />
+    </section>
+  );
 }

@@ -7,7 +7,6 @@ import { store } from '../data/store.ts';
 import { Age, ago } from '../parts/age.tsx';
 import { WorkBadge, MessageText, Reason, Problem } from '../parts/status.tsx';
 import { Edits } from '../parts/edits.tsx';
-import { useLinkTarget } from '../parts/links.tsx';
 import { UsageGraphs } from '../parts/load.tsx';
 import { sentence, shortenCause } from '../parts/format.ts';
 import { at } from '../route.ts';
@@ -17,11 +16,11 @@ import { CompletedRollout, Progress } from '../services/progress.tsx';
 import { Runs } from '../services/runs.tsx';
 import { ServiceButtons } from '../services/service-buttons.tsx';
 import { countsOf } from '../services/status-format.ts';
-import { ServiceLog } from './service-log.tsx';
 import { shownCondition, statusLabel } from '../parts/tone.ts';
 import { PageHead, Table, withNote } from '../parts/page.tsx';
 import { projectOf, projectName } from '../services/list-order.ts';
 import { useSites } from '../projects/summary.tsx';
+import { LogSection } from './service-log.tsx';
 
 export default function Service({ name }: { readonly name: string }) {
   const row = store.services.row(name);
@@ -117,14 +116,6 @@ function Access({ details }: { readonly details: Details }) {
       <a href={at(['services', name, 'edit'])}>edit {name}</a> and add these port settings:{' '}
       <code>host: 8080, expose: public, reach: cluster</code>.
     </p>
-  );
-}
-
-function LogSection({ service }: { readonly service: string }) {
-  return (
-    <section id="log" class="card" {...useLinkTarget('log')} aria-label="Logs">
-      <ServiceLog service={service} />
-    </section>
   );
 }
 

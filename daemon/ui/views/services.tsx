@@ -1,7 +1,7 @@
 /** The service list, with unhealthy services first. Each row shows the status of every instance and links to the logs. */
 import plus from 'icon:plus';
 import { useSignal } from '@preact/signals';
-import { useEffect, useRef } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 import { count } from '../../../crdt/listed.ts';
 import { store } from '../data/store.ts';
 import { addKeys } from '../keys.ts';
@@ -65,11 +65,7 @@ function Groups({ filter }: { readonly filter: Filter }) {
   const wanted = arrange(found);
   const isFiltered = isFiltering(filter);
   // When the filter changes, the list is sorted again, and rows that remain are not re-rendered.
-  const of = JSON.stringify(filter);
-  const shown = useRef(wanted);
-  const shownOf = useRef(of);
-  if (shownOf.current !== of) shown.current = wanted;
-  shownOf.current = of;
+  const shown = useMemo(() => ({ current: wanted }), [JSON.stringify(filter)]);
   const sorted = useSignal(0);
   void sorted.value;
   const { groups, moved } = keepOrder(shown.current, wanted);

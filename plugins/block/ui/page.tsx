@@ -4,11 +4,11 @@ import {
   ActionButton,
   ActionForm,
   AdminButton,
-  confirmAction,
   Field,
   OperatorButton,
   optional,
   type Action,
+  AdminAction,
 } from '../../../daemon/sdk/ui-actions.ts';
 import { namesOf, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { Badge, Card, Empty, PageHead, Reason, Table } from '../../../daemon/sdk/ui-parts.ts';
@@ -74,7 +74,7 @@ function poolCells(row: PoolRow) {
     Size: formatSize(sizeBytes),
     Reserved: formatSize(reservedBytes),
     Free: formatSize(freeBytes),
-    Actions: <AdminButton label="Remove" onClick={() => confirmAction(remove)} />,
+    Actions: <AdminAction {...remove} label="Remove" />,
   };
 }
 

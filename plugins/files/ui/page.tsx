@@ -9,8 +9,8 @@ import {
   ActionButton,
   ActionForm,
   OperatorButton,
-  Select,
   type Action,
+  SelectField,
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
   Badge,
@@ -167,9 +167,7 @@ function Texts({ name, turn }: { readonly name: string; readonly turn: string })
   const choices = [['', 'Template source'] as const, ...hosts];
   return (
     <>
-      <label>
-        Show <Select value={host.value} choices={choices} onChange={(one) => (host.value = one)} />
-      </label>
+      <SelectField label="Show" value={host} choices={choices} />
       <Problem text={problem.value} />
       {shown.map(({ when, text }, index) => (
         <div key={index}>

@@ -2,7 +2,6 @@
 import { useSignal } from '@preact/signals';
 import {
   AdminButton,
-  confirmAction,
   Field,
   Menu,
   notice,
@@ -92,7 +91,7 @@ export function repositoryCells(row: GitRow) {
   const entries = actionsOf(row).map((one) => ({
     word: `${one.word}…`,
     not: missingPermission(['git/rm', 'git/webhook'].includes(one.call) ? 'admin' : 'operator'),
-    act: () => confirmAction(one),
+    act: one,
   }));
   return {
     Project: <a href={at(['projects', project])}>{project}</a>,

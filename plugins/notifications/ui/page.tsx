@@ -3,30 +3,22 @@ import { useSignal } from '@preact/signals';
 import { formatDuration } from '../../../crdt/durations.ts';
 import {
   AdminButton,
-  closeDialog,
-  confirmAction,
   Field,
-  FormDialog,
   notice,
   OperatorButton,
-  Select,
   Switch,
   type Action,
+  AdminAction,
+  RequestForm,
+  SelectField,
 } from '../../../daemon/sdk/ui-actions.ts';
-import {
-  call,
-  useLifetime,
-  usePolled,
-  useRequest,
-  type Params,
-} from '../../../daemon/sdk/ui-data.ts';
+import { call, usePolled, useRequest, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
   Badge,
   DataTable,
   Empty,
   PageHead,
-  Problem,
   Reason,
   Row,
 } from '../../../daemon/sdk/ui-parts.ts';
@@ -101,7 +93,7 @@ function ChannelLine({ row }: { readonly row: ChannelRow }) {
           <OperatorButton onClick={() => void attempt(test)}>
             {isBusy.value ? 'Sending…' : 'Send test'}
           </OperatorButton>{' '}
-          <AdminButton onClick={() => confirmAction(removal)} label="Remove…" />
+          <AdminAction {...removal} label="Remove…" />
         </>,
       ]}
     />
@@ -112,8 +104,6 @@ function AddDialog() {
   const [name, url, to] = [useSignal(''), useSignal(''), useSignal('')];
   const type = useSignal<ChannelType>('ntfy');
   const isBadOnly = useSignal(false);
-  const { problem, isBusy, attempt } = useRequest();
-  const lifetime = useLifetime();
   const add = async (): Promise<void> => {
     const params: Params<'channel/add'> = {
       name: name.value.trim(),
@@ -126,26 +116,16 @@ function AddDialog() {
     if (test === undefined)
       notice.value = { text: `Saved ${params.name}; its plan is not applied yet`, hash };
     else showTest(params.name, test);
-    if (!lifetime.aborted) closeDialog();
   };
   return (
-    <FormDialog
-      title="Add channel"
-      word={isBusy.value ? 'Sending…' : 'Add and send a test'}
-      disabled={isBusy.value}
-      onSubmit={() => attempt(add)}
-    >
+    <RequestForm title="Add channel" word="Add and send a test" busyWord="Sending…" onSubmit={add}>
       <Field label="Name" text={name} placeholder="phone" />
-      <label>
-        Type
-        <Select value={type.value} choices={channelTypes} onChange={(one) => (type.value = one)} />
-      </label>
+      <SelectField label="Type" value={type} choices={channelTypes} />
       <Field label="URL" text={url} isPassword hint={`Such as ${urlExamples[type.value]}`} />
       {type.value === 'mail' && (
         <Field label="Recipients" text={to} placeholder="ops@example.com" />
       )}
       <Switch word="Send only failures, and no warnings" isOn={isBadOnly} />
-      <Problem text={problem.value} />
-    </FormDialog>
+    </RequestForm>
   );
 }

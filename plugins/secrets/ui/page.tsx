@@ -55,7 +55,7 @@ export default function Secrets() {
         </Empty>
       )}
       <Table label="Secrets" isCard rows={shown} by="name">
-        {(row) => ({ ...secretCells(row), ...(mayChange && { Actions: <Actions row={row} /> }) })}
+        {secretCells}
       </Table>
       {all.length > 0 && shown.length === 0 && <p class="muted">No secrets match the filter.</p>}
       {all.length > 0 && vault.answer.value !== null && <Vault vault={vault.answer.value} />}
@@ -84,10 +84,11 @@ export function secretCells(row: SecretRow) {
         {others.length > 0 && <small>{others.join(', ')}</small>}
       </>
     ),
+    ...(missingPermission('operator') === undefined && { Actions: <Actions row={row} /> }),
   };
 }
 
-export function Actions({ row }: { readonly row: SecretRow }) {
+function Actions({ row }: { readonly row: SecretRow }) {
   const { name, usedBy } = row;
   const isOfRepository = usedBy.some((user) => user.startsWith('repository '));
   const dialog = <PutDialog secret={name} isOfRepository={isOfRepository} />;

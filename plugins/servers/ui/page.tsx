@@ -3,9 +3,9 @@ import { useSignal } from '@preact/signals';
 import {
   ActionForm,
   AdminButton,
-  confirmAction,
   Field,
   type Action,
+  AdminAction,
 } from '../../../daemon/sdk/ui-actions.ts';
 import { rolesNow, usePolled, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
@@ -99,14 +99,13 @@ export default function Network() {
 }
 
 function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
-  const remove = ({ role, address }: FloatingAddressRow): void =>
-    confirmAction({
-      title: `Remove ${address} from role ${role}`,
-      call: 'address/rm',
-      params: { role },
-      word: 'Remove address',
-      done: `Removed ${address}`,
-    });
+  const remove = ({ role, address }: FloatingAddressRow): Action => ({
+    title: `Remove ${address} from role ${role}`,
+    call: 'address/rm',
+    params: { role },
+    word: 'Remove address',
+    done: `Removed ${address}`,
+  });
   return (
     <Card title="Floating addresses">
       {rows.length === 0 && (
@@ -119,7 +118,7 @@ function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
           Address: row.address,
           Role: row.role,
           Hosts: <Hosts hosts={row.hosts} />,
-          Actions: <AdminButton label="Remove" onClick={() => remove(row)} />,
+          Actions: <AdminAction {...remove(row)} label="Remove" />,
         })}
       </Table>
       <div class="buttons">
@@ -130,16 +129,11 @@ function Addresses({ rows }: { readonly rows: readonly FloatingAddressRow[] }) {
 }
 
 function Hosts({ hosts }: Pick<FloatingAddressRow | NetworkServerRow, 'hosts'>) {
-  return (
-    <>
-      {hosts.map(({ name, state, reason }) => (
-        <p key={name}>
-          {name} <Badge tone={tones[state]} label={capitalize(state)} />{' '}
-          <MessageText text={reason} />
-        </p>
-      ))}
-    </>
-  );
+  return hosts.map(({ name, state, reason }) => (
+    <p key={name}>
+      {name} <Badge tone={tones[state]} label={capitalize(state)} /> <MessageText text={reason} />
+    </p>
+  ));
 }
 
 function AddressDialog() {

@@ -10,9 +10,9 @@ import {
   discard,
   draft,
   go,
-  store,
   type Params,
   route,
+  namesOf,
 } from '../../../daemon/sdk/ui-data.ts';
 import { Problem } from '../../../daemon/sdk/ui-parts.ts';
 import { useEffect } from 'preact/hooks';
@@ -78,7 +78,6 @@ export function AddSite() {
   const stripPrefix = draft('site.stripPrefix');
   const bind = (name: keyof typeof hints) => ({ text: draft(`site.${name}`), hint: hints[name] });
   const isFilled = (name: keyof typeof hints): boolean => draft(`site.${name}`).value.trim() !== '';
-  const services = store.services.all().map(({ name }) => name);
   return (
     <form
       class="form-wide"
@@ -91,7 +90,7 @@ export function AddSite() {
       <h1>Add site</h1>
       <section class="card fields">
         <Field label="Domain" {...bind('domain')} placeholder="shop.example.com" />
-        <Field label="Service" {...bind('service')} choices={services} />
+        <Field label="Service" {...bind('service')} choices={namesOf('services')} />
         <Field label="Image" {...bind('image')} placeholder="nginx:1.29" isCode />
         <Field label="Port" {...bind('port')} />
         <Field label="Role" {...bind('role')} />

@@ -4,7 +4,6 @@ import type { SiteRow } from '../operations/site-answers.ts';
 import { at, nowMs, route, useSites } from '../../../daemon/sdk/ui-data.ts';
 import {
   Badge,
-  ListTable,
   Empty,
   Filter,
   filtered,
@@ -12,12 +11,13 @@ import {
   PageHead,
   Reason,
   statusLabel,
+  Table,
+  withNote,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { AddSite } from './add-site.tsx';
 import { SitePage, toneOf } from './site-page.tsx';
 
 const shownMax = 200;
-export const columns = ['Site', 'Status', 'Details', 'Service', 'Load balancers', 'Certificate'];
 
 export default function Sites() {
   const { path, query } = route.value;
@@ -46,11 +46,9 @@ function List() {
           certificate automatically.
         </Empty>
       )}
-      {found.length > 0 && (
-        <ListTable label="Sites" columns={columns} isCard rows={found.slice(0, shownMax)} by="name">
-          {(row) => siteCells(row, sites.problem === null)}
-        </ListTable>
-      )}
+      <Table label="Sites" isCard rows={found.slice(0, shownMax)} by="name">
+        {(row) => siteCells(row, sites.problem === null)}
+      </Table>
       {found.length > shownMax && (
         <p class="muted">{found.length - shownMax} more not shown. Use the filter to find them.</p>
       )}
@@ -66,19 +64,15 @@ export function siteCells(row: SiteRow, isKnown: boolean) {
   const badge = (of: string) => (
     <Badge tone={isKnown ? toneOf(of) : 'unknown'} label={statusLabel(of)} />
   );
-  return [
-    <NameLink href={at(['sites'], { site: name })}>{name}</NameLink>,
-    badge(state),
-    reason !== null && <Reason text={reason} todo={todo} />,
-    row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
-    balancers.join(', ') || 'None',
-    certificate === null ? (
-      'None'
-    ) : (
-      <>
-        {badge(certificate.state)}
-        <small>{formatCertificateStatus(certificate, nowMs.value)}</small>
-      </>
-    ),
-  ];
+  return {
+    Site: <NameLink href={at(['sites'], { site: name })}>{name}</NameLink>,
+    Status: badge(state),
+    Details: reason !== null && <Reason text={reason} todo={todo} />,
+    Service: row.port === null ? service : <a href={at(['services', service])}>{service}</a>,
+    'Load balancers': balancers.join(', ') || 'None',
+    Certificate:
+      certificate === null
+        ? 'None'
+        : withNote(badge(certificate.state), formatCertificateStatus(certificate, nowMs.value)),
+  };
 }

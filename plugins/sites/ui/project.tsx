@@ -1,5 +1,5 @@
 /** The domains of a project, on its page. */
-import { siteCells, columns } from './page.tsx';
+import { siteCells } from './page.tsx';
 import {
   type ProjectProps,
   useSites,
@@ -15,7 +15,7 @@ import {
   Field,
   SelectField,
 } from '../../../daemon/sdk/ui-actions.ts';
-import { PageOrCard, ListTable } from '../../../daemon/sdk/ui-parts.ts';
+import { PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
 import { useSignal } from '@preact/signals';
 
 export default function Domains({ project }: ProjectProps) {
@@ -25,12 +25,9 @@ export default function Domains({ project }: ProjectProps) {
   const add = <OperatorButton opens={<DomainForm project={project} />}>Add domain…</OperatorButton>;
   return (
     <PageOrCard title="Domains" project={project} of={{ data, problem }} buttons={add}>
-      {rows?.length === 0 && <p class="muted">No domain leads to this project yet.</p>}
-      {Boolean(rows?.length) && (
-        <ListTable label="Sites" columns={columns} rows={rows} by="name">
-          {(row) => siteCells(row, problem === null)}
-        </ListTable>
-      )}
+      <Table label="Sites" rows={rows} by="name" empty="No domain leads to this project yet.">
+        {(row) => siteCells(row, problem === null)}
+      </Table>
     </PageOrCard>
   );
 }

@@ -15,6 +15,7 @@ import {
   StatusIcon,
   statusLabel,
   type Tone,
+  Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
@@ -35,8 +36,6 @@ const tones: Readonly<Record<string, Tone>> = {
 
 const httpColumns = ['Host', 'Status', 'Details', 'Requests', '5xx responses', 'Active'];
 const tcpColumns = ['Host', 'Status', 'Details', 'Connections', 'Active'];
-const dnsColumns = ['Domain', 'Status', 'Details'];
-const certificateColumns = ['Certificate', 'Status', 'Details', 'Actions'];
 
 interface PartProps {
   readonly site: SiteDetails;
@@ -127,30 +126,27 @@ function Names({ site: { certificates, names }, tone }: PartProps) {
   if (certificates.length + names.length === 0) return null;
   return (
     <Card id="names" title="DNS and certificates" class="about">
-      {names.length > 0 && (
-        <ListTable label="DNS" columns={dnsColumns} rows={names} by="name">
-          {(one) => [
-            <b>{one.name}</b>,
-            <Badge
-              tone={one.isRight ? tone('valid') : 'warn'}
-              label={one.isRight ? 'OK' : 'Check DNS'}
-            />,
-            formatDnsStatus(one),
-          ]}
-        </ListTable>
-      )}
-      {certificates.length > 0 && (
-        <ListTable label="Certificates" columns={certificateColumns} rows={certificates} by="name">
-          {(row) => [
-            <b>{row.name}</b>,
-            <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
-            <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
-            row.kind === 'acme' && row.state !== 'valid' && (
-              <ActionButton of={renew(row)}>Request now</ActionButton>
-            ),
-          ]}
-        </ListTable>
-      )}
+      <Table label="DNS" rows={names} by="name">
+        {(one) => ({
+          Domain: <b>{one.name}</b>,
+          Status: one.isRight ? (
+            <Badge tone={tone('valid')} label="OK" />
+          ) : (
+            <Badge tone="warn" label="Check DNS" />
+          ),
+          Details: formatDnsStatus(one),
+        })}
+      </Table>
+      <Table label="Certificates" rows={certificates} by="name">
+        {(row) => ({
+          Certificate: <b>{row.name}</b>,
+          Status: <Badge tone={tone(row.state)} label={statusLabel(row.state)} />,
+          Details: <MessageText text={capitalize(formatCertificateStatus(row, nowMs.value))} />,
+          Actions: row.kind === 'acme' && row.state !== 'valid' && (
+            <ActionButton of={renew(row)}>Request now</ActionButton>
+          ),
+        })}
+      </Table>
     </Card>
   );
 }

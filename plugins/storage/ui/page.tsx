@@ -137,14 +137,31 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
   const held = store.leases.all().find(({ title }) => title === lease);
   const not = missingPermission('operator') ?? whyCannotInitialize(row);
   const hosts = store.hosts.all().filter(({ roles }) => roles.includes(role));
+  const verify: Action = {
+    title: `Verify the replicas of ${name}`,
+    call: 'storage/verify',
+    params: { name },
+    about: ['This reads all files on each host. Keep this dialog open to see the result.'],
+    word: 'Verify',
+    done: `The verification of ${name} has ended`,
+    onDone: (answer) => onVerified(answer.replicas.map(describeVerified)),
+  };
+  const to = row.method === 'rsync' ? 'snapshots' : 'rsync';
+  const convert: Action = {
+    title: `Convert ${name} to ${to}`,
+    call: 'storage/convert',
+    params: { name, to },
+    word: `Convert to ${to}`,
+    done: `Converted ${name} to ${to}`,
+  };
   return (
     <div class="buttons">
       {held !== undefined && (
         <ButtonLink href={at(['leases'], { lease: held.name })}>View lease</ButtonLink>
       )}
       {row.driver === 'iscsi' && <ButtonLink href={at(['pools'])}>View pools</ButtonLink>}
-      {row.method !== undefined && <VerifyButton row={row} onVerified={onVerified} />}
-      {row.method !== undefined && <Convert name={name} method={row.method} />}
+      {row.method !== undefined && <ActionButton of={verify}>Verify…</ActionButton>}
+      {row.method !== undefined && <ActionButton of={convert}>Convert to {to}…</ActionButton>}
       <Menu
         label={`Initialize on a host: ${name}`}
         word="Initialize on…"
@@ -162,18 +179,6 @@ function StorageActions({ row, onVerified }: StorageActionsProps) {
       />
     </div>
   );
-}
-
-function Convert({ name, method }: { readonly name: string; readonly method: string }) {
-  const to = method === 'rsync' ? 'snapshots' : 'rsync';
-  const ask: Action = {
-    title: `Convert ${name} to ${to}`,
-    call: 'storage/convert',
-    params: { name, to },
-    word: `Convert to ${to}`,
-    done: `Converted ${name} to ${to}`,
-  };
-  return <ActionButton of={ask}>Convert to {to}…</ActionButton>;
 }
 
 function HostRows({ row, copy }: { readonly row: StorageRow; readonly copy: StorageCopyRow }) {
@@ -264,17 +269,4 @@ function QuarantinedData({ of, host, aside }: QuarantinedDataProps) {
       ]}
     />
   );
-}
-
-function VerifyButton({ row: { name }, onVerified }: StorageActionsProps) {
-  const verify: Action = {
-    title: `Verify the replicas of ${name}`,
-    call: 'storage/verify',
-    params: { name },
-    about: ['This reads all files on each host. Keep this dialog open to see the result.'],
-    word: 'Verify',
-    done: `The verification of ${name} has ended`,
-    onDone: (answer) => onVerified(answer.replicas.map(describeVerified)),
-  };
-  return <ActionButton of={verify}>Verify…</ActionButton>;
 }

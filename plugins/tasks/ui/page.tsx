@@ -12,7 +12,6 @@ import {
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
   call,
-  missingPermission,
   namesOf,
   rolesNow,
   useAbortable,
@@ -35,16 +34,6 @@ import type { HostTask, TaskOutput } from '../answers.ts';
 import { formatNote, formatState, hasSucceeded } from '../format.ts';
 
 export default function Tasks() {
-  if (missingPermission('admin') === undefined) return <TaskTable />;
-  return (
-    <section class="card empty">
-      <h1>Tasks</h1>
-      <p>Only admins can see and run tasks.</p>
-    </section>
-  );
-}
-
-function TaskTable() {
   const list = usePolled('task/ls', { max: 200 }, 5_000, current.value?.title);
   /** Hosts that did not start the last task have no record of it. */
   const skipped = useSignal<readonly HostTask[]>([]);

@@ -3,13 +3,13 @@ import { useSignal } from '@preact/signals';
 import {
   ActionForm,
   AdminButton,
-  confirmAction,
   Field,
   type Action,
   wordsOf,
   showOnce,
   RequestForm,
   SelectField,
+  AdminAction,
 } from '../../../daemon/sdk/ui-actions.ts';
 import {
   call,
@@ -64,14 +64,7 @@ export default function Tokens({ project }: Partial<ProjectProps>) {
             Project: one.project,
             Kind: one.kind,
             Name: one.name,
-            Actions: (
-              <AdminButton
-                onClick={() =>
-                  confirmAction(grantAction('Revoke', one.project, one.kind, one.name))
-                }
-                label="Revoke…"
-              />
-            ),
+            Actions: <AdminAction {...grantAction('Revoke', one)} label="Revoke…" />,
           })}
         </Table>
       </Card>
@@ -98,7 +91,7 @@ function tokenCells({ name, rights, expiresAt, isExpired, lastUsedAt }: TokenRow
       (expiresAt?.slice(0, 10) ?? 'Never')
     ),
     'Last use': lastUsedAt === null ? 'Never' : <Age of={lastUsedAt} />,
-    Actions: <AdminButton onClick={() => confirmAction(removal)} label="Revoke…" />,
+    Actions: <AdminAction {...removal} label="Revoke…" />,
   };
 }
 
@@ -130,12 +123,9 @@ function TokenDialog({ project }: ProjectProps) {
   );
 }
 
-function grantAction(
-  word: 'Grant' | 'Revoke',
-  project: string,
-  kind: string,
-  name: string,
-): Action {
+type Grant = Readonly<Record<'project' | 'kind' | 'name', string>>;
+
+function grantAction(word: 'Grant' | 'Revoke', { project, kind, name }: Grant): Action {
   const call = word === 'Grant' ? 'project/grant' : 'project/revoke';
   return {
     title: `${word} ${kind} ${name}`,
@@ -148,11 +138,9 @@ function grantAction(
 
 function GrantDialog(props: ProjectProps) {
   const [project, kind, name] = [useSignal(props.project), useSignal('domain'), useSignal('')];
+  const grant = { project: project.value.trim(), kind: kind.value, name: name.value };
   return (
-    <ActionForm
-      title="Grant to a project"
-      action={grantAction('Grant', project.value.trim(), kind.value, name.value)}
-    >
+    <ActionForm title="Grant to a project" action={grantAction('Grant', grant)}>
       <Field label="Project" text={project} placeholder="shop" />
       <SelectField
         label="Kind"
