@@ -14,15 +14,7 @@
  *   serves
  * - `share/`, with the licenses and the installer
  */
-import {
-  chmod,
-  copyFile,
-  cp,
-  mkdir,
-  mkdtempDisposable,
-  readFile,
-  writeFile,
-} from 'node:fs/promises';
+import { chmod, copyFile, mkdir, mkdtempDisposable, readFile, writeFile } from 'node:fs/promises';
 import { existsSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -108,11 +100,8 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
   await copyFile(wasmFile(), path.join(lib, 'automerge_wasm_bg.wasm'));
   await copyFile(path.join(root, 'bootstrap/trellis.sh'), path.join(dir, 'bin/trellis'));
   await chmod(path.join(dir, 'bin/trellis'), 0o755);
-  for (const file of shareFiles) {
-    if (existsSync(path.join(root, file))) {
-      await cp(path.join(root, file), path.join(share, path.basename(file)), { recursive: true });
-    }
-  }
+  for (const file of shareFiles.filter((one) => existsSync(path.join(root, one))))
+    await copyFile(path.join(root, file), path.join(share, path.basename(file)));
   await writeFile(path.join(share, 'THIRD-PARTY-LICENSES'), await licenses([...packages].sort()));
   await writeFile(path.join(dir, 'VERSION'), `${version}\n`);
 }

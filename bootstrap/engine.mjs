@@ -17,23 +17,17 @@ export async function ensureEngine() {
   const socket = endpoint.slice('unix://'.length);
   if (await respondsToPing(socket)) return;
   const isOurPlace = socket === '/var/run/docker.sock' || socket === '/run/docker.sock';
-  if (!isOurPlace) {
-    say(`no container engine is responding at ${endpoint}; continuing without one`);
-    return;
-  }
-  if (process.getuid?.() !== 0) {
-    say(
+  if (!isOurPlace)
+    return say(`no container engine is responding at ${endpoint}; continuing without one`);
+  if (process.getuid?.() !== 0)
+    return say(
       `no container engine is responding at ${endpoint}, and installing or starting one requires root; continuing without one`,
     );
-    return;
-  }
   const missing = missingPackages(enginePackages);
-  if (missing.length > 0 && !onPath('apt-get')) {
-    say(
+  if (missing.length > 0 && !onPath('apt-get'))
+    return say(
       'no container engine found, and automatic installation requires Debian: install Docker yourself; continuing without one',
     );
-    return;
-  }
   if (missing.length > 0) {
     say(
       `no container engine found: installing ${missing.join(' ')} (to skip this, run: npm start -- --no-engine)`,

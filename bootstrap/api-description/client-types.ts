@@ -67,21 +67,12 @@ function typeOf(schema: Schema, indent: string, absent = ''): string {
     );
   if (Array.isArray(type))
     return type.map((one: unknown) => typeOf({ ...schema, type: one }, indent, absent)).join(' | ');
-  switch (type) {
-    case 'integer':
-      return 'number';
-    case 'string':
-    case 'number':
-    case 'boolean':
-    case 'null':
-      return type;
-    case 'array':
-      return `readonly ${grouped(typeOf((schema['items'] ?? {}) as Schema, indent, absent))}[]`;
-    case 'object':
-      return objectOf(schema, indent, absent);
-    default:
-      return 'unknown';
-  }
+  if (type === 'object') return objectOf(schema, indent, absent);
+  if (type === 'array')
+    return `readonly ${grouped(typeOf((schema['items'] ?? {}) as Schema, indent, absent))}[]`;
+  if (type === 'integer') return 'number';
+  // The other types of JSON Schema have the same names in TypeScript.
+  return typeof type === 'string' ? type : 'unknown';
 }
 
 function objectOf(schema: Schema, indent: string, absent: string): string {

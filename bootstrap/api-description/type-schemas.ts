@@ -96,13 +96,8 @@ function plainName(name: string): string {
 }
 
 /** Converts the generator's draft 7 output to 2020-12. Only the location of shared schemas differs. */
-function toDraft2020(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(toDraft2020);
-  if (typeof value !== 'object' || value === null) return value;
-  return Object.fromEntries(
-    Object.entries(value).map(([key, one]) => {
-      const isRef = key === '$ref' && typeof one === 'string';
-      return [key, isRef ? toNamed + plainName(one.slice(from.length)) : toDraft2020(one)];
-    }),
+function toDraft2020(schema: unknown): unknown {
+  return JSON.parse(JSON.stringify(schema), (key, one: unknown) =>
+    key === '$ref' && typeof one === 'string' ? toNamed + plainName(one.slice(from.length)) : one,
   );
 }

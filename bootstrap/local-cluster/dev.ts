@@ -6,7 +6,7 @@
 import { existsSync, readFileSync, writeFileSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { invalid, asClusterError, ClusterError, errorTable } from '../../daemon/errors.ts';
+import { invalid, asClusterError, ClusterError, errorTable, refuse } from '../../daemon/errors.ts';
 import { programPath } from '../../plugins/shared/install-package.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
@@ -14,6 +14,7 @@ import { lastLines, type CommandResult, firstLine, startDetached } from './run-c
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 import { isRunning, processId, type ProcessId } from './process-id.ts';
 import { machineOn, providerProgram, serveProvider } from './dev-provider.ts';
+import { usageError } from '../../daemon/cli/args.ts';
 
 type Progress = (text: string) => void;
 
@@ -45,6 +46,7 @@ const lanName = 'dev';
 const hostsMax = 10;
 const operator = 'admin';
 const tools = ['ip', 'nsenter', 'unshare', 'nft', 'curl', 'dockerd', 'docker', 'iptables'];
+const passphraseFile = join(runsDir(), lanName, 'passphrase');
 const passphrasePath = '/root/trellis-passphrase';
 /** Names the process that is creating or starting the cluster. Until it finishes, the hosts may not be usable. */
 const makerFile = join(runsDir(), `${lanName}.maker`);
@@ -111,20 +113,18 @@ function clusterExists(): boolean {
 async function startAgain(progress: Progress): Promise<void> {
   const lan = LocalLan.open(lanName);
   const off = lan?.hosts.filter(({ isOn }) => !isOn) ?? [];
-  if (lan === null || off.length === 0) {
-    throw new ClusterError('CONFLICT', {
-      reason: 'the local cluster is already running',
-      todo: 'check it with `trellis dev status`, or run `trellis dev down` first',
-    });
-  }
+  if (lan === null || off.length === 0)
+    refuse(
+      'the local cluster is already running',
+      'check it with `trellis dev status`, or run `trellis dev down` first',
+    );
   progress(`the local cluster already exists: starting ${off.map(({ name }) => name).join(', ')}`);
-  const passphrase = readFileSync(join(lan.dir, 'passphrase'), 'utf8').trim();
   await Promise.all(
     off.map(async (host) => {
       await bootHost(host);
       // Only report a failed login. It is expected on a host that was removed from the cluster, and that host should
       // stay running.
-      const { code, stderr } = await login(host, passphrase);
+      const { code, stderr } = await login(host);
       if (code !== 0) progress(`${host.name} is running, but the login failed: ${stderr.trim()}`);
     }),
   );
@@ -146,9 +146,7 @@ async function bootHost(host: LocalHost): Promise<void> {
 }
 
 /** Returns the cluster, and a running permanent member other than `except` on which the operator is logged in. */
-async function openCluster(
-  except?: string,
-): Promise<{ lan: LocalLan; member: LocalHost; passphrase: string }> {
+async function openCluster(except?: string): Promise<{ lan: LocalLan; member: LocalHost }> {
   const lan = LocalLan.open(lanName);
   const member = lan?.hosts.find(
     (host) =>
@@ -162,18 +160,17 @@ async function openCluster(
       reason: 'this needs another running host in the local cluster',
       todo: 'run `trellis dev up`, or remove everything with `trellis dev down`',
     });
-  const passphrase = readFileSync(join(lan.dir, 'passphrase'), 'utf8').trim();
-  await login(member, passphrase);
-  return { lan, member, passphrase };
+  await login(member);
+  return { lan, member };
 }
 
 async function devAdd(progress: Progress): Promise<void> {
-  const { lan, member, passphrase } = await openCluster();
+  const { lan, member } = await openCluster();
   progress('starting a host');
   const host = await lan.grow({ engine: true });
   await startDaemon(host);
   progress(`joining ${host.name}`);
-  await joinHost(host, await member.mustExec('trellis invite --json'), passphrase);
+  await joinHost(host, await member.mustExec('trellis invite --json'));
 }
 
 async function devRemove(name: string, keepsDisk: boolean, progress: Progress): Promise<void> {
@@ -211,11 +208,7 @@ function devStatus(): DevStatus {
     socket: isOn ? `/proc/${initPid}/root/run/trellis/trellis.sock` : null,
     enter: isOn ? `nsenter -t ${initPid} -m -u -i -n -p -r -w` : null,
   }));
-  return {
-    isUp: hosts.some(({ isOn }) => isOn),
-    hosts,
-    passphraseFile: join(lan.dir, 'passphrase'),
-  };
+  return { isUp: hosts.some(({ isOn }) => isOn), hosts, passphraseFile };
 }
 
 async function foundCluster(lan: LocalLan, progress: Progress): Promise<void> {
@@ -228,11 +221,11 @@ async function foundCluster(lan: LocalLan, progress: Progress): Promise<void> {
       timeoutMs: 60_000,
     }),
   ) as { passphrase: string };
-  writeFileSync(join(lan.dir, 'passphrase'), `${made.passphrase}\n`, { mode: 0o600 });
+  writeFileSync(passphraseFile, `${made.passphrase}\n`, { mode: 0o600 });
   if (others.length > 0) {
     const invite = await first.mustExec(`trellis invite --uses ${others.length} --json`);
     progress(`joining ${others.map((host) => host.name).join(', ')}`);
-    await Promise.all(others.map((host) => joinHost(host, invite, made.passphrase)));
+    await Promise.all(others.map((host) => joinHost(host, invite)));
   }
   progress('waiting until every host is ready');
   await waitUntilReady(first, lan.hosts.length);
@@ -256,12 +249,12 @@ async function startDaemon(host: LocalHost): Promise<void> {
   });
 }
 
-async function joinHost(host: LocalHost, invite: string, passphrase: string): Promise<void> {
+async function joinHost(host: LocalHost, invite: string): Promise<void> {
   await host.mustExec(['trellis', 'join', '--name', host.name, '--json'], {
     input: invite,
     timeoutMs: 60_000,
   });
-  const { code, stderr } = await login(host, passphrase);
+  const { code, stderr } = await login(host);
   if (code === 0) return;
   throw new ClusterError('COMMAND_FAILED', {
     command: `trellis login on ${host.name}`,
@@ -270,8 +263,8 @@ async function joinHost(host: LocalHost, invite: string, passphrase: string): Pr
 }
 
 /** Logs the operator in on a host, so that changes can be made from any host of the local cluster. */
-async function login(host: LocalHost, passphrase: string): Promise<CommandResult> {
-  host.writeFile(passphrasePath, `${passphrase}\n`, 0o600);
+async function login(host: LocalHost): Promise<CommandResult> {
+  host.writeFile(passphrasePath, readFileSync(passphraseFile), 0o600);
   const words = ['login', '--operator', operator, '--passphrase-file', passphrasePath];
   const result = await host.trellis(words, { timeoutMs: 60_000 });
   await host.mustExec(['rm', passphrasePath]);
@@ -319,30 +312,26 @@ async function main(argv: readonly string[]): Promise<void> {
   const progress = (text: string) => process.stderr.write(`${text} ...\n`);
   const print = (data: unknown, text: string) =>
     process.stdout.write(values.json ? `${JSON.stringify(data)}\n` : `${text}\n`);
-  if (positionals[0] === 'up') {
+  const [verb = '', name = ''] = positionals;
+  if (verb === 'up') {
     // On Ctrl-C, remove a partially created cluster, but never one that already existed.
     if (!clusterExists())
       process.once('SIGINT', () => void devDown().finally(() => process.exit(130)));
     const status = await devUp(Number(values.nodes), progress);
     print(status, `${describe(status)}\n\nTo remove it, run: trellis dev down`);
-  } else if (positionals[0] === 'down') {
+  } else if (verb === 'down') {
     const wasUp = await devDown();
     print({ wasUp }, wasUp ? 'removed the local cluster' : 'there is no local cluster to remove');
-  } else if (positionals[0] === 'provider') serveProvider(lanName);
-  else if (['add', 'rm', 'stop'].includes(positionals[0] ?? '')) {
-    const [verb, name = ''] = positionals;
+  } else if (verb === 'provider') serveProvider(lanName);
+  else if (['add', 'rm', 'stop'].includes(verb)) {
     await (verb === 'add' ? devAdd(progress) : devRemove(name, verb === 'stop', progress));
     print(devStatus(), describe(devStatus()));
-  } else if (positionals[0] === 'status') {
+  } else if (verb === 'status') {
     const status = devStatus();
     print(status, describe(status));
     // Like `trellis status`, exit with code 1 if the cluster is not up.
     if (!status.isUp) process.exitCode = 1;
-  } else
-    throw new ClusterError('USAGE', {
-      reason: 'expected up, add, stop, rm, down or status',
-      command: 'dev',
-    });
+  } else throw usageError('expected up, add, stop, rm, down or status', 'dev');
 }
 
 function describe(status: DevStatus): string {
