@@ -56,11 +56,13 @@ export function restoreSecrets(draft: string, was: string): string {
   // Give up if removing a multi-line secret changed the line count, because the redacted lines can then no longer be
   // matched to the original ones.
   if (whole.length !== kept.length) return draft;
-  const lines = new Map(kept.map((line, i) => [line, whole[i] ?? '']));
-  return draft
-    .split('\n')
-    .map((line) => (line.includes(notKept) ? (lines.get(line) ?? line) : line))
-    .join('\n');
+  const originals = Map.groupBy(whole, (_, i) => kept[i]);
+  const restore = (line: string): string => {
+    // If different secrets were on lines that now look the same, the user must enter them again.
+    const [original = line, ...others] = new Set(originals.get(line));
+    return line.includes(notKept) && others.length === 0 ? original : line;
+  };
+  return draft.split('\n').map(restore).join('\n');
 }
 
 /**

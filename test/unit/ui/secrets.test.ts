@@ -71,3 +71,9 @@ test('processes a large file in linear time', () => {
   );
   expect(withoutSecrets(`a: ${key}\n${blocks.join('')}`)).not.toContain('    x\n');
 });
+
+test("does not restore one service's secret into another service", () => {
+  const file = (a: string, b: string): string => `a:\n  TOKEN: ${a}\nb:\n  TOKEN: ${b}\n`;
+  expect(restoreSecrets(file(x, x), file('abc', 'def'))).toBe(file(x, x));
+  expect(restoreSecrets(file(x, x), file('abc', 'abc'))).toBe(file('abc', 'abc'));
+});
