@@ -19,6 +19,7 @@ import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../errors.ts';
+import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 
 export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: true });
@@ -35,7 +36,8 @@ export async function run(run: Run): Promise<void> {
 async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const { params: file, project, send } = input;
   const { directory, profiles, secretChoices } = project ?? {};
-  const plain: Params = { ...file, directory: directory ?? undefined, profiles, secretChoices };
+  const remembered = { directory: directory ?? undefined, profiles, secretChoices };
+  const plain: Params = { ...file, ...withoutUndefined(remembered) };
   if (plain['dryRun'] === true) return await previewFile(run, input, plain);
   const isOthers = project?.isOthers === true;
   const params = { ...plain, ...(await withImages(run, input, plain)) };
