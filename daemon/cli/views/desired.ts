@@ -196,10 +196,22 @@ function adviceLines({ recommendations = [] }: Partial<PlanAnswer>): readonly st
 }
 
 /** The flags that a suggested `trellis apply` repeats, in addition to its files. */
-const repeatedFlags = ['project', 'role', 'source', 'profile', 'env-file', 'secret', 'plain'];
-const repeatedSwitches = ['keep-secrets', 'prune', 'overwrite'];
+const repeatedFlags = [
+  'project',
+  'role',
+  'source',
+  'profile',
+  'env-file',
+  'secret',
+  'plain',
+  'set',
+  'init-on',
+];
+const repeatedSwitches = ['keep-secrets', 'prune', 'overwrite', 'empty', 'build'];
 
-function applyCommand(params: Readonly<Record<string, unknown>>): string {
+function applyCommand(given: Readonly<Record<string, unknown>>): string {
+  const set = Object.entries(given['set'] ?? {}).map((pair) => pair.join('='));
+  const params: typeof given = { ...given, set, initOn: given['beginOn'] };
   const valuesOf = (name: string): string[] => [params[camelCase(name)] ?? []].flat() as string[];
   return [
     'trellis apply',

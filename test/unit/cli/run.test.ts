@@ -136,6 +136,9 @@ test('a plan reports service downtime, unless it comes from an older daemon', as
   const summary = '1 is recreated; db is down for at least 2 s, no other downtime';
   const reported = { ...answer, summary, interrupts: [] };
   expect((await cli(['plan'], { 'plan/show': () => reported })).stdout).toContain(summary);
+  const flags = ['--set', 'a.b=c', '--init-on', 'h2', '--empty'];
+  const chosen = await cli(['plan', '-f', file, ...flags], { 'plan/show': () => answer });
+  expect(chosen.stdout.replaceAll("'", '')).toContain(`${flags.join(' ')}\``);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
