@@ -62,6 +62,8 @@ export interface CheckDiff {
     /** Why changes are missing, or ''. */
     readonly note: string;
   }[];
+  /** The hosts on which the check has not run yet, or could not compare anything. */
+  readonly unchecked?: readonly string[];
 }
 
 export interface CheckAccepted {

@@ -214,7 +214,10 @@ async function diff(context: OperationContext, given: Selection, max: number): P
   // One host at a time, because listings can be large.
   const hosts: CheckDiff['hosts'][number][] = [];
   for (const one of changed) hosts.push(await compare(one));
-  return { id, hosts };
+  const unchecked = select(context, given)
+    .results.filter(({ result }) => result.state !== 'ok' && result.current === result.accepted)
+    .map(({ host }) => host.name);
+  return { id, hosts, unchecked };
 }
 
 async function accept(

@@ -66,6 +66,7 @@ test('import-a-package', async ({ task }) => {
   guide.save('roles.yaml', `apiVersion: trellis/v1\n${guide.block('signers')}`);
   await guide.type('trellis apply -f roles.yaml');
   expect(await guide.through('import https')).toContain('acme');
+  await guide.type('trellis ps', { until: /wiki-web.*running/ });
   await guide.through('wiki-2.yaml');
   await guide.type('trellis exec wiki-web -- env', { until: 'EDITION=2' });
 });
@@ -110,7 +111,7 @@ test('deploy-from-git', async ({ task }) => {
   });
   guide.values['git@example.com:team/shop.git'] = forge.sshUrl('shop');
   guide.answers['Value'] = 'copper-wren-17';
-  forge.allow(/ssh-ed25519 \S+/.exec(await guide.through('git add'))![0]);
+  forge.allow(/^ssh-ed25519 \S+/m.exec(await guide.through('git add'))![0]);
   await guide.type('trellis git sync shop');
   await guide.type(`curl -s ${h1.ip}:8080`, { until: 'from Git' });
   expect(await guide.through('webhook')).toContain('https://');

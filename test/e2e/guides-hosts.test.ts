@@ -50,7 +50,7 @@ test('clone-a-host', async ({ task }) => {
 
 test('move-services', async ({ task }) => {
   const { cluster, guide, h1 } = await startGuide(task.name, { hosts: 2, roles: [[], ['web']] });
-  Object.assign(guide.values, { h3: 'h1', h4: 'h2' });
+  Object.assign(guide.values, { 'shop-1': 'shop-0', h3: 'h1', h4: 'h2' });
   await makeImage(h1, 'demo/shop:1');
   await cluster.mustApply(0, services('shop', 'blog'), started);
   await guide.type('trellis role add web --host h1');
@@ -62,7 +62,7 @@ test('move-services', async ({ task }) => {
 
 test('acknowledge-reboots', async ({ task }) => {
   const { cluster, guide, h2 } = await startGuide(task.name, { hosts: 2 });
-  await guide.type('trellis host show h2', { until: /boot/i });
+  await cluster.waitAsDesired(0);
   await h2.powerCut();
   await cluster.powerOn(1);
   await guide.through('alert ls', { until: 'rebooted' });
@@ -93,6 +93,10 @@ test('check-hosts', async ({ task }) => {
   guide.save('checks.yaml', guide.block('payments:'));
   await guide.through('--line');
   await guide.type('trellis check run etc');
+  h2.writeFile('/.dockerenv', '');
+  await guide.type('trellis check run etc', { exit: 1 });
+  await guide.type('trellis check diff etc', { until: 'h2 has no current result' });
+  await h2.mustExec('rm /.dockerenv');
   h2.writeFile('/etc/cron.d/sync', 'hello\n');
   await guide.type('trellis check run etc', { exit: 1 });
   expect(await guide.through('check diff')).toContain('+ /etc/cron.d/sync');

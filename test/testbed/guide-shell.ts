@@ -19,7 +19,7 @@ interface Expectation {
   readonly stopAt?: string;
 }
 
-const soon = { withinMs: 60_000, everyMs: 500 };
+const soon = { withinMs: 45_000, everyMs: 500 };
 /** The working directory, whose name becomes the name of a Compose project. */
 const home = '/root/shop';
 const keyboard = '/run/guide-keyboard';
@@ -123,6 +123,8 @@ export class GuideShell {
 export async function startGuide(name: string, options: ClusterOptions) {
   const cluster = await TestCluster.create({ daemonEnv: relaxedTimeouts, ...options });
   onTestFinished(() => cluster.destroy());
+  // The hosts share the root of this machine, which may come from a container image.
+  for (const host of cluster.bed.hosts) await host.mustExec('rm -f /.dockerenv');
   const [h1, h2, h3] = cluster.bed.hosts as [LocalHost, LocalHost, LocalHost];
   const guide = new GuideShell(name, h1);
   guide.answers['Passphrase'] = cluster.passphrase;

@@ -36,8 +36,12 @@ export function runResults({ hosts, matches }: CheckRunAnswer, { style }: ViewCo
   return lines.join('') + recordTable(rows, style);
 }
 
-export function diffTables({ id, hosts }: CheckDiff, { style, params }: ViewContext): string {
-  if (hosts.length === 0) return 'the last run found no changes';
+export function diffTables(diff: CheckDiff, { style, params }: ViewContext): string {
+  const { id, hosts, unchecked = [] } = diff;
+  const unknown = unchecked.map(
+    (host) => `${host} has no current result; see \`trellis check ls\``,
+  );
+  if (hosts.length === 0) return unknown.join('\n') || 'the last run found no changes';
   const tables = hosts.map(({ host, changes, note }) => {
     const rows = changes.map((one) =>
       [`${marks[kindOf(one)]} ${one.item}`, one.accepted, one.current].map(shorten),
@@ -49,6 +53,7 @@ export function diffTables({ id, hosts }: CheckDiff, { style, params }: ViewCont
   );
   return [
     ...tables,
+    ...unknown,
     `to accept these changes, run \`trellis check accept ${String(params['name'])} ${flags.join(' ')}\``,
   ].join('\n');
 }
