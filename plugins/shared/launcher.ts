@@ -15,7 +15,7 @@ export interface Launch {
   readonly input?: string;
   /** Additional environment variables. They appear on no command line. */
   readonly env?: Readonly<Record<string, string>>;
-  readonly signal?: AbortSignal;
+  readonly signal?: AbortSignal | undefined;
   readonly timeoutMs: number;
   /** The maximum length of stdout and of stderr. */
   readonly charsMax: number;

@@ -7,37 +7,34 @@ export interface PortOwner {
   readonly name: string;
   /** The container address that docker-proxy forwards the port to, or null if it is a different program. */
   readonly container: string | null;
-}
-
-interface Listener extends PortOwner {
   /** The process's command line. */
   readonly words: readonly string[];
 }
 
 /** Caches owners by socket, because finding one requires scanning the open files of all processes. */
-const known = new Map<string, Listener>();
+const known = new Map<string, PortOwner>();
 const knownMax = 1_000;
 
-const unknown: Listener = { name: 'another program', container: null, words: [] };
+const unknown: PortOwner = { name: 'another program', container: null, words: [] };
 
 /**
  * Returns the owner of a port. Processes of other users or PID namespaces are not visible, and are called 'another
  * program'.
  */
 export async function ownerOf(protocol: 'tcp' | 'udp', port: number): Promise<PortOwner> {
-  const { name, container } = (await listenerOn(port, protocol)) ?? unknown;
-  return { name, container };
+  return (await listenerOn(port, protocol)) ?? unknown;
 }
 
 /** Returns the process that listens on a port, or null if there is none. */
 export async function listenerOn(
   port: number,
   protocol: 'tcp' | 'udp' = 'tcp',
-): Promise<Listener | null> {
+): Promise<PortOwner | null> {
   const sockets = new Set<string>();
   for (const family of ['', '6']) {
     const text = await readFile(`/proc/self/net/${protocol}${family}`, 'utf8').catch(emptyOnError);
-    for (const inode of socketsOn(text, protocol, port)) sockets.add(`socket:[${inode}]`);
+    for (const one of listeningSockets(text, protocol))
+      if (one.port === port) sockets.add(`socket:[${one.inode}]`);
   }
   if (sockets.size === 0) return null;
   const key = [...sockets].join();
@@ -49,7 +46,7 @@ export async function listenerOn(
   return owner;
 }
 
-async function processWith(sockets: ReadonlySet<string>): Promise<Listener> {
+async function processWith(sockets: ReadonlySet<string>): Promise<PortOwner> {
   for (const pid of await readdir('/proc')) {
     if (!/^\d+$/.test(pid)) continue;
     const files = await readdir(`/proc/${pid}/fd`).catch(() => []);
@@ -61,19 +58,22 @@ async function processWith(sockets: ReadonlySet<string>): Promise<Listener> {
   return unknown;
 }
 
-/** Returns the inodes of the sockets that listen on a port in a /proc/net/{tcp,udp}{,6} table. */
-export function socketsOn(text: string, protocol: 'tcp' | 'udp', port: number): string[] {
+/** Parses the listening sockets in a /proc/net/{tcp,udp}{,6} table. Addresses stay in the kernel's hex format. */
+export function listeningSockets(
+  text: string,
+  protocol: 'tcp' | 'udp',
+): { address: string; port: number; inode: string | undefined }[] {
+  // The state is LISTEN for TCP, and unconnected for UDP.
   const state = protocol === 'tcp' ? '0A' : '07';
-  const end = `:${port.toString(16).toUpperCase().padStart(4, '0')}`;
   return text.split('\n').flatMap((line) => {
     const fields = line.trim().split(/\s+/);
-    const [, local = '', , actual] = fields;
-    const inode = fields[9];
-    return actual === state && local.endsWith(end) && inode !== undefined ? [inode] : [];
+    const [address = '', port = ''] = fields[1]?.split(':') ?? [];
+    if (fields[3] !== state) return [];
+    return { address, port: Number.parseInt(port, 16), inode: fields[9] };
   });
 }
 
-async function describe(pid: string): Promise<Listener> {
+async function describe(pid: string): Promise<PortOwner> {
   const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(emptyOnError)).trim();
   const words = (await readFile(`/proc/${pid}/cmdline`, 'utf8').catch(emptyOnError)).split('\0');
   const at = words.indexOf('-container-ip');

@@ -56,13 +56,9 @@ export async function closeConnections(
  * still connecting retry by themselves and are skipped.
  */
 export function clientsIn(text: string): readonly Client[] {
-  return text.split('\n').flatMap((line) => {
-    const address = /\bsrc=([\d.]+)/.exec(line)?.[1];
-    const to = /\bdst=([\d.]+)/.exec(line)?.[1];
-    const port = /\bsport=(\d+)/.exec(line)?.[1];
-    if (!line.includes(' ESTABLISHED ')) return [];
-    if (address === undefined || to === undefined || port === undefined) return [];
-    return [{ address, port, to, toPort: /\bdport=(\d+)/.exec(line)![1]! }];
+  const pattern = / ESTABLISHED src=([\d.]+) dst=([\d.]+) sport=(\d+) dport=(\d+)/g;
+  return [...text.matchAll(pattern)].map(([, address = '', to = '', port = '', toPort = '']) => {
+    return { address, port, to, toPort };
   });
 }
 
@@ -156,7 +152,7 @@ export async function flushUdp(
     for (const choice of choices) {
       // Ignore exit code 1, which means that there was no such flow.
       const args = ['-D', '-p', 'udp', '--orig-dst', address, ...choice];
-      if ((await runTool('conntrack', args, signal && { signal })).isMissing) return false;
+      if ((await runTool('conntrack', args, { signal })).isMissing) return false;
     }
   }
   return true;

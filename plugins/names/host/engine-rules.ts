@@ -33,7 +33,7 @@ export function hasForeignRule(bridge: string, rules: readonly string[]): boolea
 
 /** Whether Docker keeps its rules in its own nftables tables, which is an option since Docker 29. */
 export async function hasOwnTables(signal?: AbortSignal): Promise<boolean> {
-  const { stdout } = await runTool('nft', ['list', 'tables'], signal && { signal });
+  const { stdout } = await runTool('nft', ['list', 'tables'], { signal });
   return stdout.includes(' docker-bridges');
 }
 

@@ -41,38 +41,27 @@ export function entryPointsOf(
   return routes.flatMap((route): EntryPoint[] => {
     const { address, port } = route;
     const { protocol, isExclusive = false } = port;
-    const entryPoint = (
-      number: number,
-      addresses: readonly string[],
-      targets: readonly string[],
-    ): EntryPoint => {
-      return { key: String(number), protocol, port: number, addresses, targets, isExclusive };
-    };
     const targets = targetsOf(port).map(({ to }) => to);
-    const entryPoints = [
-      entryPoint(port.number, [virtualAddress, advertise, tunnel?.address ?? []].flat(), targets),
-    ];
+    const shared = { protocol, isExclusive, targets };
+    const addresses = [virtualAddress, advertise, tunnel?.address ?? []].flat();
+    const entryPoints = [{ ...shared, key: String(port.number), port: port.number, addresses }];
     if (address !== undefined) {
       const key = `${address}:${port.container}`;
-      entryPoints.push({ ...entryPoint(port.container, [address], targets), key });
+      entryPoints.push({ ...shared, key, port: port.container, addresses: [address] });
     }
-    if (port.fixed !== undefined && !isOfAnother(route, port.fixed, found.open)) {
-      const { number } = port.fixed;
-      const only = addressOf(port.fixed);
-      const open = (fixed.get(itemOf(route)) ?? []).map(({ to }) => to);
-      const others = new Set(
-        found.open.flatMap((one) =>
-          one.fixed.number === number ? (addressOf(one.fixed) ?? []) : [],
-        ),
-      );
-      if (only === null) {
-        const addresses = found.own.filter((one) => !others.has(one));
-        entryPoints.push(entryPoint(number, addresses, open));
-      }
-      // IPv6 addresses are skipped, because the daemon proxies those connections itself.
-      else if (isIpv4(only))
-        entryPoints.push({ ...entryPoint(number, [only], open), key: `${only}:${number}` });
+    if (port.fixed === undefined || isOfAnother(route, port.fixed, found.open)) return entryPoints;
+    const { number } = port.fixed;
+    const only = addressOf(port.fixed);
+    const open = (fixed.get(itemOf(route)) ?? []).map(({ to }) => to);
+    const published = { ...shared, port: number, targets: open };
+    if (only === null) {
+      const others = found.open.filter((one) => one.fixed.number === number);
+      const free = found.own.filter((own) => !others.some((one) => addressOf(one.fixed) === own));
+      entryPoints.push({ ...published, key: String(number), addresses: free });
     }
+    // IPv6 addresses are skipped, because the daemon proxies those connections itself.
+    else if (isIpv4(only))
+      entryPoints.push({ ...published, key: `${only}:${number}`, addresses: [only] });
     return entryPoints;
   });
 }

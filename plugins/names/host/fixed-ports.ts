@@ -47,7 +47,8 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
 
   private constructor(hasRules: boolean) {
     this.hasRules = hasRules;
-    this.isLoopbackLed = hasRules && maySetInterfaces();
+    // In a container, the sysctls of interfaces are read-only.
+    this.isLoopbackLed = hasRules && isWritable('/proc/sys/net/ipv4/conf/lo/route_localnet');
   }
 
   static async create(program: string): Promise<FixedPorts> {
@@ -161,9 +162,4 @@ function bindingOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string)
   const only = addressOf(fixed);
   if (only !== null) return { protocol, port, address: only, isAlone: true };
   return { protocol, port, address: isPublic ? '0.0.0.0' : advertise };
-}
-
-/** Whether interface sysctls are writable. In a container they are read-only. */
-function maySetInterfaces(): boolean {
-  return isWritable('/proc/sys/net/ipv4/conf/lo/route_localnet');
 }

@@ -1,10 +1,11 @@
 /** Reads this host's interfaces and sockets for the names plugin, and makes the few network changes that it needs. */
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
-import { isIpv4, isLinkLocal } from './usable-routes.ts';
+import { isLinkLocal } from './usable-routes.ts';
 import { readText } from '../../shared/atomic-file.ts';
-import { readNetwork } from '../../../crdt/addresses/networks.ts';
+import { readNetwork, octetsOf } from '../../../crdt/addresses/networks.ts';
 import { readTextOrEmpty, orNull } from '../../shared/system-calls.ts';
+import { listeningSockets } from '../../shared/port-owner.ts';
 
 export interface Interface {
   readonly name: string;
@@ -13,9 +14,7 @@ export interface Interface {
 
 /** Lists the interfaces with their IPv4 addresses. Throws a PluginError on failure. */
 export async function readInterfaces(signal?: AbortSignal): Promise<Interface[]> {
-  const raw = JSON.parse(
-    await mustRunTool('ip', ['-j', '-4', 'addr', 'show'], signal && { signal }),
-  ) as {
+  const raw = JSON.parse(await mustRunTool('ip', ['-j', '-4', 'addr', 'show'], { signal })) as {
     ifname?: string;
     addr_info?: { local?: string; prefixlen?: number }[];
   }[];
@@ -42,11 +41,11 @@ export function hasAddress(interfaces: readonly Interface[], address: string): b
 /** Adds the virtual address to lo with host scope, so that it is never announced or used as the source for other hosts. */
 export async function addVirtualAddress(address: string, signal?: AbortSignal): Promise<void> {
   const args = ['addr', 'add', `${address}/32`, 'dev', 'lo', 'scope', 'host'];
-  await mustRunTool('ip', args, signal && { signal });
+  await mustRunTool('ip', args, { signal });
 }
 
 export async function removeVirtualAddress(address: string, signal?: AbortSignal): Promise<void> {
-  await mustRunTool('ip', ['addr', 'del', `${address}/32`, 'dev', 'lo'], signal && { signal });
+  await mustRunTool('ip', ['addr', 'del', `${address}/32`, 'dev', 'lo'], { signal });
 }
 
 /**
@@ -104,8 +103,7 @@ export async function setHairpin(
       if (readTextOrEmpty(file).trim() !== '0') continue;
       const words = ['link', 'set', 'dev', port, 'hairpin', 'on'];
       // The command fails if the container has stopped in the meantime and its port is gone.
-      const byCommand = async () =>
-        (await runTool('bridge', words, signal && { signal })).code === 0;
+      const byCommand = async () => (await runTool('bridge', words, { signal })).code === 0;
       if (await writeFile(file, '1').then(() => true, byCommand)) changed.push(port);
     }
   }
@@ -133,24 +131,14 @@ export function parseSockets(text: string, protocol: 'tcp' | 'udp', advertise: s
     hexOf(advertise),
     `0000000000000000FFFF0000${hexOf(advertise)}`,
   ]);
-  // The state is LISTEN for TCP, and unconnected for UDP.
-  const state = protocol === 'tcp' ? '0A' : '07';
-  const ports: number[] = [];
-  for (const line of text.split('\n').slice(1)) {
-    const [, local = '', , actual] = line.trim().split(/\s+/);
-    const [address = '', port = ''] = local.split(':');
-    if (actual === state && wanted.has(address)) ports.push(Number.parseInt(port, 16));
-  }
-  return ports;
+  const sockets = listeningSockets(text, protocol);
+  return sockets.filter(({ address }) => wanted.has(address)).map(({ port }) => port);
 }
 
 /** Formats an address as the kernel prints it on a little-endian machine, with the bytes reversed. */
 function hexOf(address: string): string {
-  if (!isIpv4(address)) return '';
-  const parts = address
-    .split('.')
-    .map((part) => Number(part).toString(16).toUpperCase().padStart(2, '0'));
-  return parts.toReversed().join('');
+  const bytes = Buffer.from(octetsOf(address)?.toReversed() ?? []);
+  return bytes.toString('hex').toUpperCase();
 }
 
 /** Builds the input for `ip -batch`. `source` is the address on lo that host processes connect from. */
@@ -180,7 +168,7 @@ export async function syncServiceAddresses(
   if (missing.length === 0 && gone.length === 0) return false;
   const removals = gone.map((address) => `route del local ${address}/32 dev lo\n`).join('');
   const input = removals + routeLines(missing, source);
-  await mustRunTool('ip', ['-batch', '-'], { input, ...(signal && { signal }) });
+  await mustRunTool('ip', ['-batch', '-'], { input, signal });
   return true;
 }
 

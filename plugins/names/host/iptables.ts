@@ -45,7 +45,7 @@ export async function applyRules(
     const text = restoreText(rules, jumpEdits(rules.jumps, now), previous);
     // One shell runs both commands, because spawning processes is expensive.
     const script = '"$0-restore" --noflush -w "$1" && exec "$0-save"';
-    const options = { input: text, name: `${program}-restore`, ...(signal && { signal }) };
+    const options = { input: text, name: `${program}-restore`, signal };
     return parseTables(await mustRunTool('sh', ['-c', script, program, lockWaitSeconds], options));
   };
   const after = await editTables(program, write, tables, signal);
@@ -81,7 +81,7 @@ export async function purgeRules(
     const input = purgeText(now, chains);
     if (input === '') return false;
     const args = ['--noflush', '-w', lockWaitSeconds];
-    await mustRunTool(`${program}-restore`, args, { input, ...(signal && { signal }) });
+    await mustRunTool(`${program}-restore`, args, { input, signal });
     return true;
   };
   return await editTables(program, purge, null, signal);
@@ -120,7 +120,7 @@ export interface Tables {
 
 /** Reads all iptables tables with one command, because spawning a process briefly blocks the daemon. */
 export async function readTables(program: string, signal?: AbortSignal): Promise<Tables> {
-  return parseTables(await mustRunTool(`${program}-save`, [], signal && { signal }));
+  return parseTables(await mustRunTool(`${program}-save`, [], { signal }));
 }
 
 /** Parses the output of `iptables-save`. A table that is missing from it has no rules. */
