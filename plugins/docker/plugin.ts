@@ -217,7 +217,7 @@ async function open(
       dir: join(stateDir, 'past'),
       context,
       howOf: (id, exitCode) => lastExits.howOf(id, exitCode),
-      read: (id, options) => outputLines(linesOf(engine, id, options, isClosed(id))),
+      read: (id, options) => outputLines(linesOf(parts, id, options)),
     }),
   };
   const containers = new Containers(shared);
@@ -340,15 +340,14 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   for (const file of files) await rm(join(stateDir, file), { recursive: true, force: true });
 }
 
-/** Reads one container's log as lines. Set `isClosed` if the container may be frozen (see `logs`). */
-async function* linesOf(
-  engine: Engine,
+/** Reads one container's log as lines. */
+function linesOf(
+  { engine, isClosed }: Parts,
   containerId: string,
   options: Omit<LogOptions, 'follow'> & { follow?: boolean },
-  isClosed = false,
 ): AsyncGenerator<ReadLine> {
   const asked = { follow: false, ...options, timestamps: true };
-  yield* readLines(logs(engine, containerId, asked, isClosed), engine.masker);
+  return readLines(logs(engine, containerId, asked, isClosed(containerId)), engine.masker);
 }
 
 function runtimeOf(parts: Parts): ContainerRuntime {
@@ -359,15 +358,14 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       const whole = options.timestamps === true ? oneTimestampPerLine(output) : output;
       return maskPieces(whole, engine.masker);
     },
-    lines: (containerId, options) =>
-      outputLines(linesOf(engine, containerId, options, isClosed(containerId))),
+    lines: (containerId, options) => outputLines(linesOf(parts, containerId, options)),
     pastLines: ({ instance, containerId }, span) => {
       const { signal } = span;
       const read = async function* (tail: number | undefined): AsyncGenerator<ReadLine> {
         if (containerId === '') return;
         const options = tail === undefined ? { signal } : { signal, tail };
         try {
-          yield* linesOf(engine, containerId, options, isClosed(containerId));
+          yield* linesOf(parts, containerId, options);
         } catch (error) {
           // The container was just removed and recreated. Its log lines were saved before the removal, and are read
           // from there.
@@ -381,12 +379,8 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     startedAt: async (containerId) =>
       isClosed(containerId) ? null : await startedAt(engine, containerId),
     exec: async (containerId, options) => {
-      if (!isClosed(containerId))
-        return await (options.transfer === undefined ? exec : transfer)(
-          engine,
-          containerId,
-          options,
-        );
+      const begin = options.transfer === undefined ? exec : transfer;
+      if (!isClosed(containerId)) return await begin(engine, containerId, options);
       // A command in a frozen container would hang until it is thawed.
       const reason =
         'cannot run commands in this container because this host does not hold its lease';

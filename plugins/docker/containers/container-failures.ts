@@ -1,68 +1,44 @@
 /** Reports container problems as instance failures, in the log, and in the instance's status. */
 import { PluginError, type ItemFailure, type DesiredInstance } from '../../api.ts';
-import { type Foreign, type Stray, type Observed, type Wanted, indexByName } from './diff.ts';
-import { permanentCodes, reasonOf, conflict, failureReason } from '../engine/errors.ts';
+import { type Observed, type Wanted, indexByName, type Difference } from './diff.ts';
+import { permanentCodes, reasonOf, failureReason } from '../engine/errors.ts';
+import { conflict } from '../../shared/network-rules.ts';
 import { label } from '../labels.ts';
 import { unmanagedContainerError } from './lifecycle.ts';
-import type { Batch } from './tasks.ts';
 import { unpublished } from '../network/published.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
 import { nameOf } from '../engine/calls.ts';
+import { hostError } from '../../shared/host-error.ts';
 
-type Parts = Pick<ReconcilerParts, 'context' | 'network' | 'hosts' | 'tracker'>;
+export function toFailure(parts: ReconcilerParts, item: string, error: unknown): ItemFailure {
+  const { network, hosts, context, tracker } = parts;
+  network.doubt();
+  hosts.doubt();
+  const reason = reasonOf(error);
+  const coded =
+    error instanceof PluginError ? error : new PluginError('INTERNAL', { reason }, reason);
+  const { code, message, details } = coded;
+  const said = typeof details['said'] === 'string' ? { said: details['said'] } : {};
+  context.log.debug('docker.item-failed', { item, failure: code, reason: message, ...said });
+  if (item !== 'engine')
+    tracker.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
+  return { item, code, message, details, isTransient: !permanentCodes.has(code) };
+}
 
-export class ContainerFailures {
-  readonly #parts: Parts;
-  /** The IDs of renamed containers that the last scan found, which have already been logged. */
-  #strays: ReadonlySet<string> = new Set();
-
-  constructor(parts: Parts) {
-    this.#parts = parts;
+/** Reports the instances that an unmanaged or manually renamed container keeps Trellis from managing. */
+export function obstacleFailures(parts: ReconcilerParts, found: Difference): ItemFailure[] {
+  const failures = found.foreign.map(({ wanted: { instance }, container, isOfCluster }) => {
+    const error = unmanagedContainerError(instance.containerName, container.id);
+    return { ...toFailure(parts, instance.instance, error), isTransient: isOfCluster };
+  });
+  for (const { container, inPlaceOf } of found.strays) {
+    if (inPlaceOf === null) continue;
+    const { instance, containerName } = inPlaceOf.instance;
+    const reason = `container ${nameOf(container)} was renamed manually and is running in place of ${containerName}, so Trellis does not modify it`;
+    const todo = `stop it, or rename it back to ${containerName}`;
+    failures.push(toFailure(parts, instance, hostError(reason, todo)));
   }
-
-  reportForeign({ wanted, container, isOfCluster }: Foreign, batch: Batch): void {
-    const error = unmanagedContainerError(wanted.instance.containerName, container.id);
-    batch.failures.push({
-      ...this.toFailure(wanted.instance.instance, error),
-      isTransient: isOfCluster,
-    });
-  }
-
-  /**
-   * Logs each manually renamed container once. If such a container prevents Trellis from managing its instance, the
-   * instance is also reported as failed.
-   */
-  reportStrays(strays: readonly Stray[], batch: Batch): void {
-    for (const { container, inPlaceOf } of strays) {
-      const name = nameOf(container);
-      if (!this.#strays.has(container.id))
-        this.#parts.context.log.warn('docker.renamed-container-left-alone', {
-          container: name,
-          instance: container.labels[label.instance],
-        });
-      if (inPlaceOf === null) continue;
-      const { instance, containerName } = inPlaceOf.instance;
-      const reason = `container ${name} was renamed manually and is running in place of ${containerName}, so Trellis does not modify it`;
-      const todo = `stop it, or rename it back to ${containerName}`;
-      batch.failures.push(this.toFailure(instance, conflict(reason, todo)));
-    }
-    this.#strays = new Set(strays.map(({ container }) => container.id));
-  }
-
-  toFailure(item: string, error: unknown): ItemFailure {
-    const { network, hosts, context, tracker } = this.#parts;
-    network.doubt();
-    hosts.doubt();
-    const reason = reasonOf(error);
-    const coded =
-      error instanceof PluginError ? error : new PluginError('INTERNAL', { reason }, reason);
-    const { code, message, details } = coded;
-    const said = typeof details['said'] === 'string' ? { said: details['said'] } : {};
-    context.log.debug('docker.item-failed', { item, failure: code, reason: message, ...said });
-    if (item !== 'engine')
-      tracker.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
-    return { item, code, message, details, isTransient: !permanentCodes.has(code) };
-  }
+  return failures;
 }
 
 /**
@@ -86,8 +62,5 @@ export function unpublishedPorts(
 
 /** Reports a problem that only recreating the instance's container can fix. */
 export function needsRestart({ instance, service }: DesiredInstance, reason: string): ItemFailure {
-  const todo = `run \`trellis service restart ${service}\` to recreate it`;
-  const message = `${reason}; ${todo}`;
-  const details = { reason, todo };
-  return { item: instance, code: 'CONFLICT', message, details, isTransient: false };
+  return conflict(instance, reason, `run \`trellis service restart ${service}\` to recreate it`);
 }

@@ -4,6 +4,8 @@
  */
 import type { DesiredInstance } from '../../api.ts';
 import { label, type Labels } from '../labels.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 export type ContainerSpec = Pick<DesiredInstance, 'revision' | 'ports' | 'health'>;
 
@@ -37,22 +39,12 @@ export class ContainerSpecs {
 }
 
 export function servesText({ ports, health }: Pick<DesiredInstance, 'ports' | 'health'>): string {
-  return JSON.stringify({ ports, ...(health === undefined ? {} : { health }) });
+  return JSON.stringify({ ports, health });
 }
 
 function readServes(labels: Labels): ContainerSpec | null {
   const { [label.serves]: text, [label.revision]: revision } = labels;
-  if (text === undefined) return null;
-  try {
-    const { ports, health } = JSON.parse(text) as Partial<ContainerSpec>;
-    if (!Array.isArray(ports)) return null;
-    return {
-      ports: ports as ContainerSpec['ports'],
-      ...(health === undefined ? {} : { health }),
-      ...(revision === undefined ? {} : { revision }),
-    };
-  } catch {
-    // The label is not valid JSON, so it was edited manually.
-    return null;
-  }
+  // The label may be missing, or may have been edited manually.
+  const { ports, health } = (jsonOrNull(text ?? null) ?? {}) as Partial<ContainerSpec>;
+  return Array.isArray(ports) ? { ports, ...definedFields({ health, revision }) } : null;
 }

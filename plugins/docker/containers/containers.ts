@@ -10,17 +10,16 @@ import {
   isPreRolloutContainer,
 } from '../rollout/pre-rollout.ts';
 import { ContainerActions } from './container-actions.ts';
-import { ContainerFailures, unpublishedPorts } from './container-failures.ts';
+import { unpublishedPorts, toFailure, obstacleFailures } from './container-failures.ts';
 import { type Action, type GateState, type Observed, type Wanted, diff, isActive } from './diff.ts';
 import { IncomingInstances } from '../rollout/incoming-instances.ts';
 import { Departures } from '../rollout/departures.ts';
-import { Drains } from '../rollout/drains.ts';
 import { Drift } from './drift.ts';
 import { orAbort } from '../engine/engine.ts';
 import { unreachable, failureReason } from '../engine/errors.ts';
 import { Exclusive } from '../exclusive/exclusive.ts';
 import { InPlaceReplacement } from '../rollout/in-place.ts';
-import { claimsOf, isOurs } from '../labels.ts';
+import { claimsOf, isOurs, label } from '../labels.ts';
 import { SharedNamespaces } from './joined-containers.ts';
 import { Lifecycle } from './lifecycle.ts';
 import { AddressKeys, servingNameOf } from '../network/address-keys.ts';
@@ -54,11 +53,11 @@ interface Pass {
 }
 
 export class Containers {
-  readonly #parts: BaseParts;
+  readonly #parts: ReconcilerParts;
   readonly #tasks: Tasks;
-  readonly #lifecycle: Lifecycle;
   readonly #actions: ContainerActions;
-  readonly #failures: ContainerFailures;
+  /** The IDs of renamed containers that the last scan found, which have already been logged. */
+  #strays: ReadonlySet<string> = new Set();
   readonly tracker: ProgressTracker;
   /** Containers that the last reconcile left unchanged for now, for example because the daemon had just started. */
   #postponed: readonly string[] = [];
@@ -72,17 +71,14 @@ export class Containers {
   readonly incoming: IncomingInstances;
   readonly departures: Departures;
   readonly #replacement: Replacement;
-  readonly #drains: Drains;
   readonly #reloads: Reloads;
 
   constructor(parts: BaseParts) {
     const { context } = parts;
-    this.#parts = parts;
     this.tracker = new ProgressTracker(context.clock, parts.onChange);
-    this.#lifecycle = new Lifecycle(parts);
     this.addressKeys = new AddressKeys(context.self);
     this.#tasks = new Tasks({
-      toFailure: (item, error) => this.#failures.toFailure(item, error),
+      toFailure: (item, error) => toFailure(this.#parts, item, error),
       onLateEnd: (item) =>
         context.requestReconcile(`a background container operation on ${item} finished`),
     });
@@ -90,10 +86,10 @@ export class Containers {
       ...parts,
       addressKeys: this.addressKeys,
       tracker: this.tracker,
-      lifecycle: this.#lifecycle,
+      lifecycle: new Lifecycle(parts),
       traffic: new Traffic(parts),
     };
-    this.#failures = new ContainerFailures(shared);
+    this.#parts = shared;
     this.joined = new SharedNamespaces(context);
     this.drift = new Drift(shared);
     this.exclusive = new Exclusive({
@@ -103,7 +99,6 @@ export class Containers {
     });
     this.inPlace = new InPlaceReplacement(shared);
     this.#replacement = new Replacement(shared);
-    this.#drains = new Drains(shared);
     this.#reloads = new Reloads(shared);
     this.incoming = new IncomingInstances(shared);
     this.departures = new Departures(shared);
@@ -132,14 +127,13 @@ export class Containers {
     this.#parts.trials.follow(view.instances);
     this.incoming.follow(view.instances);
     this.#postponed = [];
-    this.#lifecycle.hostName = view.hostName;
     this.#parts.network.advertise = view.advertise;
     try {
       const work = this.#work(view, batch, signal);
       this.#last = work.catch(() => undefined);
       await orAbort(work, signal);
     } catch (error) {
-      if (!signal.aborted) batch.failures.push(this.#failures.toFailure('engine', error));
+      if (!signal.aborted) batch.failures.push(toFailure(this.#parts, 'engine', error));
     }
     this.#tasks.close(batch);
     const pending = [...this.#tasks.busy(), ...this.#postponed, ...this.#reloads.pending()];
@@ -161,7 +155,7 @@ export class Containers {
       ({ labels }) => isOurs(labels, self) || isPreRolloutContainer(labels, self),
     );
     const results = await Promise.allSettled(
-      ours.map((container) => this.#lifecycle.remove(container, null, signal)),
+      ours.map((container) => this.#parts.lifecycle.remove(container, null, signal)),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     await this.#parts.resources.files.purge();
@@ -176,7 +170,7 @@ export class Containers {
       if (!isPreRolloutContainer(container.labels, this.#parts.context.self) || isActive(container))
         continue;
       if (!desired().some((instance) => awaitsCommand(instance, container.labels)))
-        await this.#lifecycle.remove(container);
+        await this.#parts.lifecycle.remove(container);
     }
   }
 
@@ -237,9 +231,8 @@ export class Containers {
       const of = described.get(instance);
       const { gateway } = this.#parts.network;
       const peers = await this.#parts.resources.networks.peerAddresses(of, view);
-      for (const place of of === undefined
-        ? [this.addressKeys.of(instance)]
-        : this.addressKeys.all(of)) {
+      const places = of === undefined ? [this.addressKeys.of(instance)] : this.addressKeys.all(of);
+      for (const place of places) {
         const address = this.#parts.network.addressOf(place);
         if (address !== null)
           await this.#parts.hosts.keep(view, place, { of, address, gateway, hasRules, peers });
@@ -262,7 +255,7 @@ export class Containers {
         await written;
       } catch (error) {
         if (!batch.failures.some(({ item }) => item === instance))
-          batch.failures.push(this.#failures.toFailure(instance, error));
+          batch.failures.push(toFailure(this.#parts, instance, error));
       }
     }
   }
@@ -273,7 +266,7 @@ export class Containers {
     const wanted = this.#wanted(pass);
     const givenUp = this.exclusive.failures(view, containers);
     batch.failures.push(...givenUp);
-    const { actions, foreign, strays, postponed, waiting, unnamed, leaving } = diff({
+    const found = diff({
       self: this.#parts.context.self,
       wanted,
       keep: new Set(view.keep),
@@ -281,10 +274,11 @@ export class Containers {
       isEarly: view.isEarly === true,
       isClosed: (lease) => !this.#parts.gates.isOpen(lease),
     });
+    const { actions, foreign, strays, postponed, waiting, unnamed, leaving } = found;
     this.#postponed = postponed;
     this.inPlace.watch(view.instances, containers);
     this.departures.follow(view, containers);
-    for (const container of leaving) this.#drains.begin(container, view);
+    for (const container of leaving) void this.departures.drainReplaced(container, view);
     for (const container of unnamed)
       if (!isBusy(servingNameOf(nameOf(container)))) this.#finishRename(container, batch);
     const due = this.exclusive.dueNow(
@@ -304,8 +298,13 @@ export class Containers {
     for (const failure of givenUp)
       this.tracker.settle(failure.item, { state: 'failed', reason: failureReason(failure) });
     for (const { instance } of waiting) this.#reportWaiting(instance);
-    for (const obstacle of foreign) this.#failures.reportForeign(obstacle, batch);
-    this.#failures.reportStrays(strays, batch);
+    for (const { container } of strays.filter((one) => !this.#strays.has(one.container.id)))
+      this.#parts.context.log.warn('docker.renamed-container-left-alone', {
+        container: nameOf(container),
+        instance: container.labels[label.instance],
+      });
+    this.#strays = new Set(strays.map(({ container }) => container.id));
+    batch.failures.push(...obstacleFailures(this.#parts, found));
     batch.failures.push(...unpublishedPorts(wanted, containers));
     batch.failures.push(...this.#parts.startOrder.failures(view));
     batch.failures.push(...this.drift.failures(view.instances, containers));
@@ -324,9 +323,12 @@ export class Containers {
     const premature = prematureStops(actions);
     if (premature.size > 0) this.exclusive.scheduleRecheck();
     for (const action of actions.filter((one) => !premature.has(one))) {
-      const isRecreated = action.kind === 'recreate' || action.kind === 'replace';
-      if (isRecreated && this.#mustWaitForDependencies(action, view)) continue;
-      if (this.#mustWaitForShared(action)) continue;
+      const awaited = this.#awaitedBy(action, view);
+      if (awaited !== null && action.kind !== 'remove') {
+        this.exclusive.scheduleRecheck();
+        this.tracker.wait(action.wanted.instance.instance, awaited);
+        continue;
+      }
       const isFreeing = action.kind === 'remove' || action.kind === 'stop';
       const name =
         action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
@@ -384,45 +386,31 @@ export class Containers {
       const isBroken =
         hasRefused &&
         containers.some((one) => isOwn(one) && this.#parts.trials.isOfRefused(one.labels));
-      const isRefused = hasRefused && this.#parts.trials.isRefused(instance);
-      const gate = {
-        ...this.#gateOf(instance, pass),
-        ...(isRefused ? { isRefused } : {}),
-        ...(isBroken ? { isBroken } : {}),
-        ...(drifted.has(instance) ? { hasDrifted: true as const } : {}),
+      const gate = this.#gateOf(instance, pass);
+      const isToWait = shared !== undefined && shared.awaits !== null && gate !== 'closed';
+      return {
+        instance,
+        bind: this.#bindOf(instance, view),
+        ...shared,
+        gate: isToWait ? 'resting' : gate,
+        isRefused: hasRefused && this.#parts.trials.isRefused(instance),
+        isBroken,
+        hasDrifted: drifted.has(instance),
       };
-      const bind = this.#bindOf(instance, view);
-      if (shared === undefined) return { instance, bind, ...gate };
-      const isToWait = shared.awaits !== null && gate.gate !== 'closed';
-      return { instance, bind, ...shared, ...gate, ...(isToWait ? { gate: 'resting' } : {}) };
     });
   }
 
   /**
-   * Whether a replacement must wait for the new container's dependencies to be ready. The old container keeps serving
-   * until then.
+   * Returns what an action must wait for. The old container keeps serving until the new one's dependencies are ready,
+   * and a container cannot share namespaces or volumes with one that does not exist yet or is about to be recreated.
    */
-  #mustWaitForDependencies(
-    { wanted: { instance }, container }: { wanted: Wanted; container: Observed },
-    view: DesiredView,
-  ): boolean {
-    if (!isActive(container) || !instance.isEnabled) return false;
-    const waits = this.#parts.startOrder.waitsFor(instance, null, view);
-    if (waits === null) return false;
-    this.#waitFor(instance, waits);
-    return true;
-  }
-
-  /**
-   * Whether the container shares namespaces or volumes with containers that do not exist yet or are about to be
-   * recreated.
-   */
-  #mustWaitForShared(action: Action): boolean {
-    if (action.kind !== 'create' && action.kind !== 'recreate') return false;
-    const { joined, awaits, instance } = action.wanted;
-    if (joined !== null) return false;
-    this.#waitFor(instance, dependencyWait(`${awaits}`));
-    return true;
+  #awaitedBy(action: Action, view: DesiredView): Reason<'dependency'> | null {
+    const { kind } = action;
+    if (kind !== 'create' && kind !== 'recreate' && kind !== 'replace') return null;
+    const { instance, joined, awaits } = action.wanted;
+    const isServing = kind !== 'create' && isActive(action.container) && instance.isEnabled;
+    const waits = isServing ? this.#parts.startOrder.waitsFor(instance, null, view) : null;
+    return waits ?? (kind !== 'replace' && joined === null ? dependencyWait(`${awaits}`) : null);
   }
 
   /** Whether an action would create or start a container without its secrets. A running container is left as it is. */
@@ -439,28 +427,22 @@ export class Containers {
     return missing.length > 0;
   }
 
-  #waitFor({ instance }: DesiredInstance, reason: Reason<'dependency'>): void {
-    this.exclusive.scheduleRecheck();
-    this.tracker.wait(instance, reason);
-  }
-
   /**
-   * Decides whether an instance may start now. Returns an empty object if nothing restricts it. A container that runs
+   * Decides whether an instance may start now. Returns 'open' if nothing restricts it. A container that runs
    * under a lease is not started while another task is working on it.
    */
-  #gateOf(instance: DesiredInstance, { view, containers, isBusy }: Pass): { gate?: GateState } {
+  #gateOf(instance: DesiredInstance, { view, containers, isBusy }: Pass): GateState {
     const isPlain = instance.waitFor === undefined && instance.whenEnded === undefined;
-    if (instance.exclusive === undefined && isPlain) return {};
+    if (instance.exclusive === undefined && isPlain) return 'open';
     const name = instance.containerName;
     const container = containers.find(({ names }) => names.includes(name)) ?? null;
     if (instance.exclusive === undefined) {
       const isOver = this.#parts.startOrder.isOverHere(instance, container, view);
       const isWaiting = this.#parts.startOrder.waitsFor(instance, container, view) !== null;
       if (isWaiting) this.exclusive.scheduleRecheck();
-      return isOver || isWaiting ? { gate: 'resting' } : {};
+      return isOver || isWaiting ? 'resting' : 'open';
     }
-    if (isBusy(name)) return { gate: 'resting' };
-    return { gate: this.exclusive.gateOf(instance, container, view) };
+    return isBusy(name) ? 'resting' : this.exclusive.gateOf(instance, container, view);
   }
 
   #addressOf(instance: string): string {

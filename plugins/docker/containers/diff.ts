@@ -63,14 +63,14 @@ export interface Wanted {
    */
   readonly awaits?: string | null;
   /** Set if the desired configuration was already tried and the instance did not become ready. */
-  readonly isRefused?: true;
+  readonly isRefused?: boolean;
   /** Set if the existing container has a configuration that never became ready, so nothing is lost by stopping it. */
-  readonly isBroken?: true;
+  readonly isBroken?: boolean;
   /**
    * Set if the container is missing a network or has another changed setting that can be restored in place. See
    * `drift.ts`.
    */
-  readonly hasDrifted?: true;
+  readonly hasDrifted?: boolean;
 }
 
 /**

@@ -21,9 +21,9 @@ import { isAtOrBelow } from '../../../crdt/files/names.ts';
 
 export interface HostMount extends DesiredMount {
   /** The Docker mount propagation mode, such as 'rslave'. If omitted, the engine's default applies. */
-  readonly propagation?: string;
+  readonly propagation?: string | undefined;
   /** Set if the engine should create the directory when it is missing. Never set for system paths. */
-  readonly isCreated?: true;
+  readonly isCreated?: boolean;
 }
 
 /** Parses host mounts such as '/mnt/photos:ro,rslave', a path followed by options. */
@@ -39,13 +39,7 @@ export function hostMounts({
       const propagation = options.find((word) => /^r?(private|shared|slave)$/.test(word));
       const isReadOnly = options.includes('ro');
       const isCreated = pathScopes[source] === 'local' && !isSystemPath(source);
-      return {
-        source,
-        target,
-        isReadOnly,
-        ...(propagation === undefined ? {} : { propagation }),
-        ...(isCreated ? { isCreated } : {}),
-      };
+      return { source, target, isReadOnly, propagation, isCreated };
     });
 }
 

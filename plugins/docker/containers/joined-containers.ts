@@ -85,10 +85,12 @@ export class SharedNamespaces {
       const ids = joinedIds(instance, view, listedId(containers));
       for (const id of ids?.values() ?? []) hosts.add(id);
       const own = containers.find(({ names }) => names.includes(instance.containerName));
+      const isUp = (service: string): boolean =>
+        containers.some((one) => one.id === ids?.get(service) && one.state === 'running');
       found.set(instance.instance, {
         joined: ids === null ? null : joinedText(ids),
         isCutOff: own !== undefined && ids !== null && this.#isCutOff(own.id, [...ids.values()]),
-        awaits: awaited(services, ids, containers),
+        awaits: services.find((service) => !isUp(service)) ?? null,
       });
     }
     this.#hosts = hosts;
@@ -99,18 +101,4 @@ export class SharedNamespaces {
     const started = this.#starts.get(own) ?? 0;
     return others.some((id) => (this.#starts.get(id) ?? 0) > started);
   }
-}
-
-/**
- * Returns the name of a service whose container must be running before its namespaces can be joined, or null if all
- * such containers are running.
- */
-function awaited(
-  services: readonly string[],
-  ids: ReadonlyMap<string, string> | null,
-  containers: readonly Observed[],
-): string | null {
-  const isUp = (service: string): boolean =>
-    containers.some((one) => one.id === ids?.get(service) && one.state === 'running');
-  return services.find((service) => !isUp(service)) ?? null;
 }

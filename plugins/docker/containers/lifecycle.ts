@@ -41,7 +41,6 @@ const stopExtraMs = 20_000;
 
 export class Lifecycle {
   readonly #parts: BaseParts;
-  hostName = '';
   readonly #starts = new Limiter(startsMax);
   readonly #stops = new Limiter(stopsMax);
   readonly #gated = new Limiter(gatedMax);
@@ -77,9 +76,9 @@ export class Lifecycle {
   }
 
   async #createOrFind(instance: DesiredInstance, options: ContainerCreateOptions): Promise<string> {
-    const missing = missingDevice(instance.settings);
-    if (missing !== null) throw missingResourceError(this.hostName, missing);
     const { networks } = this.#parts.resources;
+    const missing = missingDevice(instance.settings);
+    if (missing !== null) throw missingResourceError(networks.hostName, missing);
     const id = await this.#createOrAdopt(instance, options);
     await this.#parts.volumes.filled(options);
     await networks.join(instance, id, replacementRoleOf(instance.containerName) === null);
@@ -99,7 +98,8 @@ export class Lifecycle {
       const complete = withSecretValues(options, instance, this.#parts.context.secrets);
       return await this.#createContainer(instance, complete);
     } catch (error) {
-      if (statusIn(error) !== 409) throw explainMissing(error, this.hostName);
+      if (statusIn(error) !== 409)
+        throw explainMissing(error, this.#parts.resources.networks.hostName);
       const found = await this.#find(instance);
       if (found === undefined) throw error;
       if (!isOurs(found.Labels, this.#parts.context.self))
@@ -164,7 +164,7 @@ export class Lifecycle {
     const { engine, config, resources } = this.#parts;
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
-    if (missing !== null) throw missingResourceError(this.hostName, missing);
+    if (missing !== null) throw missingResourceError(resources.networks.hostName, missing);
     await resources.fillNetworkVolumes(instance);
     try {
       const timeoutMs = config.startTimeoutMs;
@@ -207,7 +207,7 @@ export class Lifecycle {
       return new PluginError('PROGRAM_FAULT', details, fault.text, error);
     }
     const taken = takenPortIn(reason);
-    if (taken === null) return explainMissing(error, this.hostName);
+    if (taken === null) return explainMissing(error, this.#parts.resources.networks.hostName);
     const port = Number.isNaN(taken)
       ? Number(instance.ports.find(({ host }) => host !== undefined)?.host)
       : taken;
@@ -221,7 +221,7 @@ export class Lifecycle {
       container.Ports.some(({ PublicPort }) => PublicPort === port),
     );
     const name = holder === undefined ? owner : `container ${nameOf(toObserved(holder))}`;
-    const details = { port, host: this.hostName, owner: name };
+    const details = { port, host: this.#parts.resources.networks.hostName, owner: name };
     return new PluginError('PORT_TAKEN', details, `port ${port} is in use by ${name}`, cause);
   }
 

@@ -2,10 +2,10 @@
  * Builds the Docker options for a container's network, PID, IPC and UTS namespaces, each of which is its own, the
  * host's or another container's. No side effects.
  */
-import type { ContainerCreateOptions, HostConfig } from 'dockerode';
-import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
+import type { ContainerCreateOptions, EndpointSettings, HostConfig } from 'dockerode';
 import { hasOwnAddress, joinedIn } from '../../../crdt/containers/shared-namespaces.ts';
 import type { DesiredInstance } from '../../api.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 /** A Docker network that connects containers on this host only, and uses Docker's built-in DNS. */
 export interface SharedNetwork {
@@ -43,36 +43,36 @@ export function networkOptions(
   { hostname, bindings }: { hostname: string; bindings: HostConfig['PortBindings'] },
 ): NetworkOptions {
   const { networkMode, utsMode } = settings;
-  const others = processSettings(settings, place);
+  const others = definedFields({
+    PidMode: modeOf(settings.pidMode, place),
+    IpcMode: modeOf(settings.ipcMode, place),
+    UTSMode: utsMode,
+  });
   // A container on the host's network uses the host's name unless a hostname is configured.
   const isNamed =
     utsMode === undefined && (networkMode !== 'host' || settings.hostname !== undefined);
-  const named = isNamed ? { Hostname: hostname } : {};
-  const joined = joinedIn(networkMode);
   // The hostname, address and ports come from the other container, and the engine rejects them if they are set here.
-  if (joined !== null)
-    return { HostConfig: { ...others, NetworkMode: `container:${idOf(joined, place)}` } };
-  const exposed = {
-    ExposedPorts: Object.fromEntries(
-      ports.map((port) => [`${port.container}/${port.protocol}`, {}]),
-    ),
+  if (joinedIn(networkMode) !== null)
+    return { HostConfig: { ...others, NetworkMode: modeOf(networkMode, place) } };
+  const exposed = ports.map((port) => [`${port.container}/${port.protocol}`, {}] as const);
+  const common = {
+    ...(isNamed && { Hostname: hostname }),
+    ExposedPorts: Object.fromEntries(exposed),
   };
   if (networkMode !== undefined)
-    return { ...named, ...exposed, HostConfig: { ...others, NetworkMode: networkMode } };
+    return { ...common, HostConfig: { ...others, NetworkMode: networkMode } };
   const [first] = place.shared ?? [];
   if (!hasOwnAddress(settings) && first !== undefined) {
     const own = first.hiddenAliases?.includes(hostname) === true ? [] : [hostname];
     const aliases = [...new Set([...first.aliases, ...own])];
     return {
-      ...named,
-      ...exposed,
+      ...common,
       HostConfig: { ...others, NetworkMode: first.name },
       NetworkingConfig: { EndpointsConfig: { [first.name]: endpointOf({ ...first, aliases }) } },
     };
   }
   return {
-    ...named,
-    ...exposed,
+    ...common,
     HostConfig: { ...others, NetworkMode: place.network, PortBindings: bindings },
     NetworkingConfig: {
       EndpointsConfig: { [place.network]: { IPAMConfig: { IPv4Address: place.address } } },
@@ -80,33 +80,18 @@ export function networkOptions(
   };
 }
 
-export function endpointOf({ aliases, address }: Pick<SharedNetwork, 'aliases' | 'address'>): {
-  Aliases: string[];
-  IPAMConfig?: { IPv4Address: string };
-} {
+export function endpointOf({ aliases, address }: SharedNetwork): EndpointSettings {
   return {
     Aliases: [...aliases],
     ...(address === undefined ? {} : { IPAMConfig: { IPv4Address: address } }),
   };
 }
 
-function processSettings(
-  { pidMode, ipcMode, utsMode }: ContainerSettings,
-  place: NetworkPlace,
-): HostConfig {
-  const modeOf = (mode: string): string => {
-    const joined = joinedIn(mode);
-    return joined === null ? mode : `container:${idOf(joined, place)}`;
-  };
-  return {
-    ...(pidMode === undefined ? {} : { PidMode: modeOf(pidMode) }),
-    ...(ipcMode === undefined ? {} : { IpcMode: modeOf(ipcMode) }),
-    ...(utsMode === undefined ? {} : { UTSMode: utsMode }),
-  };
-}
-
-function idOf(service: string, { joined }: NetworkPlace): string {
+/** Converts a namespace mode to the engine's, which refers to another service by the ID of its container. */
+function modeOf(mode: string | undefined, { joined }: NetworkPlace): string | undefined {
+  const service = joinedIn(mode);
+  if (service === null) return mode;
   const id = joined?.get(service);
   if (id === undefined) throw new Error(`cannot find the container of service ${service}`);
-  return id;
+  return `container:${id}`;
 }

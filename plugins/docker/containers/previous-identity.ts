@@ -29,26 +29,22 @@ const stopMsMax = 120_000;
 /** The maximum number of container names in an event. The rest are only counted. */
 const namedMax = 20;
 
-interface Listed extends Pick<ContainerInfo, 'Id' | 'Names' | 'Labels' | 'State'> {
-  /** May be missing from the container list while the engine is starting. */
-  readonly Mounts?: ContainerInfo['Mounts'];
-}
-
 /** Finds the containers of this machine's previous host IDs, and running Trellis containers whose owner is unknown. */
 function findPreviousContainers(
-  containers: readonly Listed[],
+  containers: readonly ContainerInfo[],
   { self, stateDir }: PluginContext,
-): Record<'own' | 'doubtful', readonly Listed[]> {
-  const own: Listed[] = [];
-  const doubtful: Listed[] = [];
+): Record<'own' | 'doubtful', readonly ContainerInfo[]> {
+  const own: ContainerInfo[] = [];
+  const doubtful: ContainerInfo[] = [];
   const root = `${join(stateDir, 'hosts')}/`;
   for (const container of containers) {
-    const { Labels: labels, Names, Mounts = [], State } = container;
+    const { Labels: labels, Names, Mounts, State } = container;
     const maker = creatorOf(labels);
     // Check the name as well, because an image committed from a Trellis container inherits its labels.
     if (maker === null || isOurs(labels, self)) continue;
     if (!Names.some((name) => isOwnName(name.slice(1), labels, maker))) continue;
-    const file = Mounts.find(({ Destination }) => Destination === '/etc/hosts')?.Source;
+    // The mounts may be missing from the container list while the engine is starting.
+    const file = Mounts?.find(({ Destination }) => Destination === '/etc/hosts')?.Source;
     if (file?.startsWith(root) === true) own.push(container);
     else if (State === 'running' && (file === undefined || !existsSync(file)))
       doubtful.push(container);
@@ -72,7 +68,8 @@ export class PreviousIdentity {
   readonly #makers = new Map<HostId, Self>();
   /** Changes that have not been reported yet. */
   readonly #news: string[] = [];
-  #hosts: readonly Self[] = [];
+  /** The previous host IDs of this machine for which containers were found and removed. */
+  hosts: readonly Self[] = [];
   #doubts: readonly ItemFailure[] = [];
   #isSettled = false;
   #ending: Promise<void> | null = null;
@@ -85,11 +82,6 @@ export class PreviousIdentity {
     this.#engine = parts.engine;
     this.#context = parts.context;
     this.#isBlind = parts.isBlind ?? isInContainer();
-  }
-
-  /** The previous host IDs of this machine for which containers were found and removed. */
-  get hosts(): readonly Self[] {
-    return this.#hosts;
   }
 
   /**
@@ -113,15 +105,10 @@ export class PreviousIdentity {
     const isHere = this.#engine.endpoint.startsWith('unix://');
     const containers = isHere ? await queryContainers(this.#engine) : [];
     const { own, doubtful } = findPreviousContainers(containers, this.#context);
-    const ended: string[] = [];
     const results = await Promise.allSettled(
-      own.map((container) =>
-        this.#places.run(async () => {
-          await this.#remove(container);
-          ended.push(nameOf(container));
-        }),
-      ),
+      own.map((container) => this.#places.run(() => this.#remove(container))),
     );
+    const ended = own.filter((_, at) => results[at]?.status === 'fulfilled').map(nameOf);
     for (const { Labels } of own) {
       const maker = creatorOf(Labels);
       if (maker !== null) this.#makers.set(maker.hostId, maker);
@@ -129,7 +116,7 @@ export class PreviousIdentity {
     if (ended.length > 0) this.#news.push(describeRemoved(ended.toSorted()));
     this.ended.push(...ended.toSorted());
     for (const result of results) if (result.status === 'rejected') throw result.reason;
-    this.#hosts = [...this.#makers.values()];
+    this.hosts = [...this.#makers.values()];
     if (own.length > 0) await this.#removeNetworks();
     this.#doubts = this.#isBlind ? [] : doubtful.map(unknownOwnerFailure);
     this.#isSettled = doubtful.length === 0;
@@ -140,7 +127,7 @@ export class PreviousIdentity {
    * that another container has joined is kept.
    */
   async #removeNetworks(): Promise<void> {
-    for (const host of this.#hosts)
+    for (const host of this.hosts)
       for (const { Id, Name: network } of await listNetworks(this.#engine, host))
         await removeNetwork(this.#engine, network, Id).catch((error: unknown) =>
           this.#context.log.warn('docker.former-network-stays', {
@@ -150,7 +137,7 @@ export class PreviousIdentity {
         );
   }
 
-  async #remove(container: Listed): Promise<void> {
+  async #remove(container: ContainerInfo): Promise<void> {
     const { Id: id, Labels: labels } = container;
     const name = nameOf(container);
     // Kill the processes directly first. The container may be frozen in the cgroup of its old lease, which nothing will
@@ -170,7 +157,7 @@ function describeRemoved(ended: readonly string[]): string {
   return `removed the containers of this host's previous cluster membership and kept their data: ${firstOf(ended, namedMax)}`;
 }
 
-function unknownOwnerFailure(container: Listed): ItemFailure {
+function unknownOwnerFailure(container: ContainerInfo): ItemFailure {
   const name = nameOf(container);
   const reason = `container ${name} was created by another Trellis host whose state no longer exists on this machine`;
   const todo = `if no other host uses this container engine, remove it with \`docker rm -f ${name}\``;
@@ -178,6 +165,6 @@ function unknownOwnerFailure(container: Listed): ItemFailure {
   return { item: name, code: 'CONFLICT', message: reason, details, isTransient: false };
 }
 
-function nameOf({ Names: [name = ''], Id }: Listed): string {
+function nameOf({ Names: [name = ''], Id }: ContainerInfo): string {
   return name.slice(1) || Id;
 }

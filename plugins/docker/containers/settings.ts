@@ -1,8 +1,8 @@
 /** Converts container settings (see `crdt/containers/container-settings.ts`) to Docker API options. No side effects. */
 import type { ContainerCreateOptions, HostConfig } from 'dockerode';
-import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
 import type { DesiredInstance } from '../../api.ts';
 import { deviceSettings } from './host-resources.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 const ownLabel = /^trellis\./;
 const logSizeDefault = '10m';
@@ -14,17 +14,16 @@ const notForWatchtower = { 'com.centurylinklabs.watchtower.enable': 'false' };
 export function settingsOptions({
   settings = {},
 }: DesiredInstance): Omit<ContainerCreateOptions, 'HostConfig'> {
-  const { entrypoint, user, workingDir, stopSignal, stdin, tty, platform } = settings;
-  return {
-    ...(platform === undefined ? {} : { platform }),
-    ...(entrypoint === undefined ? {} : { Entrypoint: [...entrypoint] }),
-    ...(user === undefined ? {} : { User: user }),
-    ...(workingDir === undefined ? {} : { WorkingDir: workingDir }),
-    ...(stopSignal === undefined ? {} : { StopSignal: stopSignal }),
-    ...(stdin === undefined ? {} : { OpenStdin: stdin }),
-    ...(tty === undefined ? {} : { Tty: tty }),
-    ...(settings.imageHealth === false ? { Healthcheck: { Test: ['NONE'] } } : {}),
-  };
+  return definedFields({
+    platform: settings.platform,
+    Entrypoint: settings.entrypoint?.slice(),
+    User: settings.user,
+    WorkingDir: settings.workingDir,
+    StopSignal: settings.stopSignal,
+    OpenStdin: settings.stdin,
+    Tty: settings.tty,
+    Healthcheck: settings.imageHealth === false ? { Test: ['NONE'] } : undefined,
+  });
 }
 
 /**
@@ -36,35 +35,43 @@ export function labelsOf({ settings }: DesiredInstance): Record<string, string> 
   return Object.fromEntries(labels.filter(([name]) => !ownLabel.test(name)));
 }
 
-export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
-  const { readOnly, tmpfs, shmSize, ulimits, sysctls, capDrop, logSize, logFiles } = settings;
-  const { groupAdd, pidsMax, cpuSet, dns, dnsSearch, dnsOptions } = settings;
+export function hostSettings({ settings = {}, hasVolatileSecrets }: DesiredInstance): HostConfig {
+  const { tmpfs, sysctls, logSize, logFiles, securityOptions = [] } = settings;
+  // The kernel ignores a limit of 0 when it pipes core dumps to a program. A limit of 1 disables both kinds.
+  const ulimits = hasVolatileSecrets ? { ...settings.ulimits, core: '1' } : settings.ulimits;
+  const options = securityOptions.filter((option) => option !== openSystemPaths);
   const logs = {
     'max-size': logSize === undefined ? logSizeDefault : String(logSize),
     'max-file': String(logFiles ?? logFilesDefault),
     // Otherwise Docker takes this from daemon.json, and the stored log cannot read compressed files.
     compress: 'false',
   };
-  return {
+  return definedFields({
     LogConfig: { Type: 'json-file', Config: logs },
     // An init process reaps zombies and forwards SIGTERM, which PID 1 in a container ignores by default.
     Init: settings.init ?? true,
-    ...(readOnly === undefined ? {} : { ReadonlyRootfs: readOnly }),
-    ...(tmpfs === undefined ? {} : { Tmpfs: Object.fromEntries(tmpfs.map(tmpfsOf)) }),
-    ...(shmSize === undefined ? {} : { ShmSize: shmSize }),
-    ...(ulimits === undefined ? {} : { Ulimits: Object.entries(ulimits).map(ulimitOf) }),
-    ...(sysctls === undefined ? {} : { Sysctls: { ...sysctls } }),
-    ...(capDrop === undefined ? {} : { CapDrop: [...capDrop] }),
-    ...securitySettings(settings),
+    ReadonlyRootfs: settings.readOnly,
+    Tmpfs: tmpfs && Object.fromEntries(tmpfs.map(tmpfsOf)),
+    ShmSize: settings.shmSize,
+    Ulimits: ulimits && Object.entries(ulimits).map(ulimitOf),
+    Sysctls: sysctls && { ...sysctls },
+    CapDrop: settings.capDrop?.slice(),
+    SecurityOpt: [...(settings.noNewPrivileges === false ? [] : ['no-new-privileges']), ...options],
+    ...(securityOptions.includes(openSystemPaths) && { MaskedPaths: [], ReadonlyPaths: [] }),
+    Privileged: settings.privileged,
+    CapAdd: settings.capAdd?.slice(),
+    Runtime: settings.runtime,
+    CgroupnsMode: settings.cgroupMode,
+    UsernsMode: settings.userMode,
     ...deviceSettings(settings),
-    ...(groupAdd === undefined ? {} : { GroupAdd: [...groupAdd] }),
-    ...(pidsMax === undefined ? {} : { PidsLimit: pidsMax }),
-    ...(cpuSet === undefined ? {} : { CpusetCpus: cpuSet }),
+    GroupAdd: settings.groupAdd?.slice(),
+    PidsLimit: settings.pidsMax,
+    CpusetCpus: settings.cpuSet,
     // Docker's embedded DNS forwards unknown names to these servers, so project names keep resolving.
-    ...(dns === undefined ? {} : { Dns: [...dns] }),
-    ...(dnsSearch === undefined ? {} : { DnsSearch: [...dnsSearch] }),
-    ...(dnsOptions === undefined ? {} : { DnsOptions: [...dnsOptions] }),
-  };
+    Dns: settings.dns?.slice(),
+    DnsSearch: settings.dnsSearch?.slice(),
+    DnsOptions: settings.dnsOptions?.slice(),
+  });
 }
 
 /**
@@ -72,22 +79,6 @@ export function hostSettings({ settings = {} }: DesiredInstance): HostConfig {
  * instead.
  */
 const openSystemPaths = 'systempaths=unconfined';
-
-function securitySettings(settings: ContainerSettings): HostConfig {
-  const { noNewPrivileges, securityOptions = [], privileged, capAdd } = settings;
-  const { runtime, cgroupMode, userMode } = settings;
-  const options = securityOptions.filter((option) => option !== openSystemPaths);
-  const isOpen = options.length < securityOptions.length;
-  return {
-    SecurityOpt: [...(noNewPrivileges === false ? [] : ['no-new-privileges']), ...options],
-    ...(isOpen ? { MaskedPaths: [], ReadonlyPaths: [] } : {}),
-    ...(privileged === undefined ? {} : { Privileged: privileged }),
-    ...(capAdd === undefined ? {} : { CapAdd: [...capAdd] }),
-    ...(runtime === undefined ? {} : { Runtime: runtime }),
-    ...(cgroupMode === undefined ? {} : { CgroupnsMode: cgroupMode }),
-    ...(userMode === undefined ? {} : { UsernsMode: userMode }),
-  };
-}
 
 /** Splits a tmpfs mount such as '/run:size=64m' into its path and options. */
 function tmpfsOf(text: string): [string, string] {

@@ -1,10 +1,5 @@
 /** Converts a desired instance to Docker's container create options. No side effects. */
-import type {
-  ContainerCreateOptions,
-  MountPropagation,
-  MountSettings,
-  HostConfig,
-} from 'dockerode';
+import type { ContainerCreateOptions, MountPropagation, MountSettings } from 'dockerode';
 import { cpuMin, memoryBytesMin } from '../../../crdt/resource-minimums.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
@@ -85,16 +80,8 @@ export function createOptions(instance: DesiredInstance, place: Place): Containe
       ...bindsOf(instance),
       ...(place.cgroupParent === null ? {} : { CgroupParent: place.cgroupParent }),
       ...resourceLimits(instance),
-      ...withoutCoreDumps(instance),
     },
   };
-}
-
-function withoutCoreDumps(instance: DesiredInstance): Pick<HostConfig, 'Ulimits'> {
-  if (instance.hasVolatileSecrets !== true) return {};
-  const others = (hostSettings(instance).Ulimits ?? []).filter(({ Name }) => Name !== 'core');
-  // The kernel ignores a limit of 0 when it pipes core dumps to a program. A limit of 1 disables both kinds.
-  return { Ulimits: [...others, { Name: 'core', Soft: 1, Hard: 1 }] };
 }
 
 /**

@@ -123,14 +123,6 @@ export class StartOrder {
     return awaited === undefined ? null : dependencyWait(awaited.service, awaited.condition);
   }
 
-  /**
-   * Whether an instance that could not retry indefinitely must wait for its direct and indirect dependencies to start
-   * again under the current lease. Their containers may still show the result of an earlier run.
-   */
-  waitsToResume(instance: DesiredInstance, view: View): boolean {
-    return this.#awaitedToResume(instance, view) !== null;
-  }
-
   /** Returns why an existing container is not started although this host may run it, or null if it awaits nothing. */
   whyWaiting(
     instance: DesiredInstance,
@@ -153,11 +145,15 @@ export class StartOrder {
     if (stopped !== undefined) return dependencyWait(stopped.service);
     return (
       this.waitsFor(instance, container, view) ??
-      (exclusive === undefined ? null : this.#awaitedToResume(instance, view))
+      (exclusive === undefined ? null : this.awaitedToResume(instance, view))
     );
   }
 
-  #awaitedToResume(instance: DesiredInstance, view: View): Reason<'dependency'> | null {
+  /**
+   * Returns what an instance that could not retry indefinitely must wait for: its direct and indirect dependencies have
+   * to start again under the current lease. Their containers may still show the result of an earlier run.
+   */
+  awaitedToResume(instance: DesiredInstance, view: View): Reason<'dependency'> | null {
     if (this.#damageOf(instance, view) !== null) return damageWait;
     const { whenEnded = '' } = instance;
     if (whenEnded !== 'never' && errorsMaxOf(whenEnded) === Number.POSITIVE_INFINITY) return null;

@@ -8,6 +8,7 @@ import { Agent, type IncomingMessage } from 'node:http';
 import { inspect } from 'node:util';
 import Docker from 'dockerode';
 import type { EngineProblem } from '../../container-runtime.ts';
+import { isOlder } from '../../shared/packages.ts';
 
 /** The newest Docker API version whose responses this code has been checked against. */
 const newestApi = '1.52';
@@ -106,12 +107,8 @@ function withoutBodyFields(path: string): string {
 
 /** Returns the older of two API versions, or null if the engine's value is not a version number. */
 function olderApi(reported: string, known: string): string | null {
-  const match = /^(\d+)\.(\d+)$/.exec(reported);
-  if (match === null) return null;
-  const [major = 0, minor = 0] = known.split('.').map(Number);
-  const isNewer =
-    Number(match[1]) > major || (Number(match[1]) === major && Number(match[2]) > minor);
-  return isNewer ? known : reported;
+  if (!/^\d+\.\d+$/.test(reported)) return null;
+  return isOlder(known, reported) ? known : reported;
 }
 
 function clientOf(endpoint: string): Docker {

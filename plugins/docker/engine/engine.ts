@@ -21,9 +21,10 @@ import {
 import { reasonOf, engineRejected, statusOf, unreachable } from './errors.ts';
 import type { Masker } from '../../shared/masker.ts';
 import { maskError } from '../logs/masking.ts';
-import { backoff, type Timers, type Deadline } from '../../timers.ts';
+import { backoff, type Timers } from '../../timers.ts';
 import { splitLines } from '../logs/output-lines.ts';
 import { Readable, Stream } from 'node:stream';
+import { definedFields } from '../../shared/defined.ts';
 
 export type EngineState = 'ok' | 'absent' | 'hung';
 
@@ -70,7 +71,7 @@ export class Engine {
   #version: EngineVersion | null = null;
   #info: EngineInfo | null = null;
   /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
-  #newest: string | null = null;
+  #newest: string | undefined;
   #loop: Promise<void> | null = null;
 
   /** `labels` ('key=value') selects the containers whose events are received. */
@@ -145,7 +146,19 @@ export class Engine {
       return result;
     } catch (error) {
       limit.end();
-      throw this.#classifyError(what, error, { limit, timeoutMs, mayBlock });
+      if (error instanceof PluginError) throw error;
+      maskError(error, this.masker());
+      if (limit.isExpired) {
+        const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
+        // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
+        if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#setState('hung', reason);
+        throw unreachable(this.endpoint, reason, error);
+      }
+      const { code = '' } = error as NodeJS.ErrnoException;
+      if (statusOf(error) !== undefined || !absentCodes.has(code))
+        throw engineRejected(what, error);
+      this.#setState('absent', reasonOf(error));
+      throw unreachable(this.endpoint, reasonOf(error), error);
     }
   }
 
@@ -168,48 +181,19 @@ export class Engine {
 
   /** Pings the engine now and returns its state. Never rejects. */
   async ping(): Promise<EngineState> {
-    const timeoutMs = this.#config.pingTimeoutMs;
-    const limit = this.timers.deadline(timeoutMs, [this.#stopping.signal]);
-    const { signal } = limit;
-    try {
-      await orAbort(this.#client.ping(signal), signal);
+    const ping = async (signal: AbortSignal): Promise<void> => {
+      await this.#client.ping(signal);
       // A version request makes the engine spawn two processes, so only send one if the engine may have been replaced.
-      if (this.#version === null || this.#state !== 'ok') {
-        this.#version = await orAbort(this.#client.version(signal), signal);
-      }
-      this.#setState('ok', '');
-    } catch (error) {
-      if (!this.#stopping.signal.aborted)
-        this.#classifyError('respond to a ping', error, { limit, timeoutMs, mayBlock: false });
-    }
-    limit.end();
+      if (this.#version === null || this.#state !== 'ok')
+        this.#version = await this.#client.version(signal);
+    };
+    const timeoutMs = this.#config.pingTimeoutMs;
+    // A failed call has already updated the state.
+    await this.call('respond to a ping', ping, { timeoutMs }).catch(() => undefined);
     return this.#state;
   }
 
-  #classifyError(
-    what: string,
-    error: unknown,
-    { limit, timeoutMs, mayBlock }: { limit: Deadline; timeoutMs: number; mayBlock: boolean },
-  ): PluginError {
-    if (error instanceof PluginError) return error;
-    maskError(error, this.masker());
-    if (limit.isExpired) {
-      const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
-      // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
-      if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#setState('hung', reason);
-      return unreachable(this.endpoint, reason, error);
-    }
-    if (statusOf(error) !== undefined) return engineRejected(what, error);
-    const code = (error as NodeJS.ErrnoException).code;
-    if (code !== undefined && absentCodes.has(code)) {
-      this.#setState('absent', reasonOf(error));
-      return unreachable(this.endpoint, reasonOf(error), error);
-    }
-    return engineRejected(what, error);
-  }
-
   #setState(state: EngineState, reason: string): void {
-    if (state === this.#state && reason === this.#reason) return;
     const isNew = state !== this.#state;
     this.#state = state;
     this.#reason = reason;
@@ -241,11 +225,7 @@ export class Engine {
     const signal = AbortSignal.any([this.#stopping.signal, done.signal]);
     const filters = JSON.stringify({ type: ['container'], label: this.#labels });
     // dockerode's published type supports neither nanoseconds nor the abort signal.
-    const options: object = {
-      filters,
-      abortSignal: signal,
-      ...(this.#newest === null ? {} : { since: this.#newest }),
-    };
+    const options: object = definedFields({ filters, abortSignal: signal, since: this.#newest });
     const stream = await this.call('stream events', () => this.docker.getEvents(options));
     signal.addEventListener('abort', () => (stream as Readable).destroy(), { once: true });
     // A hung engine keeps the stream open without sending anything. A failed ping closes it, so that a rescan happens

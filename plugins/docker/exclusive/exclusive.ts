@@ -131,7 +131,8 @@ export class Exclusive {
   #isWaitingForOthers(instance: DesiredInstance, container: Observed | null, view: View): boolean {
     const { startOrder } = this.#options;
     if (startOrder.waitsFor(instance, container, view) !== null) return true;
-    return container !== null && !isActive(container) && startOrder.waitsToResume(instance, view);
+    if (container === null || isActive(container)) return false;
+    return startOrder.awaitedToResume(instance, view) !== null;
   }
 
   /**
@@ -305,7 +306,7 @@ export class Exclusive {
       if (!this.#isAfterOthers(instance, view, parts)) continue;
       const isFirst = gates.epochOf(lease) === 1 || startOrder.isBeforeItsJobs(instance, view);
       const isEarly = isFirst && startOrder.waitsFor(instance, seen, view) !== null;
-      if (isEarly || startOrder.waitsToResume(instance, view)) {
+      if (isEarly || startOrder.awaitedToResume(instance, view) !== null) {
         this.scheduleRecheck();
         continue;
       }

@@ -42,9 +42,7 @@ export async function exportImage(
   options: ExportOptions,
 ): Promise<ImageManifest> {
   const seen = await readExport(source, options);
-  const configBytes = findConfig(seen.json, options);
-  const diffIds = diffIdsOf(configBytes);
-  if (diffIds === null) throw imageUnavailable(options.image, 'its configuration lists no layers');
+  const { configBytes, diffIds } = findConfig(seen.json, options);
   const layers: BlobRef[] = [];
   for (const hash of diffIds) {
     const sizeBytes = seen.layers.get(hash) ?? (await sizeOf(options.blobs, hash));
@@ -103,36 +101,23 @@ async function readExport(source: NodeJS.ReadableStream, options: ExportOptions)
       doneBytes += bytes;
       options.onProgress(what, Math.min(doneBytes, options.totalBytes), options.totalBytes);
     };
-    await takeEntry(entry as unknown as Entry, { seen, blobs: options.blobs, count });
+    const { name, size } = entry.header;
+    const chunks = entry[Symbol.asyncIterator]() as AsyncIterator<Uint8Array>;
+    const head = await readHead(chunks);
+    const first = String.fromCharCode(head[0] ?? 0);
+    if (size <= manifestBytesMax && (first === '{' || first === '[')) {
+      if (seen.json.size >= jsonEntriesMax)
+        throw new Error('the image export has too many entries');
+      seen.json.set(name, await buffer(rest(head, chunks)));
+    } else if (/(^|\/)layer\.tar$|^blobs\/sha256\/[0-9a-f]{64}$/.test(name)) {
+      const stored = await options.blobs.put(uncompressed(head, rest(head, chunks, count)));
+      seen.layers.set(stored.hash, stored.sizeBytes);
+    } else {
+      // Read past the entry.
+      while ((await chunks.next()).done !== true);
+    }
   }
   return seen;
-}
-
-type Entry = AsyncIterable<Uint8Array> & {
-  readonly header: { readonly name: string; readonly size?: number };
-};
-
-async function takeEntry(
-  entry: Entry,
-  { seen, blobs, count }: { seen: Seen; blobs: Store; count: (bytes: number) => void },
-): Promise<void> {
-  const chunks = entry[Symbol.asyncIterator]();
-  const head = await readHead(chunks);
-  const isSmall = (entry.header.size ?? 0) <= manifestBytesMax;
-  const first = String.fromCharCode(head[0] ?? 0);
-  if (isSmall && (first === '{' || first === '[')) {
-    if (seen.json.size >= jsonEntriesMax) throw new Error('the image export has too many entries');
-    seen.json.set(entry.header.name, await buffer(rest(head, chunks)));
-    return;
-  }
-  const isLayer = /(^|\/)layer\.tar$|^blobs\/sha256\/[0-9a-f]{64}$/.test(entry.header.name);
-  if (!isLayer) {
-    // Read past the entry.
-    while ((await chunks.next()).done !== true);
-    return;
-  }
-  const stored = await blobs.put(uncompressed(head, rest(head, chunks, count)));
-  seen.layers.set(stored.hash, stored.sizeBytes);
 }
 
 /** Collects at least the first four bytes, which identify the type of the data. */
@@ -183,7 +168,7 @@ async function* uncompressed(
 function findConfig(
   json: ReadonlyMap<string, Buffer>,
   { image, layers }: Pick<ExportOptions, 'image' | 'layers'>,
-): Buffer {
+): { configBytes: Buffer; diffIds: readonly Hash[] } {
   const list = json.get('manifest.json');
   const raw =
     list === undefined ? [] : (JSON.parse(list.toString('utf8')) as { Config?: unknown }[]);
@@ -191,8 +176,9 @@ function findConfig(
   for (const { Config: name } of raw) {
     const config = typeof name === 'string' ? json.get(name) : undefined;
     if (config === undefined) continue;
-    const found = diffIdsOf(config)?.map((hash) => `sha256:${hash}`);
-    if (found?.join(' ') === wanted) return config;
+    const diffIds = diffIdsOf(config);
+    if (diffIds?.map((hash) => `sha256:${hash}`).join(' ') === wanted)
+      return { configBytes: config, diffIds };
   }
   throw incompleteExport(image, 'its configuration');
 }

@@ -78,18 +78,11 @@ function isPlain(user: string): boolean {
 /** Resolves 'NAME' or 'UID', optionally followed by ':GROUP' or ':GID'. Returns null for root or an unknown name. */
 export function userIds(user: string, { users, groups }: UserLists): UserIds | null {
   const [name = '', group] = user.split(':');
-  const row = (list: string, at: (fields: readonly string[]) => boolean): readonly string[] =>
-    list
-      .split('\n')
-      .map((line) => line.split(':'))
-      .find((fields) => at(fields)) ?? [];
-  const entry = row(users, ([known, , uid]) => known === name || uid === name);
+  const rowsOf = (list: string): string[][] => list.split('\n').map((line) => line.split(':'));
+  const entry = rowsOf(users).find(([known, , uid]) => known === name || uid === name) ?? [];
   const uid = numberIn(entry[2]) ?? numberIn(name);
-  const own = numberIn(entry[3]) ?? 0;
-  const gid =
-    group === undefined || group === ''
-      ? own
-      : (numberIn(group) ?? numberIn(row(groups, ([known]) => known === group)[2]) ?? own);
+  const named = group ? rowsOf(groups).find(([known]) => known === group) : undefined;
+  const gid = numberIn(group) ?? numberIn(named?.[2]) ?? numberIn(entry[3]) ?? 0;
   return uid === null || uid === 0 ? null : { uid, gid };
 }
 

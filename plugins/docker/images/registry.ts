@@ -107,12 +107,20 @@ export class Registry {
       const match = /^\/v2\/([0-9a-f]{32})\/(manifests|blobs)\/sha256:([0-9a-f]{64})$/.exec(path);
       if (match === null || match[1] !== this.#name) return refuse(response, 404, 'NAME_UNKNOWN');
       const hash = match[3] as Hash;
-      if (match[2] === 'blobs') return await this.#sendBlob(hash, request, response);
-      if (![...this.#offered].some(({ manifest }) => manifest === hash))
-        return refuse(response, 404, 'MANIFEST_UNKNOWN');
-      const file = this.#options.fetch(hash, {});
-      const { timers } = this.#options;
-      await sendFile(file, { hash, mediaType: manifestMediaType, request, response, timers });
+      const { fetch, timers, headersMs } = this.#options;
+      const reply = { hash, request, response, timers };
+      if (match[2] === 'manifests') {
+        if (![...this.#offered].some(({ manifest }) => manifest === hash))
+          return refuse(response, 404, 'MANIFEST_UNKNOWN');
+        return await sendFile(fetch(hash, {}), { ...reply, mediaType: manifestMediaType });
+      }
+      const entry = [...this.#offered].findLast(({ contents }) => contents.includes(hash));
+      if (entry === undefined) return refuse(response, 404, 'BLOB_UNKNOWN');
+      const file = fetch(hash, {
+        signal: entry.signal,
+        onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
+      });
+      await sendFile(file, { ...reply, mediaType: 'application/octet-stream' }, headersMs);
     } catch (error) {
       this.#options.log.warn('docker.registry', {
         path: request.url?.replace(this.#name, '…'),
@@ -121,18 +129,6 @@ export class Registry {
       if (response.headersSent) response.destroy();
       else refuse(response, 503, 'UNAVAILABLE', reasonOf(error));
     }
-  }
-
-  async #sendBlob(hash: Hash, request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const entry = [...this.#offered].findLast(({ contents }) => contents.includes(hash));
-    if (entry === undefined) return refuse(response, 404, 'BLOB_UNKNOWN');
-    const path = this.#options.fetch(hash, {
-      signal: entry.signal,
-      onProgress: (doneBytes, totalBytes) => entry.onProgress(hash, doneBytes, totalBytes),
-    });
-    const mediaType = 'application/octet-stream';
-    const { timers, headersMs } = this.#options;
-    await sendFile(path, { hash, mediaType, request, response, timers }, headersMs);
   }
 }
 

@@ -62,46 +62,37 @@ export function instanceOf(place: string): string {
   return place.replace(/\.\d+$/, '');
 }
 
-function placeOf({ labels }: Pick<Labelled, 'labels'>): string {
-  return labels[label.place] ?? labels[label.instance] ?? '';
-}
-
 export class AddressKeys {
   readonly #self: Self;
   /** For each instance, the key under which the IP address of its current or future active container is stored. */
-  #serving: ReadonlyMap<string, string> = new Map();
+  readonly #serving = new Map<string, string>();
   /** The configuration hash of each instance's active container. */
-  #specs: ReadonlyMap<string, string> = new Map();
+  readonly #specs = new Map<string, string>();
   /** For each instance, the keys of the IP addresses that its existing containers use. */
-  #taken: ReadonlyMap<string, ReadonlySet<string>> = new Map();
+  readonly #taken = new Map<string, Set<string>>();
 
   constructor(self: Self) {
     this.#self = self;
   }
 
   follow(containers: readonly Labelled[]): void {
-    const serving = new Map<string, string>();
+    for (const known of [this.#serving, this.#specs, this.#taken]) known.clear();
     const next = new Map<string, string>();
-    const specs = new Map<string, string>();
-    const taken = new Map<string, Set<string>>();
     for (const container of containers) {
       const role = roleOf(container, this.#self);
       if (role === null) continue;
       const instance = container.labels[label.instance] ?? '';
-      const place = placeOf(container);
-      taken.set(instance, (taken.get(instance) ?? new Set()).add(place));
+      const place = container.labels[label.place] ?? instance;
+      this.#taken.set(instance, (this.#taken.get(instance) ?? new Set<string>()).add(place));
       if (role === 'next') next.set(instance, place);
       if (role !== 'serving') continue;
-      serving.set(instance, place);
-      specs.set(instance, container.labels[label.spec] ?? '');
+      this.#serving.set(instance, place);
+      this.#specs.set(instance, container.labels[label.spec] ?? '');
     }
     // An instance without an active container must not reuse the address of one that is still draining.
-    for (const [instance, places] of taken)
-      if (!serving.has(instance))
-        serving.set(instance, next.get(instance) ?? freeAmong(instance, places) ?? instance);
-    this.#serving = serving;
-    this.#specs = specs;
-    this.#taken = taken;
+    for (const instance of this.#taken.keys())
+      if (!this.#serving.has(instance))
+        this.#serving.set(instance, next.get(instance) ?? this.free(instance) ?? instance);
   }
 
   /** Returns the key under which the IP address of an instance's current or future active container is stored. */
@@ -114,7 +105,11 @@ export class AddressKeys {
    * has too many containers.
    */
   free(instance: string): string | null {
-    return freeAmong(instance, this.#taken.get(instance) ?? new Set());
+    for (let number = 1; number <= placesMax; number++) {
+      const place = number === 1 ? instance : `${instance}.${number}`;
+      if (this.#taken.get(instance)?.has(place) !== true) return place;
+    }
+    return null;
   }
 
   /** Returns the keys of all IP addresses that an instance's containers use or are about to use. */
@@ -130,12 +125,4 @@ export class AddressKeys {
     const known = [this.of(name), ...(this.#taken.get(name) ?? [])];
     return [...new Set(next === null ? known : [...known, next])];
   }
-}
-
-function freeAmong(instance: string, taken: ReadonlySet<string>): string | null {
-  for (let number = 1; number <= placesMax; number++) {
-    const place = number === 1 ? instance : `${instance}.${number}`;
-    if (!taken.has(place)) return place;
-  }
-  return null;
 }

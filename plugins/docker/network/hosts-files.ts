@@ -79,21 +79,19 @@ export class HostsFiles {
     if (known?.text === text && this.#clock.monotonicMs() - known.atMs < trustMs) return false;
     this.#known.delete(instance);
     const before = await readText(path);
-    if (before === text) {
-      this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
-      return false;
+    if (before !== text) {
+      // The file must be readable by whichever user the image runs as.
+      if (before === null) await mkdir(join(this.dir, instance), { recursive: true, mode: 0o755 });
+      await using file = await open(path, before === null ? 'w' : 'r+', 0o644);
+      // Write first and truncate afterward, so that a concurrent reader may see a stale tail but never an empty file.
+      const bytes = Buffer.from(text);
+      await file.write(bytes, 0, bytes.length, 0);
+      await file.truncate(bytes.length);
+      await file.chmod(0o644);
+      await file.sync();
     }
-    // The file must be readable by whichever user the image runs as.
-    if (before === null) await mkdir(join(this.dir, instance), { recursive: true, mode: 0o755 });
-    await using file = await open(path, before === null ? 'w' : 'r+', 0o644);
-    // Write first and truncate afterward, so that a concurrent reader may see a stale tail but never an empty file.
-    const bytes = Buffer.from(text);
-    await file.write(bytes, 0, bytes.length, 0);
-    await file.truncate(bytes.length);
-    await file.chmod(0o644);
-    await file.sync();
     this.#known.set(instance, { text, atMs: this.#clock.monotonicMs() });
-    return true;
+    return before !== text;
   }
 
   /** Clears the cache so that all files are read again. Call this after an error that a missing file could explain. */

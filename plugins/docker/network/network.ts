@@ -87,9 +87,14 @@ export class Network {
   async ensure(): Promise<boolean> {
     const nowMs = this.#parts.context.clock.monotonicMs();
     if (nowMs - this.#seenMs < trustMs) return false;
-    const isNew = await this.#findOrCreate();
+    const found = await this.#inspect();
+    if (found === null) {
+      const create = (subnet: Subnet): Promise<string | null> => this.#create(subnet);
+      const refusals = await tryFreeSubnets(this.#parts.engine, this.#candidates(), create);
+      if (refusals !== null) throw noFreeSubnet(this.name, refusals[0]);
+    } else this.#adopt(found);
     this.#seenMs = nowMs;
-    return isNew;
+    return found === null;
   }
 
   /** Checks now whether the network exists. Also returns true if it was never created. */
@@ -102,18 +107,6 @@ export class Network {
   /** Makes the next `ensure` check the network again. Call this after an error that a missing network could explain. */
   doubt(): void {
     this.#seenMs = -Infinity;
-  }
-
-  async #findOrCreate(): Promise<boolean> {
-    const found = await this.#inspect();
-    if (found !== null) {
-      this.#adopt(found);
-      return false;
-    }
-    const create = (subnet: Subnet): Promise<string | null> => this.#create(subnet);
-    const refusals = await tryFreeSubnets(this.#parts.engine, this.#candidates(), create);
-    if (refusals !== null) throw noFreeSubnet(this.name, refusals[0]);
-    return true;
   }
 
   /**

@@ -30,6 +30,7 @@ import {
 } from './bridges.ts';
 import { KeyedQueue } from '../queues.ts';
 import { ipv4Number } from '../../../crdt/addresses/networks.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 export class SharedNetworks {
   readonly #engine: Engine;
@@ -97,15 +98,12 @@ export class SharedNetworks {
     const { networks = {}, subnets = {}, addresses = {} } = instance.settings ?? {};
     return Object.entries(networks).map(([network, aliases]) => {
       const range = subnets[network];
-      const address = addresses[network];
       const name = `${this.#prefix}${network}`;
       const hiddenAliases = instance.hiddenAliases?.[network];
       return {
         name: range === undefined ? name : `${name}.${range.replace('/', '-')}`,
         aliases: aliases.filter((alias) => hiddenAliases?.includes(alias) !== true),
-        ...(hiddenAliases === undefined ? {} : { hiddenAliases }),
-        ...(address === undefined ? {} : { address }),
-        ...(range === undefined ? {} : { range }),
+        ...definedFields({ hiddenAliases, address: addresses[network], range }),
       };
     });
   }

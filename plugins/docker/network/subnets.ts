@@ -117,9 +117,8 @@ export function allocate(allocation: Allocation, wanted: readonly string[]): All
   let offset = firstOffset;
   for (const instance of missing) {
     while (taken.has(formatIpv4(subnet.base + offset))) offset++;
-    const address = formatIpv4(subnet.base + offset);
-    taken.add(address);
-    addresses[instance] = address;
+    addresses[instance] = formatIpv4(subnet.base + offset);
+    offset++;
   }
   return { subnet: allocation.subnet, addresses };
 }
@@ -129,18 +128,14 @@ export function allocate(allocation: Allocation, wanted: readonly string[]): All
  * object if nothing changed.
  */
 export function reclaim(allocation: Allocation, claims: ReadonlyMap<string, string>): Allocation {
-  const addresses: Record<string, string> = { ...allocation.addresses };
-  const taken = new Set(Object.values(addresses));
-  let isChanged = false;
+  let result = allocation;
   for (const [instance, address] of claims) {
-    if (addresses[instance] !== undefined || taken.has(address)) continue;
-    const next = { subnet: allocation.subnet, addresses: { ...addresses, [instance]: address } };
-    if (checkAllocation(next) === null) continue;
-    addresses[instance] = address;
-    taken.add(address);
-    isChanged = true;
+    if (result.addresses[instance] !== undefined) continue;
+    const next = { ...result, addresses: { ...result.addresses, [instance]: address } };
+    // The check also rejects an address that is already taken.
+    if (checkAllocation(next) !== null) result = next;
   }
-  return isChanged ? { subnet: allocation.subnet, addresses } : allocation;
+  return result;
 }
 
 const allocationShape = z.object({

@@ -1,16 +1,20 @@
 /**
  * Drains instances that are permanently leaving this host while other instances take over. All hosts are told to send
  * them no new traffic, and each is stopped when its last connection closes. See `DesiredView.leaving`.
+ * Replaced containers drain in the same way, and a restarted daemon resumes with those that it finds.
  */
 import type { DesiredView } from '../../api.ts';
 import type { Observed } from '../containers/diff.ts';
 import { reasonOf } from '../engine/errors.ts';
-import { containerNameOf } from '../labels.ts';
+import { containerNameOf, label } from '../labels.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import { nameOf } from '../engine/calls.ts';
+import { updateDefaults } from '../../../crdt/kinds/update.ts';
 
 /** The minimum drain time, which lets other hosts learn that the instance is draining and stop sending it traffic. */
 const drainMsMin = 2_000;
 const rulesMsMax = 5_000;
+const replacedLimits = { leastMs: drainMsMin, rulesMsMax: 60_000 };
 const retryMs = 10_000;
 
 type Parts = Pick<ReconcilerParts, 'context' | 'lifecycle' | 'traffic' | 'onChange'>;
@@ -27,6 +31,8 @@ export class Departures {
   /** The drains in progress, by instance name. */
   readonly #leaving = new Map<string, Departure>();
   #wanted: ReadonlyMap<string, number> = new Map();
+  /** The IDs of the replaced containers that are draining. */
+  readonly #replaced = new Set<string>();
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -74,6 +80,31 @@ export class Departures {
       if (isOver && this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
       if (hasEnded) this.#parts.context.requestReconcile(`${instance} finished draining`);
     });
+  }
+
+  /** Drains and removes a replaced container, unless that has begun. Never rejects; a delayed reconcile retries. */
+  async drainReplaced(container: Observed, { instances }: DesiredView): Promise<void> {
+    if (this.#replaced.has(container.id)) return;
+    this.#replaced.add(container.id);
+    const { context, lifecycle, traffic } = this.#parts;
+    const { stopped } = context.timers;
+    const name = nameOf(container);
+    const own = instances.find(({ instance }) => instance === container.labels[label.instance]);
+    const drainMs = own?.replacement?.drainMs ?? updateDefaults.drainMs;
+    try {
+      if (container.state === 'running')
+        await traffic.isGone(container, { ...replacedLimits, drainMs }, stopped);
+      stopped.throwIfAborted();
+      await lifecycle.retire(container.labels[label.instance] ?? '', container);
+      context.log.debug('docker.replaced-ended', { container: name });
+    } catch (error) {
+      if (stopped.aborted) return;
+      context.log.warn('docker.replaced-not-ended', { container: name, reason: reasonOf(error) });
+      await context.timers.pause(retryMs, stopped);
+      context.timers.after(0, () => context.requestReconcile(`retrying the drain of ${name}`));
+    } finally {
+      this.#replaced.delete(container.id);
+    }
   }
 
   /** Drains and removes the container. Never rejects; after a failure, the next reconcile starts over. */

@@ -114,8 +114,7 @@ export class Prober {
 
   /** Whether every target has been probed at least once. */
   isSettled(): boolean {
-    for (const { hasAnswered } of this.#probes.values()) if (!hasAnswered) return false;
-    return true;
+    return this.#probes.values().every(({ hasAnswered }) => hasAnswered);
   }
 
   /**
@@ -126,7 +125,9 @@ export class Prober {
     const { startedMs, check } = probe.target;
     const nowMs = this.#clock.monotonicMs();
     const forMs = Math.max(this.#clock.wallMs() - startedMs, nowMs - probe.sinceMs);
-    return forMs > check.startPeriodMs && isDue(probe, nowMs);
+    // A full check interval, less jitter, must have passed since the last counted failure.
+    const isDue = nowMs - probe.countedMs >= check.intervalMs * (1 - jitter);
+    return forMs > check.startPeriodMs && isDue;
   }
 
   #schedule(instance: string, probe: Probe, delayMs: number): void {
@@ -166,11 +167,6 @@ export class Prober {
     const intervalMs = Math.min(check.intervalMs, this.#pauseMsMax(probe));
     this.#schedule(instance, probe, intervalMs * (1 - jitter + 2 * jitter * Math.random()));
   }
-}
-
-/** Whether a full check interval, less jitter, has passed since the last counted failure. */
-function isDue(probe: Probe, nowMs: number): boolean {
-  return nowMs - probe.countedMs >= probe.target.check.intervalMs * (1 - jitter);
 }
 
 function isSame(a: Target, b: Target): boolean {

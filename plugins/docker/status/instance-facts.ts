@@ -17,6 +17,7 @@ import type { HealthTargets } from './health-targets.ts';
 import type { MountedFiles } from '../volumes/mounted-files.ts';
 import { specKeyOf } from '../volumes/reloads.ts';
 import type { BaseParts } from '../parts.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 /** The maximum number of instances in this host's published status, which must stay below 256 KiB. */
 export const instancesMax = 300;
@@ -177,7 +178,7 @@ function factOf(
     lease: seen.labels[label.lease] ?? null,
     sinceMs: seen.sinceMs,
     ...reasonFields(reason),
-    ...progressFields(tracked),
+    ...definedFields({ engineSaid: tracked?.said, progress: tracked?.progress }),
     // The engine only counts the restarts that it performs itself.
     restarts: Math.max(seen.restarts, known.lastExits.count(seen.id)),
     ...(isDue ? { isDue } : {}),
@@ -272,18 +273,8 @@ function absentFact(desired: DesiredInstance, known: InstanceFactSources): Insta
     lease: desired.exclusive?.lease ?? null,
     sinceMs: 0,
     ...reasonFields(reason),
-    ...progressFields(tracked),
+    ...definedFields({ engineSaid: tracked?.said, progress: tracked?.progress }),
     restarts: 0,
-  };
-}
-
-function progressFields(
-  tracked: InstanceProgress | null,
-): Pick<InstanceFact, 'engineSaid' | 'progress'> {
-  const { said, progress } = tracked ?? {};
-  return {
-    ...(said !== undefined && { engineSaid: said }),
-    ...(progress !== undefined && { progress }),
   };
 }
 

@@ -4,7 +4,7 @@
  *
  * While the engine is unavailable, the last known instances are listed as 'unknown', because they may still be running.
  */
-import { type InstanceFact, type InstancesFact } from '../../../crdt/facts/instances-fact.ts';
+import type { InstanceFact, InstancesFact } from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { Containers } from '../containers/containers.ts';
 import { ContainerSpecs } from '../containers/container-specs.ts';
@@ -69,8 +69,7 @@ export class Observer {
 
   containerOf(instance: string): SeenContainer | null {
     const name = this.#desired(instance)?.containerName;
-    for (const seen of this.#seen.all()) if (seen.name === name) return seen;
-    return null;
+    return this.#seen.all().find((seen) => seen.name === name) ?? null;
   }
 
   isRunning(containerId: string): boolean {

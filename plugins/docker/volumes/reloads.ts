@@ -11,7 +11,7 @@ import { reasonOf } from '../engine/errors.ts';
 import type { InstanceSpecKey, MountedFiles, LoadedFiles } from './mounted-files.ts';
 import { isOurs, label, addressIn } from '../labels.ts';
 import { checkReadiness, portsOf } from '../rollout/container-readiness.ts';
-import type { Expected, ReadinessCheck } from '../rollout/container-readiness.ts';
+import type { ReadinessCheck } from '../rollout/container-readiness.ts';
 import type { Batch } from '../containers/tasks.ts';
 import { Trial, trialLimits } from '../rollout/trial.ts';
 import { readFile } from 'node:fs/promises';
@@ -30,12 +30,6 @@ const retryMs = 5_000;
 const changesMax = 100;
 
 type WithFiles = DesiredInstance & { readonly files: ContainerFiles };
-
-/** The container's state before its files were changed. */
-interface Before {
-  readonly expected: Expected;
-  readonly look: ReadinessCheck | null;
-}
 
 /** The result of a reload. 'unwanted' means that it was canceled without a result. */
 type Outcome = 'serves' | 'unwanted' | { readonly refusal: string };
@@ -140,10 +134,10 @@ export class Reloads {
    * Writes a container's new configuration files and reloads it. Returns a description of the change for users, or null
    * if it was canceled.
    */
-  async #change(instance: WithFiles, container: Observed): Promise<string | null> {
+  async #change(instance: WithFiles, { id, labels }: Observed): Promise<string | null> {
     const { containerName, revision } = instance;
     const { files, hash } = instance.files;
-    const { trials } = this.#parts;
+    const { trials, engine } = this.#parts;
     await this.#files.fetch(instance);
     if (!this.#parts.gates.allows(instance)) {
       await this.#files.give(instance);
@@ -151,11 +145,16 @@ export class Reloads {
     }
     const before = this.#files.takenBy(instance);
     const isReported = needsReload(instance.files, before);
-    const was = await this.#checkBefore(instance, container);
+    const expected = { address: addressIn(labels), ports: await portsOf(engine, id) };
+    const check = (): Promise<ReadinessCheck | null> =>
+      checkReadiness(engine, instance, { container: id, expected });
+    const last = await check();
     if (before !== null) await this.#files.note(instance, { ...before, isTrying: true });
     const written = before?.isTrying === true ? [] : (before?.files ?? []);
     await this.#files.write(instance, files, written);
-    const outcome = await this.#try(instance, { container, was, isTold: isReported });
+    const { startedAt, fault } = await this.#notify(instance, id, isReported);
+    const outcome =
+      fault === null ? await this.#watch(instance, startedAt, last, check) : { refusal: fault };
     if (outcome === 'unwanted') return null;
     if (outcome === 'serves' || before === null || before.hash === hash) {
       await this.#files.note(instance, { files, hash, revision });
@@ -164,17 +163,10 @@ export class Reloads {
     }
     await this.#files.write(instance, before.files, files);
     await trials.refuse(instance, outcome.refusal);
-    if (isReported) await this.#notify(instance, container.id);
+    if (isReported) await this.#notify(instance, id);
     const { isTrying: _isTrying, ...loaded } = before;
     await this.#files.note(instance, loaded);
     return `restored the previous files of ${containerName} because it was not ready with the new ones (${outcome.refusal})`;
-  }
-
-  async #checkBefore(instance: WithFiles, { id, labels }: Observed): Promise<Before> {
-    const { engine } = this.#parts;
-    const address = addressIn(labels);
-    const expected = { address, ports: await portsOf(engine, id) };
-    return { expected, look: await checkReadiness(engine, instance, { container: id, expected }) };
   }
 
   /**
@@ -195,18 +187,18 @@ export class Reloads {
     return { startedAt: state.StartedAt, fault };
   }
 
-  async #try(
+  /** Monitors the process after a reload. `last` is the result of `check` from before its files were changed. */
+  async #watch(
     instance: WithFiles,
-    { container, was, isTold: isReported }: { container: Observed; was: Before; isTold: boolean },
+    startedAt: string | null,
+    last: ReadinessCheck | null,
+    check: () => Promise<ReadinessCheck | null>,
   ): Promise<Outcome> {
-    const { engine, context } = this.#parts;
-    const { startedAt, fault } = await this.#notify(instance, container.id, isReported);
-    if (fault !== null) return { refusal: fault };
+    const { context } = this.#parts;
     if (startedAt === null || instance.replacement === undefined) return 'serves';
     const nowMs = (): number => context.clock.monotonicMs();
     const limits = trialLimits(instance, nowMs());
     const trial = new Trial({ ...limits, watchMs: Math.max(limits.watchMs, watchMsMin) });
-    const { expected, look: last } = was;
     // A process that was ready until now gets no start period, so it fails after a few failed checks.
     if (last?.fault === null && last.startedAt === startedAt)
       trial.judge({ ...last, restarts: 0 }, nowMs());
@@ -216,7 +208,7 @@ export class Reloads {
       const now = this.#wanted.get(instance.instance);
       const isWanted = now?.spec === instance.spec && now.files?.hash === instance.files.hash;
       if (!isWanted || !now.isEnabled || !this.#parts.gates.allows(instance)) return 'unwanted';
-      const look = await checkReadiness(engine, instance, { container: container.id, expected });
+      const look = await check();
       if (look === null) return 'unwanted';
       if (look.isDone) return 'serves';
       if (!look.isRunning || look.startedAt !== startedAt)

@@ -14,7 +14,7 @@ import { basename, dirname, join, relative } from 'node:path';
 import { replicatedName, missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import type { DesiredMount, DesiredStorage, DesiredInstance } from '../../api.ts';
 import { deployWritableFile } from './writable-files.ts';
-import { type DeployedFiles } from './deployed-files.ts';
+import type { DeployedFiles } from './deployed-files.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { helperName, createHelper } from '../containers/helper-containers.ts';
 import { ImageUsers } from '../images/image-users.ts';
@@ -22,6 +22,7 @@ import type { Volumes } from './volumes.ts';
 import { volumeParts } from '../../shared/volume-parts.ts';
 import { discardContainer, removeVolume } from '../engine/calls.ts';
 import type { MountSource } from './mount-source.ts';
+import { namesIn } from '../state-files.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { findUnsafeLink } from '../containers/host-resources.ts';
 import { mustRunTool } from '../../shared/tools.ts';
@@ -228,15 +229,8 @@ async function isEmptyAndRootOwned(directory: string): Promise<boolean> {
 }
 
 async function isEmpty(directory: string): Promise<boolean> {
-  try {
-    return (await readdir(directory)).length === 0;
-  } catch (error) {
-    const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT') return true;
-    // The path is a mounted single file.
-    if (code === 'ENOTDIR') return false;
-    throw error;
-  }
+  // ENOTDIR means that the path is a mounted single file.
+  return (await orNull(namesIn(directory), ['ENOTDIR']))?.length === 0;
 }
 
 async function exists(path: string): Promise<boolean> {

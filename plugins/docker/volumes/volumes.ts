@@ -143,7 +143,7 @@ export class Volumes {
     const { HostConfig: host = {} } = options;
     const free = unmounted(await this.declaredBy(imageId), host);
     if (free.length === 0) return options;
-    const own = await this.#mountsOf(instance, free);
+    const own = await Promise.all(free.map((path) => this.#mountOf(instance, path)));
     for (const { Source: name } of own)
       await this.#data.expect(name, (await this.#inspect(name))?.Mountpoint ?? null);
     return { ...options, HostConfig: { ...host, Mounts: [...(host.Mounts ?? []), ...own] } };
@@ -182,28 +182,26 @@ export class Volumes {
     return declared;
   }
 
-  async #mountsOf(instance: DesiredInstance, paths: readonly string[]): Promise<MountSettings[]> {
-    return await Promise.all(
-      paths.map(async (path) => ({
-        Type: 'volume' as const,
-        Source: await this.#nameOf(instance.instance, path),
-        Target: path,
-        VolumeOptions: {
-          // Let Docker initialize an empty volume from the image, including owner and mode.
-          NoCopy: false,
-          Labels: {
-            [label.cluster]: this.#self.clusterId,
-            [label.host]: this.#self.hostId,
-            [label.env]: this.#context.self.env,
-            [label.service]: instance.service,
-            [label.serviceId]: instance.serviceId,
-            [label.instance]: instance.instance,
-            [label.path]: path,
-          },
-          DriverConfig: { Name: 'local', Options: {} },
+  async #mountOf(instance: DesiredInstance, path: string): Promise<MountSettings> {
+    return {
+      Type: 'volume',
+      Source: await this.#nameOf(instance.instance, path),
+      Target: path,
+      VolumeOptions: {
+        // Let Docker initialize an empty volume from the image, including owner and mode.
+        NoCopy: false,
+        Labels: {
+          [label.cluster]: this.#self.clusterId,
+          [label.host]: this.#self.hostId,
+          [label.env]: this.#context.self.env,
+          [label.service]: instance.service,
+          [label.serviceId]: instance.serviceId,
+          [label.instance]: instance.instance,
+          [label.path]: path,
         },
-      })),
-    );
+        DriverConfig: { Name: 'local', Options: {} },
+      },
+    };
   }
 
   /** Scans the volumes for this host's published status. Rejects if an engine call fails. */

@@ -57,7 +57,7 @@ describe.each([
     const order = new StartOrder({ context, factOf: () => null });
     const waits = (one: DesiredInstance) => [
       order.waitsFor(one, { state: 'exited' }, view) !== null,
-      order.waitsToResume(one, view),
+      order.awaitedToResume(one, view) !== null,
     ];
     expect(order.endOf(job, view)).toBeNull();
     expect(waits(job)).toEqual([true, true]);

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { hostSettings } from '../../../plugins/docker/containers/settings.ts';
 import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
 import type { DesiredInstance } from '../../../plugins/api.ts';
 import { takenPortIn } from '../../../plugins/docker/engine/errors.ts';
@@ -264,4 +265,13 @@ test("passes a health check's start interval in nanoseconds", () => {
   const health = { kind: 'exec', command: ['true'], intervalMs: 1_000, startPeriodMs: 9_000 };
   const more = { health, healthStartIntervalMs: 500 } as unknown as Partial<DesiredInstance>;
   expect(asked(undefined, more).Healthcheck).toMatchObject({ StartInterval: 5e8 });
+});
+
+test('disables core dumps for a container with volatile secrets, whatever its service sets', () => {
+  const settings = { ulimits: { core: '-1', nofile: '10:20' } };
+  const volatile = { settings, hasVolatileSecrets: true } as unknown as DesiredInstance;
+  expect(hostSettings(volatile).Ulimits).toEqual([
+    { Name: 'core', Soft: 1, Hard: 1 },
+    { Name: 'nofile', Soft: 10, Hard: 20 },
+  ]);
 });
