@@ -9,7 +9,7 @@ import type { PluginContext } from '../../api.ts';
 import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { bootRulesName, bootScript, bootScriptName } from './files.ts';
 import { errorOf, mustRun, run, type Machine } from './machine.ts';
-import { Monitor } from './monitor.ts';
+import { monitorTable } from './monitor.ts';
 import { baseChain, loadText, removalText, type Table } from './table-text.ts';
 
 export interface Wanted {
@@ -51,7 +51,7 @@ export class KernelTable {
   readonly name: string;
   readonly #context: PluginContext;
   readonly #machine: Machine;
-  readonly #monitor: Monitor;
+  #stopMonitor: (() => void) | null = null;
   /**
    * The highest nftables handle of any deleted rule. Handles only grow, so Trellis's own updates delete only handles
    * below that of the table's current first rule. A higher one means that someone else deleted a rule.
@@ -64,11 +64,6 @@ export class KernelTable {
     this.name = tableNameOf(context.self);
     this.#context = context;
     this.#machine = machine;
-    this.#monitor = new Monitor(context, machine, this.name, (handle) => {
-      this.#highestDeleted = Math.max(this.#highestDeleted, handle ?? 0);
-      this.#seenMs = -Infinity;
-      context.requestReconcile('firewall rules may have been deleted');
-    });
   }
 
   /** Whether the table can be assumed to be unchanged since it was loaded. */
@@ -93,7 +88,11 @@ export class KernelTable {
         if (!isKnown) this.#highestDeleted = 0;
       }
       this.#loaded = { stamp, numbered: table.numbered };
-      this.#monitor.start();
+      this.#stopMonitor ??= monitorTable(this.#context, this.#machine, this.name, (handle) => {
+        this.#highestDeleted = Math.max(this.#highestDeleted, handle ?? 0);
+        this.#seenMs = -Infinity;
+        this.#context.requestReconcile('firewall rules may have been deleted');
+      });
       if (found === stamp) return 'same';
       return isKnown ? 'swapped' : 'made';
     } catch (error) {
@@ -111,7 +110,7 @@ export class KernelTable {
   }
 
   async remove(): Promise<void> {
-    this.#monitor.stop();
+    this.stop();
     this.#loaded = null;
     this.#highestDeleted = 0;
     this.#seenMs = -Infinity;
@@ -122,7 +121,8 @@ export class KernelTable {
 
   /** Stops monitoring and leaves the table loaded. */
   stop(): void {
-    this.#monitor.stop();
+    this.#stopMonitor?.();
+    this.#stopMonitor = null;
   }
 
   async #load(text: string, atBoot: Table): Promise<void> {

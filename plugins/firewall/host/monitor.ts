@@ -20,53 +20,34 @@ const script = 'exec 3<&0; (read _ <&3; kill 0) >/dev/null & exec "$@"';
 /** Receives the highest handle of the deleted rules, or null if events may have been missed. */
 type OnNews = (handle: number | null) => void;
 
-export class Monitor {
-  readonly #context: PluginContext;
-  readonly #machine: Machine;
-  readonly #deleted: RegExp;
-  readonly #onNews: OnNews;
-  #child: StartedProgram['child'] | null = null;
-  #cancelTimer = (): void => {};
-  #isWanted = false;
-  #failures = 0;
+/** Starts monitoring, and returns a function that stops it. */
+export function monitorTable(
+  { clock, timers }: PluginContext,
+  machine: Machine,
+  table: string,
+  onNews: OnNews,
+): () => void {
+  const deleted = new RegExp(`^delete rule inet ${table} \\w+ handle (\\d+)`, 'gm');
+  let current: StartedProgram['child'] | null = null;
+  let cancelTimer = (): void => {};
+  let failures = 0;
 
-  constructor(context: PluginContext, machine: Machine, table: string, onNews: OnNews) {
-    this.#context = context;
-    this.#machine = machine;
-    this.#deleted = new RegExp(`^delete rule inet ${table} \\w+ handle (\\d+)`, 'gm');
-    this.#onNews = onNews;
-  }
-
-  /** Starts monitoring. Safe to call more than once. */
-  start(): void {
-    if (this.#isWanted) return;
-    this.#isWanted = true;
-    this.#spawn();
-  }
-
-  stop(): void {
-    this.#isWanted = false;
-    this.#cancelTimer();
-    this.#child?.stdin?.destroy();
-    this.#child = null;
-  }
-
-  #spawn(): void {
-    const words = [...this.#machine.enter, 'nft', 'monitor', 'destroy', 'rules'];
+  function spawn(): void {
+    const words = [...machine.enter, 'nft', 'monitor', 'destroy', 'rules'];
     const { child } = startProgram('/bin/sh', ['-c', script, 'sh', ...words], {
       stdio: ['pipe', 'pipe', 'ignore'],
       detached: true,
     });
-    const startMs = this.#context.clock.monotonicMs();
+    const startMs = clock.monotonicMs();
     const ended = (): void => {
       child.stdin.destroy();
-      if (this.#child !== child) return;
-      this.#child = null;
-      const hasLasted = this.#context.clock.monotonicMs() - startMs > restartMsMax;
-      this.#failures = hasLasted ? 0 : this.#failures + 1;
-      this.#later(backoff(this.#failures + 1, restartMsMin, restartMsMax), () => this.#spawn());
+      if (current !== child) return;
+      current = null;
+      const hasLasted = clock.monotonicMs() - startMs > restartMsMax;
+      failures = hasLasted ? 0 : failures + 1;
+      later(backoff(failures + 1, restartMsMin, restartMsMax), spawn);
     };
-    this.#child = child;
+    current = child;
     child.on('error', ended).on('exit', ended);
     child.stdin.on('error', ended);
     let rest = '';
@@ -74,26 +55,32 @@ export class Monitor {
       const text = rest + part;
       const end = text.lastIndexOf('\n') + 1;
       rest = text.slice(end, end + lineCharsMax);
-      this.#handleOutput(text.slice(0, end));
+      handleOutput(text.slice(0, end));
     });
     for (const one of [child, child.stdin, child.stdout] as unknown as NodeJS.Timeout[])
       one.unref();
-    this.#later(listensAfterMs, () => {
-      this.#later(listensAfterMsMax, () => this.#onNews(null));
-      this.#onNews(null);
+    later(listensAfterMs, () => {
+      later(listensAfterMsMax, () => onNews(null));
+      onNews(null);
     });
   }
 
-  #handleOutput(lines: string): void {
+  function handleOutput(lines: string): void {
     let highest = 0;
-    for (const [, handle] of lines.matchAll(this.#deleted))
-      highest = Math.max(highest, Number(handle));
-    if (highest > 0) this.#onNews(highest);
-    else if (lines.includes('lost some netlink events')) this.#onNews(null);
+    for (const [, handle] of lines.matchAll(deleted)) highest = Math.max(highest, Number(handle));
+    if (highest > 0) onNews(highest);
+    else if (lines.includes('lost some netlink events')) onNews(null);
   }
 
-  #later(afterMs: number, work: () => void): void {
-    this.#cancelTimer();
-    this.#cancelTimer = this.#context.timers.after(afterMs, work);
+  function later(afterMs: number, work: () => void): void {
+    cancelTimer();
+    cancelTimer = timers.after(afterMs, work);
   }
+
+  spawn();
+  return () => {
+    cancelTimer();
+    current?.stdin?.destroy();
+    current = null;
+  };
 }

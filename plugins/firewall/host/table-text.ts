@@ -51,17 +51,8 @@ function noting(set: string): readonly string[] {
   return [`update @${set}4 { ${port} . ip saddr }`, `update @${set}6 { ${port} . ip6 saddr }`];
 }
 
-/** Names the generated chains, and shares one chain between identical rule lists. */
-class Numbered {
-  readonly texts = new Map<string, string>();
-
-  nameOf(rules: readonly string[]): string {
-    const text = rules.join('\n');
-    const name = this.texts.get(text) ?? `w${this.texts.size}`;
-    this.texts.set(text, name);
-    return name;
-  }
-}
+/** Names a generated chain. Identical rule lists share one chain. */
+type NameChain = (rules: readonly string[]) => string;
 
 /**
  * Builds the nftables table. `kept` is the confirmed allowlist. `tried` is a new, unconfirmed one, which applies
@@ -73,10 +64,16 @@ export function tableOf(
   tried: Allowlist = null,
   outgoing: Readonly<Record<string, readonly string[]>> = {},
 ): Table {
-  const numbered = new Numbered();
+  const numbered = new Map<string, string>();
+  const nameOf: NameChain = (rules) => {
+    const text = rules.join('\n');
+    const name = numbered.get(text) ?? `w${numbered.size}`;
+    numbered.set(text, name);
+    return name;
+  };
   const chains = {
-    outside: outsideRules(policy, numbered),
-    inside: insideRules(policy, numbered),
+    outside: outsideRules(policy, nameOf),
+    inside: insideRules(policy, nameOf),
     kept: allowlistRules(kept),
     tried: allowlistRules(tried),
     ...verdictChains,
@@ -84,11 +81,11 @@ export function tableOf(
   };
   const body = [
     ...Object.entries(chains).map(([name, rules]) => chainText(name, rules.join('\n'))),
-    ...[...numbered.texts].map(([text, name]) => chainText(name, text)),
+    ...[...numbered].map(([text, name]) => chainText(name, text)),
   ];
   return {
     body: [...entranceRules(policy), '}', ...body].join('\n'),
-    numbered: numbered.texts.size,
+    numbered: numbered.size,
   };
 }
 
@@ -162,13 +159,13 @@ function entranceRules({ strangeBridges }: Policy): string[] {
   ];
 }
 
-function outsideRules(policy: Policy, numbered: Numbered): string[] {
+function outsideRules(policy: Policy, nameOf: NameChain): string[] {
   const chains = new Map<number, string>();
   const verdictOf = (from: { readonly group: number } | null): string => {
     if (from === null) return 'goto admit';
     const chain =
       chains.get(from.group) ??
-      numbered.nameOf([...fromRules(policy.groups[from.group] ?? [], 'goto admit'), 'goto refuse']);
+      nameOf([...fromRules(policy.groups[from.group] ?? [], 'goto admit'), 'goto refuse']);
     chains.set(from.group, chain);
     return `goto ${chain}`;
   };
@@ -238,7 +235,7 @@ function networkRules(rules: readonly Rule[], key: string): string[] {
 
 function insideRules(
   { callees, groups, rules, bridge, otherPorts = {}, tunnel }: Policy,
-  numbered: Numbered,
+  nameOf: NameChain,
 ): string[] {
   const allowed = rules.filter(
     ({ protocol, from, desired }) =>
@@ -256,10 +253,9 @@ function insideRules(
   const { numbers, places } = callersByDestination(callees);
   const entries = (callers: ReadonlyMap<string, readonly string[]>): string[] =>
     [...callers].map(
-      ([key, all]) =>
-        `${key} : goto ${numbered.nameOf([...fromRules(all, 'accept'), 'goto hold'])}`,
+      ([key, all]) => `${key} : goto ${nameOf([...fromRules(all, 'accept'), 'goto hold'])}`,
     );
-  const byNumber = numbered.nameOf([
+  const byNumber = nameOf([
     ...listing(entries(numbers), (list) => `${port} vmap ${list}`),
     'accept',
   ]);

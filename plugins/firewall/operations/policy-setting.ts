@@ -133,17 +133,14 @@ async function previewHost(
   const taken = answer.rows
     .filter(({ kind }) => kind === 'taken-over')
     .map(({ port, askedBy }) => `${port} (${takenOverProgram(askedBy)})`);
-  const warnings = [
-    ...(refused.length === 0
-      ? []
-      : [
-          `${host.name} has seen connections that it would block: ${firstOf(refused, itemsShown)}; to allow them, add the target service to \`dependsOn\` of each service that connects to it, and admit other clients with \`trellis firewall allow PORT\` or the service's \`allow\` setting`,
-        ]),
-    ...(taken.length === 0
-      ? []
-      : [
-          `${host.name} will leave these listening ports open: ${firstOf(taken, itemsShown)}; close one with \`trellis firewall close PORT\``,
-        ]),
-  ];
+  const warnings: string[] = [];
+  if (refused.length > 0)
+    warnings.push(
+      `${host.name} has seen connections that it would block: ${firstOf(refused, itemsShown)}; to allow them, add the target service to \`dependsOn\` of each service that connects to it, and admit other clients with \`trellis firewall allow PORT\` or the service's \`allow\` setting`,
+    );
+  if (taken.length > 0)
+    warnings.push(
+      `${host.name} will leave these listening ports open: ${firstOf(taken, itemsShown)}; close one with \`trellis firewall close PORT\``,
+    );
   return { warnings, unaffected: refused.length === 0 ? [host.name] : [] };
 }

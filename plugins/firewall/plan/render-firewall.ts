@@ -24,6 +24,7 @@ import { portRules } from './port-rules.ts';
 import { tunnelTopic } from '../../../crdt/facts/tunnel-fact.ts';
 import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { serverPorts } from '../../servers/schema.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 export function renderFirewall(context: RenderContext): Pick<DesiredView, 'firewall'> {
   const { self, view, committed, document, hosts, live } = context;
@@ -105,22 +106,19 @@ function insideOf(input: FirewallInputs): DesiredInside {
     .toSorted(([a], [b]) => compareText(a, b));
   const here = new Set(own.map(([, service]) => service));
   const callers = callersOf(input.inputs);
-  const callees = numberedPorts(input.inputs).map((one) => {
-    const address = ownAddressOf(input, one.service.name);
-    return {
-      service: one.service.name,
-      portName: one.port.name,
-      protocol: one.port.protocol,
-      ...(isChosen(one) ? {} : { number: one.number }),
-      container: one.port.container,
-      ...(address === undefined ? {} : { address }),
-      callers: (callers.get(one.key) ?? []).filter((name) => here.has(name)),
-    };
-  });
-  const others = (input.otherPorts ?? []).map(
-    ({ service, address }) =>
-      [address, (callers.get(service) ?? []).filter((name) => here.has(name))] as const,
-  );
+  const callersHere = (key: string): readonly string[] =>
+    (callers.get(key) ?? []).filter((name) => here.has(name));
+  const callees = numberedPorts(input.inputs).map((one) => ({
+    service: one.service.name,
+    portName: one.port.name,
+    protocol: one.port.protocol,
+    ...(isChosen(one) ? {} : { number: one.number }),
+    container: one.port.container,
+    ...definedFields({ address: ownAddressOf(input, one.service.name) }),
+    callers: callersHere(one.key),
+  }));
+  const others =
+    input.otherPorts?.map((one) => [one.address, callersHere(one.service)] as const) ?? [];
   return {
     instances: Object.fromEntries(own),
     callees,
