@@ -45,13 +45,12 @@ const changes = {
 } as const;
 
 const addFlags = [
-  {
-    name: 'domain',
-    kind: 'string',
-    value: 'SITE',
-    summary: "Address of the site: DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP",
-    ...word,
-  },
+  stringFlag(
+    'domain',
+    'SITE',
+    "Address of the site: DOMAIN, DOMAIN/path, '*.DOMAIN', or :PORT for plain TCP",
+    word,
+  ),
   stringFlag('image', 'IMAGE', 'Create a new service from this image', {
     complete: 'image',
     ...word,
@@ -71,13 +70,7 @@ const addFlags = [
     min: 1,
     max: 1_000,
   }),
-  {
-    name: 'health',
-    kind: 'string',
-    value: 'PATH',
-    summary: "HTTP path for the new service's health check",
-    ...word,
-  },
+  stringFlag('health', 'PATH', "HTTP path for the new service's health check", word),
   {
     name: 'set-env',
     short: 'e',
@@ -93,31 +86,24 @@ const addFlags = [
     "Role of the hosts that load balance the site (default: lb, or else the service's role)",
     { complete: 'role', isName: true },
   ),
-  {
-    name: 'tls',
-    kind: 'string',
-    value: 'HOW',
-    summary: 'TLS mode: acme (default), off, or the name of an uploaded certificate',
-    complete: ['acme', 'off'],
-    ...word,
-  },
-  {
-    name: 'alias',
-    kind: 'strings',
-    value: 'DOMAIN',
-    param: 'aliases',
-    summary: "Additional domain that redirects to the site (repeatable; 'none' removes all)",
-    ...word,
-    countMax: 20,
-  },
-  {
-    name: 'allow',
-    kind: 'strings',
-    value: 'NETWORK',
-    summary: "Allow only clients from this network (repeatable; 'none' removes the allowlist)",
-    ...word,
-    countMax: 1_000,
-  },
+  stringFlag(
+    'tls',
+    'HOW',
+    'TLS mode: acme (default), off, or the name of an uploaded certificate',
+    { complete: ['acme', 'off'], ...word },
+  ),
+  stringsFlag(
+    'alias',
+    'DOMAIN',
+    "Additional domain that redirects to the site (repeatable; 'none' removes all)",
+    { param: 'aliases', ...word, countMax: 20 },
+  ),
+  stringsFlag(
+    'allow',
+    'NETWORK',
+    "Allow only clients from this network (repeatable; 'none' removes the allowlist)",
+    { ...word, countMax: 1_000 },
+  ),
   booleanFlag('sticky', 'Enable sticky sessions, which keep each client on the same host', {
     isOptional: true,
   }),
@@ -127,14 +113,12 @@ const addFlags = [
     'Maximum time to wait for the service to respond (default: 60s)',
     { param: 'requestTimeoutMs', min: 1_000 },
   ),
-  {
-    name: 'protocol',
-    kind: 'string',
-    value: 'PROTOCOL',
-    summary: 'Protocol that the service speaks: http (default), https, or h2c for gRPC',
-    complete: ['http', 'https', 'h2c'],
-    ...word,
-  },
+  stringFlag(
+    'protocol',
+    'PROTOCOL',
+    'Protocol that the service speaks: http (default), https, or h2c for gRPC',
+    { complete: ['http', 'https', 'h2c'], ...word },
+  ),
   stringFlag(
     'forward-auth',
     'URL',
@@ -147,15 +131,12 @@ const addFlags = [
     "Another header to copy from its response (repeatable; 'none' removes all)",
     { param: 'authHeaders', ...word, countMax: 30 },
   ),
-  {
-    name: 'basic-auth',
-    kind: 'strings',
-    value: 'USER:HASH',
-    param: 'credentials',
-    summary: "Require a password hashed with `site hash-password` (repeatable; 'none' removes all)",
-    ...word,
-    countMax: 100,
-  },
+  stringsFlag(
+    'basic-auth',
+    'USER:HASH',
+    "Require a password hashed with `site hash-password` (repeatable; 'none' removes all)",
+    { param: 'credentials', ...word, countMax: 100 },
+  ),
   booleanFlag('strip-prefix', "Remove the site's path prefix from requests", { isOptional: true }),
   { ...dryRunFlag, view: views.sitePlan },
   expectedPlanFlag,

@@ -76,8 +76,7 @@ export async function runHook(
   signal?: AbortSignal,
 ): Promise<void> {
   await assertProtected(hook);
-  const limits = { env: variables, timeoutMs: hookMsMax, charsMax: 1 << 20 };
-  const options = { ...limits, ...(signal && { signal }) };
+  const options = { env: variables, timeoutMs: hookMsMax, charsMax: 1 << 20, signal };
   const { code, stderr, stdout, isMissing } = await runTool(hook, [step, name, value], options);
   if (code === 0) return;
   const output = new Masker(Object.values(variables)).mask(stderr.trim() || stdout.trim());

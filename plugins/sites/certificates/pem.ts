@@ -44,11 +44,8 @@ export function readCertificate(text: string): SiteCertificate | { readonly faul
       fault: 'its key is encrypted; remove the passphrase with `openssl pkey -in KEY -out PLAIN`',
     };
   try {
-    const key = createPrivateKey(keyText);
-    return withKey(
-      key,
-      texts.map((one) => new X509Certificate(one)),
-    );
+    const all = texts.map((one) => new X509Certificate(one));
+    return withKey(createPrivateKey(keyText), all);
   } catch {
     return { fault: 'its key or one of its certificates is corrupt' };
   }

@@ -2,9 +2,9 @@
  * Stores this host's certificates and keys in root-only files and in memory. They never appear in the replicated
  * configuration, the shared file store or logs.
  */
-import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { digest } from '../host/labels.ts';
 import {
   heldMax,
   orderAttempts,
@@ -96,10 +96,9 @@ export class CertificateStore {
 
   /** A hash that changes whenever a stored certificate or the account changes. */
   get stamp(): string {
-    const prints = (): string[] =>
-      [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
-    const all = (): string => JSON.stringify([this.#account?.thumbprint, prints().toSorted()]);
-    return (this.#stamp ??= shortFingerprint(createHash('sha256').update(all()).digest('hex')));
+    if (this.#stamp !== null) return this.#stamp;
+    const prints = [...this.#held.values()].map(({ id, fingerprint }) => id + fingerprint);
+    return (this.#stamp = digest(JSON.stringify([this.#account?.thumbprint, prints.toSorted()])));
   }
 
   /** Stores a certificate. Throws DISK_FULL, or CONFLICT if the host's certificate limit has been reached. */
@@ -131,14 +130,11 @@ export class CertificateStore {
 
   /** Restores files that were modified or deleted on disk, and returns their paths. */
   repair(): readonly string[] {
-    const account = this.#account;
-    const files = [
-      ...[...this.#held.values()].map(
-        (one) => [this.pathOf(one.id), serializeCertificate(one)] as const,
-      ),
-      ...(account === null ? [] : [[this.#accountPath(), accountText(account)] as const]),
-    ];
-    const wrong = files.filter(([path, text]) => readTextOrEmpty(path) !== text);
+    const files = new Map<string, string>();
+    for (const one of this.#held.values())
+      files.set(this.pathOf(one.id), serializeCertificate(one));
+    if (this.#account !== null) files.set(this.#accountPath(), accountText(this.#account));
+    const wrong = [...files].filter(([path, text]) => readTextOrEmpty(path) !== text);
     for (const [path, text] of wrong) writeSecretFile(path, text);
     return wrong.map(([path]) => path);
   }
@@ -164,10 +160,7 @@ export class CertificateStore {
   pathOf(id: string): string {
     const name = id.replace('/', '.').replace('*', '_');
     // Shorten long names, because a domain may exceed the maximum file name length.
-    const short =
-      name.length <= 200
-        ? name
-        : `${name.slice(0, 180)}.${shortFingerprint(createHash('sha256').update(id).digest('hex'))}`;
+    const short = name.length <= 200 ? name : `${name.slice(0, 180)}.${digest(id)}`;
     return join(this.#dir, `${short}.pem`);
   }
 

@@ -12,9 +12,9 @@ import type {
   SiteOnHost,
   SiteRow,
 } from '../operations/site-answers.ts';
-import { listView, pairs, table, stateLabel } from '../../../daemon/cli/layout.ts';
+import { listView, pairs, table, stateLabel, recordTable } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
-import { type ViewContext } from '../../../daemon/sdk/commands.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 
@@ -141,29 +141,19 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
   ];
   const figure = ({ count: counted }: SiteOnHost, field: 'requests' | 'errors' | 'open'): string =>
     counted === null ? '?' : counted[field].toLocaleString('en');
-  const hosts = table(
-    [
-      'LOAD BALANCER',
-      'STATE',
-      site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS',
-      '5XX',
-      'OPEN',
-      '',
-    ],
-    site.hosts.map((host) => [
-      host.host,
-      stateOf(host.state, style),
-      figure(host, 'requests'),
-      figure(host, 'errors'),
-      figure(host, 'open'),
-      host.reason ?? '',
-    ]),
-    style,
-  );
+  const requestsTitle = site.name.startsWith(':') ? 'CONNECTIONS' : 'REQUESTS';
+  const hosts = site.hosts.map((host) => ({
+    'LOAD BALANCER': host.host,
+    STATE: stateOf(host.state, style),
+    [requestsTitle]: figure(host, 'requests'),
+    '5XX': figure(host, 'errors'),
+    OPEN: figure(host, 'open'),
+    '': host.reason ?? '',
+  }));
   const isUnasked = site.unheard.some(wasNotAsked);
   return [
     pairs(rows, style),
-    hosts,
+    recordTable(hosts, style),
     isUnasked ? 'run `trellis login` to include request counts from other hosts' : '',
   ]
     .filter((part) => part !== '')

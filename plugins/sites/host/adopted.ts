@@ -18,8 +18,6 @@ export interface Adopted {
 }
 
 interface Section {
-  /** The section's heading, such as 'frontend www'. */
-  readonly title: string;
   readonly kind: string;
   readonly name: string;
   /** The name of the defaults section that this section inherits from. */
@@ -57,6 +55,7 @@ export function withTrellisRules(text: string, rules: readonly string[]): Adopte
   const defaults = new Map<string | null, string>();
   let refusal: string | null = null;
   const lines = sectionsOf(text).flatMap((section) => {
+    const title = `${section.kind} ${section.name}`;
     const declared = section.lines.map(splitWords).findLast(([word]) => word === 'mode')?.[1];
     const inherited =
       section.kind === 'defaults' && section.from === null ? undefined : defaults.get(section.from);
@@ -67,14 +66,14 @@ export function withTrellisRules(text: string, rules: readonly string[]): Adopte
     if (own.length === 0) return section.lines;
     for (const port of own) ports.add(port);
     if (mode !== 'http') {
-      refusal ??= `${section.title} forwards port ${own[0]} as plain TCP, so requests cannot be routed by site`;
+      refusal ??= `${title} forwards port ${own[0]} as plain TCP, so requests cannot be routed by site`;
       return section.lines;
     }
     const changed = section.lines.map(withTrellisCertificates);
     const binds = changed
       .filter((line, at) => line !== section.lines[at])
       .map((line) => line.trim());
-    insertions.push({ section: section.title, lines: [...rules, ...binds] });
+    insertions.push({ section: title, lines: [...rules, ...binds] });
     return withRules(changed, rules);
   });
   const ipv6 = lines.flatMap((line) => webPortsOf(line, isIpv6Address));
@@ -112,16 +111,14 @@ function withTrellisCertificates(line: string): string {
 }
 
 function sectionsOf(text: string): readonly Section[] {
-  const sections: Section[] = [{ title: '', kind: '', name: '', from: null, lines: [] }];
+  const sections: Section[] = [{ kind: '', name: '', from: null, lines: [] }];
   for (const line of text
     .replace(/^\uFEFF/, '')
     .trimEnd()
     .split(/\r?\n/)) {
-    const [kind = '', name = '', ...rest] = splitWords(line);
-    const more = [name, ...rest];
+    const [kind = '', ...more] = splitWords(line);
     const from = more.includes('from') ? (more[more.indexOf('from') + 1] ?? null) : null;
-    if (sectionWords.has(kind))
-      sections.push({ title: `${kind} ${name}`, kind, name, from, lines: [line] });
+    if (sectionWords.has(kind)) sections.push({ kind, name: more[0] ?? '', from, lines: [line] });
     else sections.at(-1)?.lines.push(line);
   }
   return sections;

@@ -8,6 +8,7 @@ import { backendOf, files, aclLines } from './labels.ts';
 import { relaySections } from './relay.ts';
 import { listenPorts } from '../schema/resolve.ts';
 import { authGlobalLines, authSections, usesAuth } from './forward-auth.ts';
+import type { TlsFiles } from './tls-files.ts';
 
 export interface HostProperties {
   /** The path of haproxy's command socket. */
@@ -28,11 +29,7 @@ export interface ConfigInput {
   readonly machine: HostProperties;
   /** The text of the administrator's haproxy configuration, or null if there is none. */
   readonly adopted: string | null;
-  /**
-   * True if the first certificate is the default for clients that send no SNI name, as when they connect to an IP
-   * address.
-   */
-  readonly hasDefaultCertificate: boolean;
+  readonly secure: TlsFiles;
 }
 
 /** Limits how long old haproxy workers keep their connections after a reload, and how many old workers may remain. */
@@ -122,9 +119,9 @@ function defaultLines(): string[] {
 }
 
 function webLines(input: ConfigInput, ports: readonly number[]): readonly string[][] {
-  const { balancer, machine, hasDefaultCertificate } = input;
+  const { balancer, machine, secure } = input;
   const isWeb = balancer.sites.some(({ name }) => placeOfSite(name).kind === 'http');
-  const tls = `ssl crt-list ${files.certificates}${hasDefaultCertificate ? '' : ' strict-sni'} alpn h2,http/1.1`;
+  const tls = `ssl crt-list ${files.certificates}${secure.first === null ? ' strict-sni' : ''} alpn h2,http/1.1`;
   const binds = [
     ...(ports.includes(80) ? bindLines(80, machine) : []),
     ...(ports.includes(443) ? bindLines(443, machine).map((line) => `${line} ${tls}`) : []),

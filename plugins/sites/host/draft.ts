@@ -5,10 +5,9 @@ import { routeMaps } from './frontends.ts';
 import type { Files } from './generations.ts';
 import { backendOf, digest, files } from './labels.ts';
 import { withClientTls } from './relay.ts';
-import { secureFiles, type TlsFiles } from './tls-files.ts';
+import { secureFiles } from './tls-files.ts';
 
-export interface DraftInput extends Omit<ConfigInput, 'hasDefaultCertificate'> {
-  readonly secure: TlsFiles;
+export interface DraftInput extends ConfigInput {
   /**
    * A fingerprint of the haproxy binary and of the files that the administrator's own configuration refers to. A change
    * triggers a reload, which reads them again.
@@ -28,7 +27,7 @@ export interface Fingerprint {
 
 export function computeFingerprint(input: DraftInput): Fingerprint {
   const { balancer, secure, machine, program } = input;
-  const text = renderConfig(configInput(input), null);
+  const text = renderConfig(input, null);
   return {
     structure: digest(JSON.stringify([text, routeMaps(balancer.sites), secure.first, program])),
     content: digest(JSON.stringify(secureFiles(secure))),
@@ -39,7 +38,7 @@ export function computeFingerprint(input: DraftInput): Fingerprint {
 export function draftFiles(input: DraftInput, { structure, content, ports }: Fingerprint): Files {
   const description = `trellis/${structure}/${content}/${ports.join(',')}`;
   return {
-    [files.config]: renderConfig(configInput(input), description),
+    [files.config]: renderConfig(input, description),
     ...(input.machine.caPem === undefined ? {} : { [files.clusterCa]: input.machine.caPem }),
     ...routeMaps(input.balancer.sites),
     ...secureFiles(input.secure),
@@ -49,10 +48,6 @@ export function draftFiles(input: DraftInput, { structure, content, ports }: Fin
 export function parseFingerprint(description: string): Fingerprint {
   const [, structure = '', content = '', ports = ''] = description.split('/');
   return { structure, content, ports: ports === '' ? [] : ports.split(',').map(Number) };
-}
-
-function configInput(input: DraftInput): ConfigInput {
-  return { ...input, hasDefaultCertificate: input.secure.first !== null };
 }
 
 interface BlamedSite {

@@ -4,7 +4,7 @@
  * A Lua action sends each request's headers to the authentication service, through a local listener that balances over
  * its hosts. Only that action marks a request as allowed, so an error, or a haproxy without Lua, lets nothing through.
  */
-import type { DesiredPool, DesiredSite } from '../schema/desired.ts';
+import type { DesiredSite, DesiredBalancer } from '../schema/desired.ts';
 import { certificatePath, checkerOf, digest, files, serverAddress, serverOf } from './labels.ts';
 
 const isAllowed = 'txn.trellis_authenticated';
@@ -115,10 +115,7 @@ export function authRules({ auth }: DesiredSite, controlSocket: string): readonl
 }
 
 export function authSections(
-  {
-    sites,
-    pools,
-  }: { readonly sites: readonly DesiredSite[]; readonly pools: readonly DesiredPool[] },
+  { sites, pools }: Pick<DesiredBalancer, 'sites' | 'pools'>,
   controlSocket: string,
 ): string[][] {
   const used = new Set(sites.map(({ auth }) => auth?.pool));

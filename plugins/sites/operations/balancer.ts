@@ -114,7 +114,7 @@ function sitesOn(node: NodeApi, id: string): ReturnType<typeof resolveSites> {
 
 function balancerRows(node: NodeApi): readonly BalancerRow[] {
   const { adopted: paths = {} } = node.envView().siteSettings ?? {};
-  const rows = [...balancerReports(node).values()].flatMap((report): BalancerRow[] => {
+  const rows = [...balancerReports(node).values()].flatMap((report): BalancerRow | [] => {
     const { fact } = report;
     const { id, name, address } = report.host;
     const [sites, adopted] = [sitesOn(node, id), paths[id] ?? null];
@@ -131,19 +131,17 @@ function balancerRows(node: NodeApi): readonly BalancerRow[] {
       ),
     ];
     const ports = [...new Set(sites.flatMap(listenPorts))].toSorted((a, b) => a - b);
-    const output = { reason: fact?.reason || null, version: fact?.version || null };
-    return [
-      {
-        host: name,
-        address,
-        state: stateOf(report, adopted),
-        ...output,
-        sites: sites.map(({ site }) => site.name),
-        ports,
-        adopted,
-        troubles: problems,
-      },
-    ];
+    return {
+      host: name,
+      address,
+      state: stateOf(report, adopted),
+      reason: fact?.reason || null,
+      version: fact?.version || null,
+      sites: sites.map(({ site }) => site.name),
+      ports,
+      adopted,
+      troubles: problems,
+    };
   });
   return rows.toSorted((a, b) => a.host.localeCompare(b.host));
 }

@@ -82,11 +82,8 @@ function uncovered(node: NodeApi, sites: readonly ResolvedSite[]): readonly stri
     const names = statuses?.get(certificateId(one.tls, ''))?.best?.names;
     if (names === undefined || names.length >= shownNamesMax) return [];
     const domain = domainsOf(one).find((name) => !covers(names, name));
-    return domain === undefined
-      ? []
-      : [
-          `site ${one.site.name}: certificate ${one.tls} covers ${names.join(', ')}, but not ${domain}`,
-        ];
+    if (domain === undefined) return [];
+    return `site ${one.site.name}: certificate ${one.tls} covers ${names.join(', ')}, but not ${domain}`;
   });
 }
 
@@ -107,13 +104,10 @@ async function refusedLines(
   const params = { sites: sites.map(({ site }) => ({ name: site.name, include: site.include! })) };
   const call = callOf('lb/try', params);
   const { answers } = await askHosts(context, asked.slice(0, askedMax), call, trialMsMax);
-  const refusals = answers.flatMap((trial) => trial.refusals);
-  return [
-    ...new Set(
-      refusals.map(
-        ({ site, reason }) =>
-          `haproxy rejects the included lines of ${site === null ? 'a site' : `site ${site}`}: ${reason}`,
-      ),
-    ),
-  ];
+  const messages = new Set<string>();
+  for (const { site, reason } of answers.flatMap((trial) => trial.refusals)) {
+    const subject = site === null ? 'a site' : `site ${site}`;
+    messages.add(`haproxy rejects the included lines of ${subject}: ${reason}`);
+  }
+  return [...messages];
 }

@@ -3,7 +3,7 @@
  * only types.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { SiteProtocol } from './site.ts';
+import type { Site } from './site.ts';
 import type { SiteRequest } from '../../routes-api.ts';
 
 export interface DesiredBalancer {
@@ -19,9 +19,9 @@ export interface DesiredBalancer {
   readonly plan: string;
 }
 
-export interface DesiredSite {
-  /** The site's name, in the format defined in `crdt/addresses/site-name.ts`. */
-  readonly name: string;
+type UnchangedFields = Pick<Site, 'name' | 'protocol' | 'basicAuth' | 'isPrefixStripped'>;
+
+export interface DesiredSite extends UnchangedFields {
   /** The key of the backend pool that the site routes to, or null if the site has no backend. */
   readonly pool: string | null;
   /** The TLS mode: 'acme', 'off', or the name of an uploaded certificate. */
@@ -31,17 +31,12 @@ export interface DesiredSite {
   readonly allow: readonly string[] | null;
   readonly isSticky: boolean;
   readonly timeoutMs: number;
-  /** The protocol used to reach the service. Defaults to 'http'. */
-  readonly protocol?: SiteProtocol;
-  /** Basic authentication entries as 'USER:HASH'. Omitted if the site needs no password. */
-  readonly basicAuth?: readonly string[];
   /** Forward authentication. Without a pool, every request is refused. */
   readonly auth?: {
     readonly pool: string | null;
     readonly path: string;
     readonly headers: readonly string[];
   };
-  readonly isPrefixStripped?: true;
   /** Extra haproxy configuration lines for the site's backend. */
   readonly include: readonly string[];
 }

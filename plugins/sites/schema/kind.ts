@@ -115,6 +115,9 @@ function readHeaderName(text: string): string | null {
   return /^[\w-]{1,64}$/.test(text) && !isFraming ? text : null;
 }
 
+/** A field that changes no container, and that any operator may set. */
+const routingOnly = { change: 'nothing', privilege: 'none' } as const;
+
 export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
   section: 'sites',
   isRemovalHarmless: true,
@@ -144,8 +147,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'site',
       form: nameOf('service'),
       isRequired: true,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     port: {
       title: 'port',
@@ -154,8 +156,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         "The service port to route to. Defaults to the service's only TCP port, or else the one named `http`.",
       example: 'http',
       form: port,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     lb: {
       title: 'balancers',
@@ -164,8 +165,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         "The role whose hosts serve the site as load balancers. Defaults to `lb` if any host has that role, or else the service's role.",
       example: 'edge',
       form: nameOf('role'),
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     tls: {
       title: 'certificate',
@@ -174,8 +174,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         "The source of the site's certificate: `acme` to obtain and renew it automatically, `off` for plain HTTP, or the name of a certificate uploaded with `trellis cert put`. Defaults to the setting of other sites on the domain, or else `acme`.",
       example: "'off'",
       form: tls,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     aliases: {
       title: 'aliases',
@@ -183,8 +182,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       about: 'Additional domains that redirect to this site.',
       example: '[www.example.com]',
       form: listForm({ words: 'a domain', countMax: aliasesMax, read: readAlias }),
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     allow: {
       title: 'allowed networks',
@@ -193,8 +191,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         'The networks that may access the site. Other clients get status 403, or no connection on a TCP site. By default everyone is allowed.',
       example: '[10.0.0.0/8]',
       form: networksForm,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     isSticky: {
       title: 'sticky sessions',
@@ -204,8 +201,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         "Routes each client to the same host, using a cookie or, on a TCP site, the client's address. The instance within that host is still chosen at random.",
       example: 'true',
       form: mark,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     near: {
       title: 'preferred hosts',
@@ -214,8 +210,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'dc',
       form: nameOf('metadata key'),
       level: 7,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     timeoutMs: {
       title: 'timeout',
@@ -225,8 +220,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
         'How long the service may be idle during a request. Defaults to 60s. WebSocket and TCP connections may be idle for a day, or for this timeout if it is longer.',
       example: '5m',
       form: time({ minMs: 1_000, maxMs: 7 * 86_400_000 }),
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     protocol: {
       title: 'backend protocol',
@@ -236,8 +230,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'h2c',
       form: protocol,
       level: 7,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     basicAuth: {
       title: 'users and passwords',
@@ -247,8 +240,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: "['ann:$2a$06$Zk0uQ1lS8wq3nV5tY7xB2eJ4hR6mC9pD1fG3kL5oN7sT9vX0zA2cW']",
       form: basicAuth,
       level: 7,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
       isFreeText: true,
     },
     forwardAuth: {
@@ -259,8 +251,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'http://site:80/verify',
       form: forwardAuth,
       level: 8,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     authHeaders: {
       title: 'identity headers',
@@ -270,8 +261,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: '[X-User]',
       form: listForm({ words: 'the name of a header', countMax: 30, read: readHeaderName }),
       level: 8,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     isPrefixStripped: {
       title: 'path prefix stripping',
@@ -282,8 +272,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       example: 'true',
       form: mark,
       level: 7,
-      change: 'nothing',
-      privilege: 'none',
+      ...routingOnly,
     },
     include: {
       title: 'custom haproxy configuration',
