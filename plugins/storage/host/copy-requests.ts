@@ -20,7 +20,7 @@ type Found = { readonly desired: DesiredStorage; readonly managed: ManagedStorag
 
 /** Returns the handler for incoming streams. `find` looks up a storage on this host by ID. */
 export function copyRequestHandler(timers: Timers, find: (id: string) => Found | null) {
-  const transfers = new Map<string, number>();
+  const transfers = new Set<{ readonly id: string }>();
   return async (from: HostId, stream: StorageStream): Promise<void> => {
     const messages = stream.messages[Symbol.asyncIterator]();
     const request = await firstRequest(messages);
@@ -32,14 +32,9 @@ export function copyRequestHandler(timers: Timers, find: (id: string) => Found |
       return await refuse('STORAGE_NOT_ACTIVE', 'the storage does not exist on the primary host');
     if (found.desired.hosts?.includes(from) !== true)
       return await refuse('FORBIDDEN', 'this host is not allowed to replicate the storage');
-    const count = (change: number): number => {
-      const serving = (transfers.get(request.id) ?? 0) + change;
-      transfers.set(request.id, serving);
-      return serving;
-    };
-    if (count(0) >= servedMax)
+    if ([...transfers].filter(({ id }) => id === request.id).length >= servedMax)
       return await refuse('STORAGE_COPY_FAILED', 'too many concurrent transfers');
-    count(1);
+    transfers.add(request);
     const stopKeepAlive = timers.every(keepAliveMs, () => {
       // Ignore errors here. The next awaited send detects a broken stream.
       stream.send(bytesPart(new Uint8Array())).catch(() => undefined);
@@ -54,7 +49,7 @@ export function copyRequestHandler(timers: Timers, find: (id: string) => Found |
       await refuse(code, `${isLocal ? 'on the primary: ' : ''}${reasonOf(error)}`);
     } finally {
       stopKeepAlive();
-      count(-1);
+      transfers.delete(request);
     }
   };
 }

@@ -5,6 +5,7 @@
 import { readFile, readdir, readlink, realpath } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
 import { exists } from './files.ts';
+import { isCode } from '../../shared/system-calls.ts';
 
 /** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {
@@ -133,8 +134,7 @@ export async function processUsing(path: string): Promise<string | null> {
         return `${(await readFile(`/proc/${pid}/comm`, 'utf8')).trim()} (PID ${pid})`;
     } catch (error) {
       // The process has exited or is not accessible.
-      const { code = '' } = error as NodeJS.ErrnoException;
-      if (!['ENOENT', 'ESRCH', 'EINVAL', 'EACCES'].includes(code)) throw error;
+      if (!isCode(error, 'ENOENT', 'ESRCH', 'EINVAL', 'EACCES')) throw error;
     }
   }
   return null;

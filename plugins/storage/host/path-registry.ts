@@ -4,7 +4,6 @@
  * that may be the last one are kept until an operator deletes them, because a role or cluster may be removed while the
  * primary's host is gone.
  */
-import type { QuarantinedData } from './quarantine.ts';
 import type { Disk } from './disks.ts';
 import { writeDurably } from '../../shared/atomic-file.ts';
 import { Layout } from './layout.ts';
@@ -54,10 +53,6 @@ const pathsState = defineState({
       'this host forgot which disk each storage was on, and no longer lists the data that it kept of removed storage; check that its data disks are mounted, and look for such data before you remove the host',
   },
 });
-
-export interface OwnedQuarantinedData extends QuarantinedData {
-  readonly of: Owned;
-}
 
 const dayMs = 86_400_000;
 /** How long a leftover replica is kept. That is enough time to restore a role that was removed by mistake. */
@@ -164,19 +159,6 @@ export class PathRegistry {
     for (const { path, id } of this.#all)
       await new Layout(path, id).purge({ isSpare: spare.has(path) });
     await this.#write([]);
-  }
-
-  /** Lists the quarantined data of all paths, newest first. */
-  async asides(): Promise<readonly OwnedQuarantinedData[]> {
-    const all = await Promise.all(
-      this.#all.map(async ({ path, id }) =>
-        (await new Layout(path, id).quarantined.list()).map((quarantined) => ({
-          ...quarantined,
-          of: { path, id },
-        })),
-      ),
-    );
-    return all.flat().toSorted((a, b) => b.atMs - a.atMs);
   }
 
   /** Deletes quarantined data. Returns false if there is none with this name. */

@@ -90,7 +90,7 @@ class Storage implements RunningStorage {
   readonly #tool = new CopyTool();
   readonly #scheduler: ReplicationScheduler;
   readonly #managed = new Map<string, ManagedStorage>();
-  readonly #desired = new Map<string, DesiredStorage>();
+  #desired: ReadonlyMap<string, DesiredStorage> = new Map();
   /** The storage that the last reconcile failed to open, with the reason. */
   #unopened: ReadonlyMap<string, string> = new Map();
   /** The status of each storage whose primary is this host but whose directory is missing, by storage ID. */
@@ -139,7 +139,9 @@ class Storage implements RunningStorage {
     // Publish on a separate timer, so that other hosts learn about a slow scan while it runs.
     timers.every(publishEveryMs, () => {
       this.#publish();
-      for (const [id, managed] of this.#managed) this.#follow(id, managed);
+      for (const [id, managed] of this.#managed)
+        if (this.#pathProblem(id) === null)
+          this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
       this.#scheduler.verifyNext([...this.#managed.values()]);
     });
   }
@@ -167,8 +169,7 @@ class Storage implements RunningStorage {
     await this.#finalizeRemoved();
     const unopened = new Map<string, string>();
     const lost = new Map<string, StorageFactRow>();
-    this.#desired.clear();
-    for (const [id, desired] of wanted) this.#desired.set(id, desired);
+    this.#desired = wanted;
     const reconcileOne = async ([id, desired]: [string, DesiredStorage]): Promise<void> => {
       const problem = this.#pathProblem(id);
       if (problem !== null) {
@@ -567,11 +568,6 @@ class Storage implements RunningStorage {
       this.#isPublishDue = false;
       this.#publish();
     });
-  }
-
-  #follow(id: string, managed: ManagedStorage): void {
-    if (this.#pathProblem(id) !== null) return;
-    this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
   }
 
   #publish(): void {

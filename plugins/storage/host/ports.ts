@@ -16,6 +16,12 @@ export interface StorageStream {
   readonly ended: AbortSignal;
 }
 
+export interface HostStatus {
+  readonly host: HostId;
+  readonly ageMs: number;
+  readonly fact: StorageFact;
+}
+
 export interface StoragePorts {
   /** Overrides how long a standby's request waits for a snapshot. */
   readonly snapshotWaitMs?: number | undefined;
@@ -31,7 +37,7 @@ export interface StoragePorts {
    * Returns the storage status that each host in the environment last published. `ageMs` is the time since the host was
    * last heard from, or the age of the status if the host's daemon has restarted since.
    */
-  facts(): readonly { readonly host: HostId; readonly ageMs: number; readonly fact: StorageFact }[];
+  facts(): readonly HostStatus[];
   /** Asks the other hosts for their current status. Hosts that do not respond or are leaving are left out. */
   askOthers(): Promise<readonly StorageFact[]>;
   /**

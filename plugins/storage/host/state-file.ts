@@ -7,15 +7,14 @@ import { link, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { writeDurably } from '../../shared/atomic-file.ts';
 import { diskFullCodes, exists } from './files.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull, isCode } from '../../shared/system-calls.ts';
 
 export async function writeStateFile(path: string, text: string): Promise<void> {
   const spare = spareOf(path);
   try {
     await writeDurably(path, text);
   } catch (error) {
-    const isDiskFull = diskFullCodes.includes((error as NodeJS.ErrnoException).code ?? '');
-    if (!isDiskFull || !(await exists(spare))) throw error;
+    if (!isCode(error, ...diskFullCodes) || !(await exists(spare))) throw error;
     return await writeThroughSpare(path, spare, text);
   }
   await reserveSpare(path, text);

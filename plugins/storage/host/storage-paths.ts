@@ -8,10 +8,10 @@ import type { DesiredStorage, DesiredView, PluginContext, ItemFailure } from '..
 import { hasEntries } from './files.ts';
 import { Layout } from './layout.ts';
 import { planMove, type Move } from './move.ts';
-import { PathRegistry, type OwnedQuarantinedData } from './path-registry.ts';
+import { PathRegistry } from './path-registry.ts';
 import type { StoragePorts } from './ports.ts';
 import { epochElsewhere } from './storage-status.ts';
-import { isExclusiveUse, isUsed } from './uses.ts';
+import { kindOfUse } from './uses.ts';
 import type { BackingDiskState } from '../../storage-api.ts';
 import { escapesThroughLink } from '../../../crdt/privileges/host-paths.ts';
 import { resolveLinks } from '../../shared/resolve-links.ts';
@@ -32,6 +32,7 @@ import { findLeftovers, isReplicaElsewhere, type Leftovers } from './path-regist
 import { keptDataMax, type ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import { relative } from 'node:path';
+import type { QuarantinedData } from './quarantine.ts';
 
 const leftoverRestMsMax = 5_000;
 
@@ -231,10 +232,10 @@ export class StoragePaths {
     const used = new Set<string>();
     for (const one of wanted) {
       const check = this.#checks.get(one.id);
-      if (check?.problem !== null) continue;
-      if (!isUsed(one, view.instances)) continue;
+      const use = kindOfUse(one, view.instances);
+      if (check?.problem !== null || use === null) continue;
       used.add(one.id);
-      await this.#noteUse(one, check.path, isExclusiveUse(one, view.instances));
+      await this.#noteUse(one, check.path, use === 'exclusive');
     }
     this.#used = used;
   }
@@ -330,15 +331,24 @@ export class StoragePaths {
   }
 
   async scanQuarantine(): Promise<void> {
-    const found = (await this.registry.asides()).slice(0, keptDataMax);
-    this.asides = found.map((quarantined) => {
-      const { of, name, atMs } = quarantined;
-      return { storage: of.id, path: of.path, name, atMs, bytes: this.#sizeOf(quarantined) };
+    const lists = this.registry.all.map(async ({ path, id }) => {
+      const found = await new Layout(path, id).quarantined.list();
+      return found.map((data) => ({ storage: id, path, data }));
     });
+    this.asides = (await Promise.all(lists))
+      .flat()
+      .toSorted((a, b) => b.data.atMs - a.data.atMs)
+      .slice(0, keptDataMax)
+      .map(({ data, ...of }) => ({
+        ...of,
+        name: data.name,
+        atMs: data.atMs,
+        bytes: this.#sizeOf(data),
+      }));
   }
 
   /** Returns the size of quarantined data, or null until the background measurement has finished. */
-  #sizeOf({ path, atMs }: OwnedQuarantinedData): number | null {
+  #sizeOf({ path, atMs }: QuarantinedData): number | null {
     const key = `${path} ${atMs}`;
     const known = this.#bytes.get(key);
     if (known !== undefined) return known;

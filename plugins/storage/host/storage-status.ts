@@ -13,46 +13,14 @@ import type {
 } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
 import { CopyError } from './copy-error.ts';
-import { VersionTracker } from './version-tracker.ts';
+import { VersionTracker, type VersionTimes, noteVersion } from './version-tracker.ts';
 import type { Roots } from './roots.ts';
 import { recreated, type StorageState } from './state.ts';
 import { replicaLagMsMax, type Eligibility } from '../../storage-api.ts';
-import type { StoragePorts } from './ports.ts';
-
-const versionsMax = 600;
+import type { HostStatus } from './ports.ts';
 
 interface StandbyVersion extends StorageVersion {
   readonly host: HostId;
-}
-
-/**
- * Tracks on the primary up to which moment each standby has all writes. A standby only reports the version that it has,
- * and the primary knows when that version was last the newest, so late or outdated reports cannot overstate anything.
- */
-class StandbyProgress {
-  #epoch = 0;
-  /** The primary's versions, oldest first, each with the last time at which it contained every write. */
-  #versions: { readonly version: number; completeMs: number }[] = [];
-
-  /** Records that this version contained every write at the given time. */
-  note({ epoch, version }: StorageVersion, completeMs: number): void {
-    if (epoch !== this.#epoch) this.#versions = [];
-    this.#epoch = epoch;
-    if (!Number.isFinite(completeMs)) return;
-    const last = this.#versions.at(-1);
-    if (last?.version === version) last.completeMs = Math.max(last.completeMs, completeMs);
-    else this.#versions.push({ version, completeMs });
-    if (this.#versions.length > versionsMax) this.#versions.shift();
-  }
-
-  /** Returns the standbys whose replica is from this primary, each with the age of the oldest write that it may lack. */
-  confirmed(standbys: readonly StandbyVersion[], nowMs: number): readonly ConfirmedCopy[] {
-    return standbys.flatMap(({ host, epoch, version }) => {
-      const had = this.#versions.findLast((one) => one.version <= version);
-      if (epoch !== this.#epoch || had === undefined) return [];
-      return [{ host, ageMs: Math.max(0, Math.ceil(nowMs - had.completeMs)) }];
-    });
-  }
 }
 
 export type Active = NonNullable<DesiredStorage['active']>;
@@ -95,7 +63,8 @@ export class StorageStatus {
   /** When the replica last received a version, by the wall clock, or null if unknown. */
   receivedAtMs: number | null = null;
   readonly #self: HostId;
-  readonly #standbys = new StandbyProgress();
+  /** The versions that this host has assigned as the primary. */
+  #assigned: { readonly epoch: number; readonly times: VersionTimes } = { epoch: 0, times: [] };
   readonly #known: VersionTracker;
 
   constructor(options: { self: HostId; desired: DesiredStorage; state: StorageState }) {
@@ -106,11 +75,7 @@ export class StorageStatus {
   }
 
   /** Takes in the storage status that other hosts have published. See `VersionTracker.learn`. */
-  learn(
-    facts: ReturnType<StoragePorts['facts']>,
-    nowMs: number,
-    heldAgoMs: number | null = null,
-  ): void {
+  learn(facts: readonly HostStatus[], nowMs: number, heldAgoMs: number | null = null): void {
     const epochBefore = this.#known.newest.epoch;
     this.#known.learn(this.desired.id, facts, nowMs, heldAgoMs);
     this.#learnSince();
@@ -129,7 +94,7 @@ export class StorageStatus {
    */
   #learnSince(): void {
     const { role, epoch, version, since = 0 } = this.state;
-    const reported = this.#known.sinceOf(epoch);
+    const reported = this.#known.originOf(epoch)?.since ?? 0;
     if (role === 'copy' && reported > since && version >= reported)
       this.state = { ...this.state, since: reported };
   }
@@ -249,7 +214,7 @@ export class StorageStatus {
   successor(): number | null {
     const epoch = epochElsewhere(this.desired, this.#self);
     const isOlder = this.state.role === 'active' && this.state.epoch < epoch;
-    return isOlder && this.#known.hasHeardOf(epoch) ? epoch : null;
+    return isOlder && this.#known.originOf(epoch) !== null ? epoch : null;
   }
 
   /**
@@ -267,7 +232,7 @@ export class StorageStatus {
     // data may exist nowhere else.
     const isOfItsEpoch = this.state.role !== 'active' && this.state.epoch === active.epoch;
     const hasContent = this.state.role !== 'none';
-    return hasContent && !isOfItsEpoch && !this.#known.hasHeardOf(active.epoch) ? null : active;
+    return hasContent && !isOfItsEpoch && !this.#known.originOf(active.epoch) ? null : active;
   }
 
   /** Records that a complete replica has arrived, and that it was the newest version at this time. */
@@ -287,7 +252,7 @@ export class StorageStatus {
     return this.#known.isTakenOver(this.state, epoch);
   }
 
-  standbyVersions(facts: ReturnType<StoragePorts['facts']>): readonly StandbyVersion[] {
+  standbyVersions(facts: readonly HostStatus[]): readonly StandbyVersion[] {
     return facts.flatMap(({ host, fact }) => {
       const row = fact.storage.find(({ id }) => id === this.desired.id);
       const isReplica = row?.state === 'replica' || row?.hasReplica === true;
@@ -297,18 +262,26 @@ export class StorageStatus {
     });
   }
 
-  /** On the primary: returns how far each standby has got. Must be called after every scan for changes. */
-  confirmedCopies(
-    facts: ReturnType<StoragePorts['facts']>,
-    nowMs: number,
-  ): readonly ConfirmedCopy[] {
-    this.#standbys.note(this.state, this.lookedMs);
-    return this.#standbys.confirmed(this.standbyVersions(facts), nowMs);
+  /**
+   * On the primary: returns its standbys, each with the age of the oldest write that it may lack. Must be called after
+   * every scan for changes. A standby only reports the version that it has, and the primary knows when that version was
+   * last the newest, so late or outdated reports cannot overstate anything.
+   */
+  confirmedCopies(facts: readonly HostStatus[], nowMs: number): readonly ConfirmedCopy[] {
+    const { epoch, version } = this.state;
+    if (epoch !== this.#assigned.epoch) this.#assigned = { epoch, times: [] };
+    const { times } = this.#assigned;
+    if (Number.isFinite(this.lookedMs)) noteVersion(times, version, this.lookedMs);
+    return this.standbyVersions(facts).flatMap((standby) => {
+      const had = times.findLast((one) => one.version <= standby.version);
+      if (standby.epoch !== epoch || had === undefined) return [];
+      return [{ host: standby.host, ageMs: Math.max(0, Math.ceil(nowMs - had.lastMs)) }];
+    });
   }
 
   /** Returns the earlier versions that are included in the data of the primary with this lease epoch. */
   pastOf(epoch: number): readonly StorageVersion[] {
-    return this.#known.pastOf(epoch);
+    return this.#known.originOf(epoch)?.past ?? [];
   }
 
   /**
@@ -316,7 +289,8 @@ export class StorageStatus {
    * this host has a complete replica.
    */
   inherited(): readonly InheritedVersion[] {
-    return this.state.role === 'copy' ? this.#known.inheritedBy(this.state.epoch) : [];
+    if (this.state.role !== 'copy') return [];
+    return this.#known.originOf(this.state.epoch)?.inherited ?? [];
   }
 
   /** Assigns the next version to the primary's data. */

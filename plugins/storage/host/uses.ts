@@ -5,28 +5,21 @@
  */
 import type { DesiredInstance, DesiredStorage } from '../../api.ts';
 
-/** Whether a service is using the storage on this host now, or may start at any moment. */
-export function isUsed(
-  { path, lease, epoch }: Pick<DesiredStorage, 'path' | 'lease' | 'epoch'>,
-  instances: readonly Pick<DesiredInstance, 'isEnabled' | 'exclusive' | 'mounts'>[],
-): boolean {
-  if (lease !== null || epoch !== null) return epoch !== null;
-  return instances.some((one) => {
-    const { isEnabled, exclusive } = one;
-    const mayRun = isEnabled && (exclusive === undefined || exclusive.epoch !== null);
-    return mayRun && mountsIt(one, path);
-  });
+/**
+ * Returns how services use the storage on this host, or null if none runs or may start at any moment. The use is
+ * exclusive, by one host at a time, if the storage or one of its services has a lease.
+ */
+export function kindOfUse(
+  { path, lease, epoch }: DesiredStorage,
+  instances: readonly DesiredInstance[],
+): 'exclusive' | 'parallel' | null {
+  if (epoch !== null) return 'exclusive';
+  const users = instances.filter((one) => mountsPath(one, path));
+  const mayRun = users.some(({ isEnabled, exclusive }) => isEnabled && exclusive?.epoch !== null);
+  if (lease !== null || !mayRun) return null;
+  return users.some(({ exclusive }) => exclusive !== undefined) ? 'exclusive' : 'parallel';
 }
 
-/** Whether one host uses the storage at a time, because the storage or one of its services has a lease. */
-export function isExclusiveUse(
-  { path, lease, epoch }: Pick<DesiredStorage, 'path' | 'lease' | 'epoch'>,
-  instances: readonly Pick<DesiredInstance, 'exclusive' | 'mounts'>[],
-): boolean {
-  const users = instances.filter((one) => mountsIt(one, path));
-  return lease !== null || epoch !== null || users.some(({ exclusive }) => exclusive !== undefined);
-}
-
-function mountsIt({ mounts = [] }: Pick<DesiredInstance, 'mounts'>, path: string): boolean {
+export function mountsPath({ mounts = [] }: DesiredInstance, path: string): boolean {
   return mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`));
 }

@@ -15,22 +15,39 @@ import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 /** A replica may be promoted if it lags no more than this behind the primary's last report. */
 export const lagMsMax = 10_000;
-const heardMax = 600;
+const versionsMax = 600;
 /**
  * An up-to-date replica is reported with zero lag as long as the primary confirmed within this time that it has nothing
  * newer.
  */
 const quietMsMax = 2_000;
 
+interface Origin {
+  readonly epoch: number;
+  /** The first version number after the primary's directory was recreated, or 0 if it was not. */
+  readonly since: number;
+  /** The versions that the primary's data descends from, newest first. */
+  readonly past: readonly StorageVersion[];
+  /** The versions of a removed storage at the same path that the primary's data includes. */
+  readonly inherited: readonly InheritedVersion[];
+}
+
+/** The versions of one primary, oldest first, each with the last time at which it contained every write. */
+export type VersionTimes = { readonly version: number; lastMs: number }[];
+
+export function noteVersion(times: VersionTimes, version: number, atMs: number): void {
+  const last = times.at(-1);
+  if (last?.version === version) last.lastMs = Math.max(last.lastMs, atMs);
+  else times.push({ version, lastMs: atMs });
+  if (times.length > versionsMax) times.shift();
+}
+
 export class VersionTracker {
   #epoch: number;
   #version: number;
   #bytes = 0;
-  /**
-   * The versions that the current primary has reported, oldest first, each with the last time at which it was still the
-   * newest.
-   */
-  #heard: { readonly version: number; lastMs: number }[] = [];
+  /** The versions that the current primary has reported. */
+  #heard: VersionTimes = [];
   /** The latest time at which the current primary was known to be up, so that services could have written to it. */
   #activeMs = Number.NEGATIVE_INFINITY;
   /** True if the primary's directory is missing. */
@@ -41,13 +58,7 @@ export class VersionTracker {
     readonly epoch: number;
     readonly method: ReplicationMethod;
   } | null = null;
-  /** The versions that the primary's data descends from, newest first, as reported by the primary with this lease epoch. */
-  #origin: {
-    readonly epoch: number;
-    readonly since: number;
-    readonly past: readonly StorageVersion[];
-    readonly inherited: readonly InheritedVersion[];
-  } | null = null;
+  #origin: Origin | null = null;
 
   constructor(state: StorageState) {
     this.#epoch = Math.max(state.knownEpoch, state.epoch);
@@ -112,14 +123,7 @@ export class VersionTracker {
     const last = this.#heard.at(-1);
     if (epoch !== this.#epoch || version < (last?.version ?? 0)) return;
     this.#version = Math.max(this.#version, version);
-    this.#note(version, atMs);
-  }
-
-  #note(version: number, atMs: number): void {
-    const last = this.#heard.at(-1);
-    if (last?.version === version) last.lastMs = Math.max(last.lastMs, atMs);
-    else this.#heard.push({ version, lastMs: atMs });
-    if (this.#heard.length > heardMax) this.#heard.shift();
+    noteVersion(this.#heard, version, atMs);
   }
 
   /**
@@ -131,7 +135,7 @@ export class VersionTracker {
     if (!this.#isLost) this.#activeMs = Math.max(this.#activeMs, atMs);
     const last = this.#heard.at(-1);
     if (reason !== null || isLate === true || version < (last?.version ?? 0)) return;
-    this.#note(version, atMs);
+    noteVersion(this.#heard, version, atMs);
   }
 
   /**
@@ -159,33 +163,9 @@ export class VersionTracker {
     return { fromMs: had.lastMs, untilMs: Math.max(had.lastMs, this.#activeMs) };
   }
 
-  /**
-   * Returns the first version number after the directory of the primary with this lease epoch was recreated, or 0 if it
-   * was not recreated.
-   */
-  sinceOf(epoch: number): number {
-    return this.#origin?.epoch === epoch ? this.#origin.since : 0;
-  }
-
-  /** Whether the primary with this lease epoch has reported which version of the data it started from. */
-  hasHeardOf(epoch: number): boolean {
-    return this.#origin?.epoch === epoch;
-  }
-
-  /**
-   * Returns the versions of a removed storage at the same path that are included in the data of the primary with this
-   * lease epoch.
-   */
-  inheritedBy(epoch: number): readonly InheritedVersion[] {
-    return this.#origin?.epoch === epoch ? this.#origin.inherited : [];
-  }
-
-  /**
-   * Returns the earlier versions that are included in the data of the primary with this lease epoch, newest first, as
-   * far as it has reported them.
-   */
-  pastOf(epoch: number): readonly StorageVersion[] {
-    return this.#origin?.epoch === epoch ? this.#origin.past : [];
+  /** Returns what the primary with this lease epoch started from, or null until it has reported that. */
+  originOf(epoch: number): Origin | null {
+    return this.#origin?.epoch === epoch ? this.#origin : null;
   }
 
   /**
@@ -194,7 +174,8 @@ export class VersionTracker {
    * be included.
    */
   isTakenOver(state: StorageVersion, epoch: number): boolean {
-    if (state.epoch === epoch) return state.version >= this.sinceOf(epoch);
-    return this.pastOf(epoch).some((one) => isIn(state, one));
+    const { since = 0, past = [] } = this.originOf(epoch) ?? {};
+    if (state.epoch === epoch) return state.version >= since;
+    return past.some((one) => isIn(state, one));
   }
 }

@@ -1,6 +1,6 @@
 /** Lets a primary make sure that a standby gets its last writes before it releases its lease without a successor. */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { StoragePorts } from './ports.ts';
+import type { HostStatus } from './ports.ts';
 import type { StorageParts } from './replicator.ts';
 import { lagMsMax } from './version-tracker.ts';
 
@@ -40,7 +40,7 @@ export async function waitForReplicas(parts: Parts): Promise<readonly HostId[]> 
   return confirmed.map(({ host }) => host);
 }
 
-function onlineFacts({ ports }: Parts): ReturnType<StoragePorts['facts']> {
+function onlineFacts({ ports }: Parts): readonly HostStatus[] {
   return ports.facts().filter(({ ageMs }) => ageMs < lagMsMax);
 }
 

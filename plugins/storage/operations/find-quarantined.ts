@@ -5,7 +5,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { storageFactOf } from '../../../daemon/sdk/storage.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { findHost, forbidden, selfHost } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
@@ -50,9 +50,8 @@ function quarantinedNamed(node: NodeApi, given: QuarantineParams): Found[] {
       ? null
       : findHost(node, given.host);
   const id = node.envView().storage.get(given.name)?.id;
-  return node
-    .hosts()
-    .filter(({ id: host, liveness }) => liveness !== 'left' && (only === null || only.id === host))
+  return envMembers(node)
+    .filter((host) => only === null || only.id === host.id)
     .flatMap((host) =>
       (storageFactOf(node, host)?.asides ?? [])
         .filter(({ storage, path }) => storage === id || path === given.name)

@@ -10,7 +10,7 @@ import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { inspectAdvice, isDifferingReplica } from '../quarantine/text.ts';
 import { allLostWrites } from './lost-writes.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 
 interface Found {
   readonly host: string;
@@ -26,8 +26,7 @@ export function quarantineProblems(node: NodeApi): readonly Symptom[] {
   const names = new Map([...view.storage.values()].map(({ id, name }) => [id as string, name]));
   const groups = new Map<string, Found[]>();
   const lostWrites = allLostWrites(node);
-  for (const host of node.hosts()) {
-    if (host.liveness === 'left') continue;
+  for (const host of envMembers(node)) {
     const fact = storageFactOf(node, host);
     for (const aside of fact?.asides ?? []) {
       const row = fact?.storage.find(({ id }) => id === aside.storage);

@@ -6,10 +6,16 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { isPinnedAway } from '../../../crdt/kinds/placement.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { mayRunStorage, placementOf, storageFactOf } from '../../../daemon/sdk/storage.ts';
+import {
+  mayRunStorage,
+  placementOf,
+  reportsOn,
+  type HostReport,
+} from '../../../daemon/sdk/storage.ts';
 import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
 import { replicaLagMsMax } from '../../storage-api.ts';
+import type { Storage } from '../../../crdt/objects.ts';
 
 /**
  * Why a replica cannot take over.
@@ -40,12 +46,14 @@ export interface StorageReplicas {
   readonly progress?: string | undefined;
   readonly hosts: readonly HostId[];
   /** The replicas (at least one). `why` explains why a replica is not in sync, and is empty if it is. */
-  readonly others: readonly {
-    readonly name: string;
-    readonly why: string;
-    readonly obstacle?: Obstacle;
-    readonly isDead?: boolean;
-  }[];
+  readonly others: readonly Replica[];
+}
+
+interface Replica {
+  readonly name: string;
+  readonly why: string;
+  readonly obstacle?: Obstacle;
+  readonly isDead?: boolean;
 }
 
 export function replicaProblems(copies: readonly StorageReplicas[]): readonly Symptom[] {
@@ -67,12 +75,12 @@ export function replicaProblems(copies: readonly StorageReplicas[]): readonly Sy
 }
 
 /** Names the first host with a replica as the cause, if all of those hosts are dead. */
-function causeOf(others: StorageReplicas['others']): Pick<Symptom, 'cause'> {
+function causeOf(others: readonly Replica[]): Pick<Symptom, 'cause'> {
   const [cause] = objectRefs('host', others);
   return cause !== undefined && others.every(({ isDead }) => isDead === true) ? { cause } : {};
 }
 
-function holdOf(others: StorageReplicas['others']): Pick<Symptom, 'holdMs'> {
+function holdOf(others: readonly Replica[]): Pick<Symptom, 'holdMs'> {
   if (others.some(({ obstacle }) => obstacle === 'rejoining')) return { holdMs: rejoinMs };
   const holds = others.flatMap(({ obstacle = 'behind' }) => holdsMs[obstacle] ?? []);
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
@@ -101,17 +109,13 @@ export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
  * cover it.
  */
 export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
-  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
   const copied = [...node.envView().storage.values()].filter(({ driver }) => driver === 'sync');
   return copied.flatMap((storage) => {
-    const { id, name, role } = storage;
+    const { name, role } = storage;
     const placement = placementOf(node, storage);
-    const rows = hosts
-      .map((host) => ({
-        host,
-        row: storageFactOf(node, host)?.storage.find((one) => one.id === id),
-      }))
-      .filter(({ host, row }) => host.roles.includes(role) || row?.state === 'active');
+    const rows = reportsOn(node, storage).filter(
+      ({ host, row }) => host.roles.includes(role) || row?.state === 'active',
+    );
     const active = rows
       .toSorted((a, b) => (b.row?.epoch ?? 0) - (a.row?.epoch ?? 0))
       .find(
@@ -119,40 +123,30 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
       );
     const others = rows.filter((one) => one !== active && !isPinnedAway(placement, one.host.name));
     if (active === undefined || others.length === 0) return [];
-    return [
-      {
-        storage: name,
-        active: active.host.name,
-        isLost: active.row?.isLost === true,
-        isLeaving: !mayRunStorage(node, storage, active.host),
-        progress: active.row?.progress,
-        hosts: rows.map(({ host }) => host.id),
-        others: others.map(({ host, row }) => {
-          if (host.liveness === 'dead')
-            return { name: host.name, why: 'is unreachable', obstacle: 'behind', isDead: true };
-          if (row?.isInSync === true && row.epoch >= (active.row?.epoch ?? 0))
-            return { name: host.name, why: '' };
-          if (isRejoining(row, active.row?.epoch ?? 0, replicaLagMsMax(storage)))
-            return {
-              name: host.name,
-              why: 'has not confirmed its replica with the primary',
-              obstacle: 'rejoining',
-            };
-          return { name: host.name, why: whyNot(row), obstacle: obstacleOf(row) };
-        }),
-      },
-    ];
+    return {
+      storage: name,
+      active: active.host.name,
+      isLost: active.row?.isLost === true,
+      isLeaving: !mayRunStorage(node, storage, active.host),
+      progress: active.row?.progress,
+      hosts: rows.map(({ host }) => host.id),
+      others: others.map((one) => replicaState(one, active.row?.epoch ?? 0, storage)),
+    };
   });
 }
 
-function isRejoining(row: StorageFactRow | undefined, epoch: number, lagMsMax: number): boolean {
-  if (
-    row === undefined ||
-    row.state === 'absent' ||
-    row.state === 'failed' ||
-    row.progress !== undefined
-  )
-    return false;
+/** `epoch` is the lease epoch of the primary. */
+function replicaState({ host, row }: HostReport, epoch: number, storage: Storage): Replica {
+  const { name, liveness } = host;
+  if (liveness === 'dead') return { name, why: 'is unreachable', obstacle: 'behind', isDead: true };
+  if (row?.isInSync === true && row.epoch >= epoch) return { name, why: '' };
+  if (row !== undefined && isRejoining(row, epoch, replicaLagMsMax(storage)))
+    return { name, why: 'has not confirmed its replica with the primary', obstacle: 'rejoining' };
+  return { name, why: whyNot(row), obstacle: obstacleOf(row) };
+}
+
+function isRejoining(row: StorageFactRow, epoch: number, lagMsMax: number): boolean {
+  if (row.state === 'absent' || row.state === 'failed' || row.progress !== undefined) return false;
   return row.epoch < epoch || (row.reason === null && (row.lagMs ?? 0) < lagMsMax);
 }
 

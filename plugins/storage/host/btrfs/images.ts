@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { DesiredInstance } from '../../../api.ts';
 import { writeIfChanged, readText } from '../../../shared/atomic-file.ts';
 import { workDirectory } from '../files.ts';
+import { mountsPath } from '../uses.ts';
 
 /** The active plan's services that may migrate a storage's data, including those on other hosts. */
 export interface PlannedImages {
@@ -32,7 +33,7 @@ export class ImageRecord {
     planned: PlannedImages,
   ): Promise<boolean> {
     const mounted = instances
-      .filter(({ mounts = [] }) => mounts.some(({ source }) => `${source}/`.startsWith(`${path}/`)))
+      .filter((one) => mountsPath(one, path))
       .map(({ service, image, clusterImage }) => `${service} ${clusterImage?.imageId ?? image}`);
     const lines = [
       ...mounted,

@@ -71,10 +71,7 @@ async function writeBack(path: Buffer): Promise<void> {
 
 /** Splits a list of NUL-terminated names. */
 function pathsOf(names: Buffer): Buffer[] {
-  const paths: Buffer[] = [];
-  for (let from = 0, end = 0; from < names.length; from = end + 1) {
-    end = names.indexOf(0, from);
-    paths.push(names.subarray(from, end));
-  }
-  return paths;
+  // Latin-1 keeps the bytes of names that are not valid UTF-8.
+  const paths = names.toString('latin1').split('\0').slice(0, -1);
+  return paths.map((path) => Buffer.from(path, 'latin1'));
 }

@@ -71,11 +71,8 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
 }
 
 /** Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again. */
-export async function scanAtRest(root: string, timers: Timers): Promise<Scan> {
-  const scan = await scanTree(root);
-  if (scan.isSettled) return scan;
-  await timers.pause(stampStepMs + 1);
-  return await scanTree(root);
+export function scanAtRest(root: string, timers: Timers): Promise<Scan> {
+  return scanFlushed(root, timers, () => Promise.resolve(Infinity));
 }
 
 /** Like `scanAtRest`, but flushes first so that memory-mapped writes are covered too. */
