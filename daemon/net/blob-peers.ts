@@ -35,22 +35,19 @@ export interface BlobPeersOptions {
 
 export class BlobPeers {
   readonly #options: BlobPeersOptions;
-  #sourceFor: (node: NodeId) => BlobSource | null = () => null;
+  readonly connected: BlobPeersOptions['connected'];
+  #source: BlobSource | null = null;
+  #mayRead: (node: NodeId, hash: Hash) => boolean = () => false;
 
   constructor(options: BlobPeersOptions) {
     this.#options = options;
-  }
-
-  connected(): readonly NodeId[] {
-    return this.#options.connected();
+    this.connected = options.connected;
   }
 
   /** Starts serving stored images and files. A host that `mayRead` rejects is told that the data does not exist. */
   serve(source: BlobSource, mayRead: (node: NodeId, hash: Hash) => boolean): void {
-    this.#sourceFor = (node) => ({
-      size: (hash) => (mayRead(node, hash) ? source.size(hash) : null),
-      read: (hash, offset) => source.read(hash, offset),
-    });
+    this.#source = source;
+    this.#mayRead = mayRead;
   }
 
   /** Returns the sizes of those blobs (at most `blobHashesMax`) that a node stores. Throws HOST_UNREACHABLE. */
@@ -64,14 +61,8 @@ export class BlobPeers {
     try {
       const answer = await this.#readResponse(framed, signal);
       const sizes = Array.isArray(answer['sizes']) ? (answer['sizes'] as unknown[]) : [];
-      const found = new Map<Hash, number>();
-      asked.forEach((hash, i) => {
-        const size = sizes[i];
-        if (typeof size === 'number' && Number.isSafeInteger(size) && size >= 0)
-          found.set(hash, size);
-      });
       await framed.close(AbortSignal.timeout(this.#options.limits.streamStepMs));
-      return found;
+      return new Map(asked.flatMap((hash, i) => (isCount(sizes[i]) ? [[hash, sizes[i]]] : [])));
     } catch (error) {
       framed.abort(new Error('request aborted'));
       if (signal?.aborted === true) throw signal.reason;
@@ -110,43 +101,36 @@ export class BlobPeers {
 
   /** Handles one request from a peer to look up or download stored data, such as an image layer. Never throws. */
   async answer(from: NodeId, stream: Stream): Promise<void> {
+    const { limits, log } = this.#options;
     const framed = new FramedStream(stream, headBytesMax);
     try {
-      const frame = await framed.next(AbortSignal.timeout(this.#options.limits.streamStepMs));
-      const request = (frame === null ? null : decode(frame)) as Record<string, unknown> | null;
-      const source = this.#sourceFor(from);
-      if (request?.['op'] === 'have') {
-        const { hashes } = request;
-        const list = Array.isArray(hashes)
-          ? hashes.slice(0, this.#options.limits.blobHashesMax)
-          : [];
-        const sizes = list.map((hash) => (isHash(hash) ? (source?.size(hash) ?? null) : null));
-        await framed.send([encode({ sizes })], this.#options.limits.streamStepMs);
-      } else if (request?.['op'] === 'get') await this.#handleGet(framed, source, request);
-      else throw new Error('unknown request type');
-      await framed.close(AbortSignal.timeout(this.#options.limits.streamStepMs));
+      const frame = await framed.next(AbortSignal.timeout(limits.streamStepMs));
+      await this.#respond(from, framed, frame === null ? null : decode(frame));
+      await framed.close(AbortSignal.timeout(limits.streamStepMs));
     } catch (error) {
-      this.#options.log.debug('net.blob-request-failed', { from, error });
+      log.debug('net.blob-request-failed', { from, error });
       framed.abort(error instanceof Error ? error : new Error(String(error)));
     }
   }
 
-  async #handleGet(
-    framed: FramedStream,
-    source: BlobSource | null,
-    request: Record<string, unknown>,
-  ): Promise<void> {
-    const { hash, offset } = request;
-    const size = isHash(hash) ? (source?.size(hash) ?? null) : null;
-    const isRange = typeof offset === 'number' && Number.isSafeInteger(offset) && offset >= 0;
-    if (!isHash(hash) || size === null || !isRange || offset > size || source === null) {
-      return framed.send([encode({ error: 'absent' })], this.#options.limits.streamStepMs);
+  async #respond(from: NodeId, framed: FramedStream, request: unknown): Promise<void> {
+    const { limits, pacer } = this.#options;
+    const { op, hashes, hash, offset } = (request ?? {}) as Record<string, unknown>;
+    const reply = (head: object): Promise<void> => framed.send([encode(head)], limits.streamStepMs);
+    const sizeOf = (one: unknown): number | null =>
+      isHash(one) && this.#mayRead(from, one) ? (this.#source?.size(one) ?? null) : null;
+    if (op === 'have') {
+      const list = Array.isArray(hashes) ? hashes.slice(0, limits.blobHashesMax) : [];
+      return await reply({ sizes: list.map(sizeOf) });
     }
-    await framed.send([encode({ size })], this.#options.limits.streamStepMs);
-    for await (const chunk of source.read(hash, offset)) {
+    if (op !== 'get') throw new Error('unknown request type');
+    const size = sizeOf(hash);
+    if (size === null || !isCount(offset) || offset > size) return await reply({ error: 'absent' });
+    await reply({ size });
+    for await (const chunk of this.#source?.read(hash as Hash, offset) ?? []) {
       if (framed.ended.aborted) return;
-      await this.#options.pacer.take(chunk.length, framed.ended);
-      await framed.send([chunk], this.#options.limits.blobChunkMs);
+      await pacer.take(chunk.length, framed.ended);
+      await framed.send([chunk], limits.blobChunkMs);
     }
   }
 
@@ -156,10 +140,8 @@ export class BlobPeers {
     signal: AbortSignal | undefined,
   ): Promise<FramedStream> {
     const { bulk, protocol, limits } = this.#options;
-    const stream = await bulk.openStream(node, protocol, {
-      signal,
-      isSmall: request.op === 'have',
-    });
+    const isSmall = request.op === 'have';
+    const stream = await bulk.openStream(node, protocol, { signal, isSmall });
     const framed = new FramedStream(stream, Math.max(headBytesMax, 2 * limits.blobChunkBytes));
     try {
       await framed.send([encode(request)], this.#options.limits.streamStepMs);
@@ -182,4 +164,8 @@ export class BlobPeers {
 
 function isHash(value: unknown): value is Hash {
   return typeof value === 'string' && /^[0-9a-f]{64}$/.test(value);
+}
+
+function isCount(value: unknown): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0;
 }

@@ -25,9 +25,8 @@ export interface ConnectionAdmissionOptions {
 
 export class ConnectionAdmission {
   readonly #options: ConnectionAdmissionOptions;
-  /** The number of connections per address that have not authenticated yet. */
-  readonly #unproven = new Map<string, number>();
-  readonly #pending = new Set<MultiaddrConnection>();
+  /** The connections that have not authenticated yet, each with its address. */
+  readonly #pending = new Map<MultiaddrConnection, string>();
   /** The number of new connections per address in the current second. */
   readonly #recent = new Map<string, number>();
   #recentSince = 0;
@@ -44,7 +43,7 @@ export class ConnectionAdmission {
     denyDialMultiaddr: () => false,
     denyInboundConnection: (connection) => !this.#admit(connection),
     denyInboundEncryptedConnection: (peer, connection) => {
-      this.#settle(connection);
+      this.#pending.delete(connection);
       const node = nodeIdOf(peer);
       if (node === null || !this.#options.isMember(node)) {
         this.#options.counters.strangersRefused++;
@@ -64,10 +63,9 @@ export class ConnectionAdmission {
       this.#options.counters.connectionsLimited++;
       return false;
     }
-    this.#pending.add(connection);
-    this.#unproven.set(host, (this.#unproven.get(host) ?? 0) + 1);
+    this.#pending.set(connection, host);
     connection.addEventListener('close', () => {
-      if (this.#settle(connection)) this.#options.counters.handshakesFailed++;
+      if (this.#pending.delete(connection)) this.#options.counters.handshakesFailed++;
     });
     return true;
   }
@@ -76,7 +74,8 @@ export class ConnectionAdmission {
     const { limits } = this.#options;
     const isKnown = this.knownHosts.has(host);
     if (this.#pending.size >= limits.unprovenMax) return true;
-    if (!isKnown && (this.#unproven.get(host) ?? 0) >= limits.unprovenPerAddressMax) return true;
+    const unproven = [...this.#pending.values()].filter((one) => one === host);
+    if (!isKnown && unproven.length >= limits.unprovenPerAddressMax) return true;
     const second = Math.floor(performance.now() / 1_000);
     if (second !== this.#recentSince) {
       this.#recentSince = second;
@@ -88,15 +87,5 @@ export class ConnectionAdmission {
     return (
       recent > (isKnown ? limits.knownConnectionsPerSecondMax : limits.connectionsPerSecondMax)
     );
-  }
-
-  /** Stops counting a connection as unauthenticated. Returns true only on the first call for each connection. */
-  #settle(connection: MultiaddrConnection): boolean {
-    if (!this.#pending.delete(connection)) return false;
-    const host = hostOf(connection.remoteAddr);
-    const left = (this.#unproven.get(host) ?? 1) - 1;
-    if (left > 0) this.#unproven.set(host, left);
-    else this.#unproven.delete(host);
-    return true;
   }
 }

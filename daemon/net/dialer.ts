@@ -8,6 +8,7 @@ import type { NodeId } from '../../crdt/ids.ts';
 import { dialAddress } from './peer-ids.ts';
 import { abortConnection } from './abort-connection.ts';
 import type { NetworkLimits, MutableCounters } from './limits.ts';
+import { oneAtATime } from '../../plugins/shared/one-at-a-time.ts';
 
 /** The maximum number of addresses tried per member. Any others are ignored. */
 const addressesMax = 8;
@@ -23,7 +24,7 @@ export interface DialerOptions {
 export class Dialer {
   readonly #options: DialerOptions;
   readonly #lastGood = new Map<NodeId, string>();
-  readonly #pendingDials = new Map<NodeId, Promise<unknown>>();
+  readonly #queues = new Map<NodeId, ReturnType<typeof oneAtATime>>();
 
   constructor(options: DialerOptions) {
     this.#options = options;
@@ -33,24 +34,19 @@ export class Dialer {
    * Dials a member and passes the connection to `use`. If `use` throws, the connection is aborted and the next address
    * is tried. Throws the last error if every address fails.
    */
-  async dial<T>(
+  dial<T>(
     node: NodeId,
     use: (connection: Connection, signal: AbortSignal) => Promise<T>,
     isStillWanted: () => boolean = () => true,
   ): Promise<T> {
-    const before = this.#pendingDials.get(node) ?? Promise.resolve();
-    const run = (): Promise<T> => this.#dialAddresses(node, use, isStillWanted);
-    const pending = before.then(run, run);
-    this.#pendingDials.set(node, pending);
-    try {
-      return await pending;
-    } finally {
-      if (this.#pendingDials.get(node) === pending) this.#pendingDials.delete(node);
-    }
+    const queue = this.#queues.get(node) ?? oneAtATime();
+    this.#queues.set(node, queue);
+    return queue(() => this.#dialAddresses(node, use, isStillWanted));
   }
 
   forget(node: NodeId): void {
     this.#lastGood.delete(node);
+    this.#queues.delete(node);
   }
 
   async #dialAddresses<T>(

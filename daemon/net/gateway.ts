@@ -114,11 +114,7 @@ export function defaultGateway(
     const [, destination, gateway = '', , , , metricText = '', mask] = line.split(/\s+/);
     const isDefault = destination === '00000000' && mask === '00000000';
     if (!isDefault || !/^[0-9A-F]{8}$/i.test(gateway) || gateway === '00000000') continue;
-    const octets = gateway.match(/../g) ?? [];
-    const address = octets
-      .toReversed()
-      .map((octet) => Number.parseInt(octet, 16))
-      .join('.');
+    const address = Buffer.from(gateway, 'hex').toReversed().join('.');
     const metric = Number(metricText);
     if (best === null || metric < best.metric) best = { address, metric };
   }

@@ -16,12 +16,11 @@ export class Pacer {
   }
 
   /** Resolves when `bytes` may be sent. Callers are served in order. */
-  async take(bytes: number, signal?: AbortSignal): Promise<void> {
+  async take(bytes: number, signal: AbortSignal): Promise<void> {
     const nowMs = performance.now();
     this.#paidUntilMs = Math.max(this.#paidUntilMs, nowMs - this.#burstBytes / this.#bytesPerMs);
     this.#paidUntilMs += bytes / this.#bytesPerMs;
     const waitMs = this.#paidUntilMs - nowMs;
-    if (waitMs >= 1)
-      await pause(Math.floor(waitMs), undefined, signal === undefined ? {} : { signal });
+    if (waitMs >= 1) await pause(Math.floor(waitMs), undefined, { signal });
   }
 }

@@ -121,22 +121,20 @@ export class PeerNetwork implements Network {
     const { clusterId, random } = options;
     this.run = hex(random.bytes(8));
     this.#hello = { clusterId, min: protocolMin, max: protocolMax, run: this.run };
+    const parts = { ...options, self: this.self, limits: this.#limits, counters: this.#counters };
     this.#admission = new ConnectionAdmission({
-      limits: this.#limits,
-      counters: this.#counters,
-      isMember: (node) => options.isMember(node),
+      ...parts,
       connectionsOf: (node) => this.#connectionsOf(node).length,
     });
     this.#dialer = new Dialer({
-      limits: this.#limits,
-      counters: this.#counters,
-      addressesOf: (node) => options.addressesOf(node),
-      connect: (address, signal) => this.#running().dial(address, { force: true, signal }),
+      ...parts,
+      connect: (address, signal) => {
+        invariant(this.#libp2p !== null, 'the network must have been started');
+        return this.#libp2p.dial(address, { force: true, signal });
+      },
     });
     this.#redial = new Redial({
-      self: this.self,
-      limits: this.#limits,
-      random: options.random,
+      ...parts,
       isConnected: (node) => this.#control(node) !== null,
       dial: (node) => this.#dialControl(node),
       onFailure: (node, error) => {
@@ -543,11 +541,6 @@ export class PeerNetwork implements Network {
 
   #protocol(name: string): string {
     return `/trellis/${this.#options.clusterId}/${name}/1`;
-  }
-
-  #running(): Libp2p {
-    invariant(this.#libp2p !== null, 'the network must have been started');
-    return this.#libp2p;
   }
 }
 

@@ -26,7 +26,7 @@ export interface RedialOptions {
 
 interface Wanted {
   backoffMs: number;
-  timer: NodeJS.Timeout | null;
+  timer?: NodeJS.Timeout | undefined;
   isDialing: boolean;
 }
 
@@ -44,16 +44,12 @@ export class Redial {
   /** Starts keeping a connection to a node. Calling this again for the same node has no effect. */
   want(node: NodeId): void {
     if (this.#wanted.has(node) || this.#isStopped) return;
-    this.#wanted.set(node, {
-      backoffMs: this.#options.limits.redialMsMin,
-      timer: null,
-      isDialing: false,
-    });
+    this.#wanted.set(node, { backoffMs: this.#options.limits.redialMsMin, isDialing: false });
     this.#schedule(node, node < this.#options.self ? tieBreakDelayMs : 0);
   }
 
   forget(node: NodeId): void {
-    clearTimeout(this.#wanted.get(node)?.timer ?? undefined);
+    clearTimeout(this.#wanted.get(node)?.timer);
     this.#wanted.delete(node);
   }
 
@@ -96,9 +92,9 @@ export class Redial {
   #schedule(node: NodeId, delayMs: number): void {
     const wanted = this.#wanted.get(node);
     if (wanted === undefined || this.#isStopped) return;
-    clearTimeout(wanted.timer ?? undefined);
+    clearTimeout(wanted.timer);
     wanted.timer = setTimeout(() => {
-      wanted.timer = null;
+      wanted.timer = undefined;
       void this.#attempt(node, wanted);
     }, delayMs);
   }
@@ -117,7 +113,7 @@ export class Redial {
       this.#dialing--;
       this.#waiting.shift()?.();
     }
-    if (!this.#options.isConnected(node) && wanted.timer === null) this.#scheduleNext(node, wanted);
+    if (!this.#options.isConnected(node) && !wanted.timer) this.#scheduleNext(node, wanted);
   }
 
   #scheduleNext(node: NodeId, wanted: Wanted): void {

@@ -97,8 +97,7 @@ export class Rpc {
 
   async call(node: NodeId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
     const { bulk, protocol, frameBytesMax } = this.#options;
-    if (request.length > frameBytesMax)
-      throw invalid(`the request of ${request.length} bytes exceeds the limit of ${frameBytesMax}`);
+    this.#assertFits('request', request);
     const timeoutMs = options.timeoutMs ?? callTimeoutMs;
     const limit = AbortSignal.timeout(timeoutMs);
     const signal = options.signal === undefined ? limit : AbortSignal.any([limit, options.signal]);
@@ -130,7 +129,7 @@ export class Rpc {
   ): Promise<MessageStream> {
     const { bulk, protocol } = this.#options;
     const stream = await bulk.openStream(node, protocol(streamProtocols[purpose]), { signal });
-    return new PeerMessages(node, stream, purpose, this.#options);
+    return this.#messageStream(node, stream, purpose);
   }
 
   /** Handles one incoming call. Never throws. */
@@ -150,7 +149,7 @@ export class Rpc {
 
   /** Handles one incoming message stream. Never throws. */
   async serveStream(from: NodeId, stream: Stream, purpose: StreamPurpose): Promise<void> {
-    const messages = new PeerMessages(from, stream, purpose, this.#options);
+    const messages = this.#messageStream(from, stream, purpose);
     const handle = this.#onStream.get(purpose);
     if (handle === undefined) return messages.abort('no handler');
     try {
@@ -162,6 +161,38 @@ export class Rpc {
     }
   }
 
+  #messageStream(peer: NodeId, stream: Stream, purpose: StreamPurpose): MessageStream {
+    const { bulk, pacer, frameBytesMax } = this.#options;
+    const framed = new FramedStream(stream, frameBytesMax);
+    const lost = (error: unknown): never => {
+      throw bulk.unreachable(peer, error);
+    };
+    async function* read(): AsyncIterable<Uint8Array> {
+      for (;;) {
+        const message = await framed.next().catch(lost);
+        if (message === null) return;
+        yield message;
+      }
+    }
+    return {
+      peer,
+      messages: read(),
+      ended: framed.ended,
+      send: async (message, patienceMs = sendStallMs) => {
+        this.#assertFits('message', message);
+        if (purpose === 'copies') await pacer.take(message.length, framed.ended).catch(lost);
+        await framed.send([message], patienceMs).catch(lost);
+      },
+      close: () => framed.close(AbortSignal.timeout(closeTimeoutMs)).catch(lost),
+      abort: (reason) => framed.abort(new Error(reason)),
+    };
+  }
+
+  #assertFits(what: 'request' | 'message', { length }: Uint8Array): void {
+    const max = this.#options.frameBytesMax;
+    if (length > max) throw invalid(`the ${what} of ${length} bytes exceeds the limit of ${max}`);
+  }
+
   async #handleCall(from: NodeId, request: Uint8Array, ended: AbortSignal): Promise<Uint8Array> {
     try {
       if (this.#onCall === null) throw new ClusterError('DAEMON_STARTING');
@@ -170,55 +201,6 @@ export class Rpc {
       const { code, details } = asClusterError(error);
       if (code === 'INTERNAL') this.#options.log.error('net.call-failed', { from, error });
       return tagged(1, encode({ code, details: plain(details) }));
-    }
-  }
-}
-
-class PeerMessages implements MessageStream {
-  readonly peer: NodeId;
-  readonly messages: AsyncIterable<Uint8Array>;
-  readonly #framed: FramedStream;
-  readonly #lost: (error: unknown) => never;
-  readonly #frameBytesMax: number;
-  readonly #pacer: Pacer | null;
-
-  constructor(peer: NodeId, stream: Stream, purpose: StreamPurpose, options: RpcOptions) {
-    this.peer = peer;
-    this.#lost = (error) => {
-      throw options.bulk.unreachable(peer, error);
-    };
-    this.#frameBytesMax = options.frameBytesMax;
-    this.#pacer = purpose === 'copies' ? options.pacer : null;
-    this.#framed = new FramedStream(stream, options.frameBytesMax);
-    this.messages = this.#read();
-  }
-
-  get ended(): AbortSignal {
-    return this.#framed.ended;
-  }
-
-  async send(message: Uint8Array, patienceMs = sendStallMs): Promise<void> {
-    if (message.length > this.#frameBytesMax)
-      throw invalid(
-        `the message of ${message.length} bytes exceeds the limit of ${this.#frameBytesMax}`,
-      );
-    await this.#pacer?.take(message.length, this.ended).catch(this.#lost);
-    await this.#framed.send([message], patienceMs).catch(this.#lost);
-  }
-
-  async close(): Promise<void> {
-    await this.#framed.close(AbortSignal.timeout(closeTimeoutMs)).catch(this.#lost);
-  }
-
-  abort(reason: string): void {
-    this.#framed.abort(new Error(reason));
-  }
-
-  async *#read(): AsyncIterable<Uint8Array> {
-    for (;;) {
-      const message = await this.#framed.next().catch(this.#lost);
-      if (message === null) return;
-      yield message;
     }
   }
 }
