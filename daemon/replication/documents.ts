@@ -38,6 +38,12 @@ import { partitionValid } from './access/revoked-edits.ts';
 
 export type EnvelopeOutcome = 'added' | 'known' | 'parked' | 'rejected';
 
+export interface FieldWrite {
+  readonly entry: Entry;
+  readonly op: DecodedChange['ops'][number];
+  readonly ref: LeafRef;
+}
+
 export interface DocumentsOptions extends EnvelopeValidatorOptions {
   readonly clusterId: ClusterId;
   readonly config: Config;
@@ -288,10 +294,12 @@ export class Documents {
     return opened === null ? null : decodeChange(opened.record.change);
   }
 
-  /** Returns the configuration field that an Automerge operation sets, or null if the operation creates an object. */
-  leafOf(doc: DocName, op: DecodedChange['ops'][number]): LeafRef | null {
-    const container = op.action === 'set' ? this.document(doc).containerOfOp(op.obj) : null;
-    return container === null ? null : { container, pointer: op.key };
+  /** Returns an edit's Automerge operations that set a configuration field, each with that field. */
+  writes(entry: Entry): readonly FieldWrite[] {
+    return (this.change(entry)?.ops ?? []).flatMap((op) => {
+      const container = op.action === 'set' ? this.document(entry.doc).containerOfOp(op.obj) : null;
+      return container === null ? [] : { entry, op, ref: { container, pointer: op.key } };
+    });
   }
 
   // ---- Snapshots ----------------------------------------------------------------------------------------------

@@ -10,10 +10,9 @@ import { isTexts } from '../../crdt/kinds/forms.ts';
 
 export class EnvViews {
   readonly #documentOf: (doc: DocName) => TrellisDocument;
-  readonly #caches = new Map<string, EnvViewCache>();
+  readonly #views = new Map<string, { readonly cache: EnvViewCache; readonly view: EnvView }>();
   /** The objects that changed since each view was last requested, or 'all' if the whole view must be rebuilt. */
   readonly #touched = new Map<string, Set<Container> | 'all'>();
-  readonly #views = new Map<string, EnvView>();
   readonly #hostSettings = new Map<string, EnvView['hosts']>();
 
   constructor(documentOf: (doc: DocName) => TrellisDocument) {
@@ -52,17 +51,13 @@ export class EnvViews {
   }
 
   view(env: string): EnvView {
-    let cache = this.#caches.get(env);
-    if (cache === undefined) {
-      this.#caches.set(env, (cache = new EnvViewCache(env)));
-      this.#touched.set(env, 'all');
-    }
-    const touched = this.#touched.get(env);
     const known = this.#views.get(env);
-    if (touched === undefined && known !== undefined) return known;
+    const touched = known && this.#touched.get(env);
+    if (known !== undefined && touched === undefined) return known.view;
+    const cache = known?.cache ?? new EnvViewCache(env);
     const view = cache.update(this.#documentOf(`env/${env}`), touched ?? 'all');
     this.#touched.delete(env);
-    this.#views.set(env, view);
+    this.#views.set(env, { cache, view });
     return view;
   }
 }

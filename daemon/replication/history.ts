@@ -77,8 +77,8 @@ export function readerOfPromotions(
   const objects = new Map<string, Map<string, LeafValue>>(own.map(({ id }) => [id, new Map()]));
   for (const entry of documents.entries(doc)) {
     if (entry.source !== promotionSource && !creations.has(entry)) continue;
-    for (const op of documents.change(entry)?.ops ?? []) {
-      const leaves = objects.get(documents.leafOf(doc, op)?.container ?? '');
+    for (const { op, ref } of documents.writes(entry)) {
+      const leaves = objects.get(ref.container);
       if (op.value === null) leaves?.delete(op.key);
       else leaves?.set(op.key, op.value);
     }
@@ -98,12 +98,8 @@ export function createdTogether(
   return documents
     .entries(doc)
     .filter((entry) => entry.source === source)
-    .map((entry) =>
-      (documents.change(entry)?.ops ?? []).flatMap((op) => {
-        const ref = documents.leafOf(doc, op);
-        return ref?.pointer === '/kind' ? [ref.container as ObjectId] : [];
-      }),
-    );
+    .map((entry) => documents.writes(entry).filter(({ ref }) => ref.pointer === '/kind'))
+    .map((writes) => writes.map(({ ref }) => ref.container as ObjectId));
 }
 
 export function operatorOf({ roster }: Pick<Replica, 'roster'>, session: SessionId): string {

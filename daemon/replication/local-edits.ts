@@ -12,7 +12,7 @@ import type { DocName, EditReceipt, EditSession } from '../node-api.ts';
 import type { Entry } from './chain-entry.ts';
 import type { Journal } from './journal.ts';
 import { diskFull, checkEditSize, rosterFull } from './write-errors.ts';
-import { changeOf, type ReplicaOptions } from './replica-options.ts';
+import type { ReplicaOptions } from './replica-options.ts';
 import { withRunTimestamps } from './run-timestamps.ts';
 import type { Snapshots } from './snapshots.ts';
 import type { Sync, SyncOptions } from './sync.ts';
@@ -65,7 +65,7 @@ export class LocalEdits {
     if (made === null) return done({ hash: null, changed: 0 });
     const { entry, changed, touched } = made;
     const sessionRecords = this.#parts.publishSession(session.id) ?? [];
-    options.onChange(changeOf(doc), touched, doc);
+    options.onChange('document', touched, doc);
     journal.appendOwnEnvelope(entry, (error) => {
       if (error !== undefined) this.#revert(entry);
       // Even if this edit was written successfully, it has been reverted if writing the edit before it failed.
@@ -92,7 +92,7 @@ export class LocalEdits {
     if (documents.entryByHash(entry.hash) === null) return;
     const gone = documents.rollBack(entry);
     for (const { session } of gone) options.signer.retire(session);
-    options.onChange(changeOf(entry.doc), undefined, entry.doc);
+    options.onChange('document', undefined, entry.doc);
   }
 }
 

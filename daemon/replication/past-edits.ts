@@ -14,6 +14,7 @@ import type { Documents } from './documents.ts';
 import { operatorOf } from './history.ts';
 import type { Replica } from './replica.ts';
 import { memoized } from '../../crdt/memoized.ts';
+import { byField } from './changes-by.ts';
 
 type Known = Pick<Replica, 'documents' | 'roster'>;
 
@@ -21,7 +22,7 @@ interface Written {
   readonly ref: LeafRef;
   /** The IDs of the earlier writes to this field that the edit overwrote. */
   readonly over: string[];
-  to: LeafValue;
+  readonly to: LeafValue;
 }
 
 export class PastEdits implements EditHistoryReader {
@@ -73,22 +74,16 @@ export class PastEdits implements EditHistoryReader {
   }
 
   /** Returns an edit's writes, one per field and in order. Empty if the edit has since been reverted. */
-  #written({ doc, hash }: PastEdit): readonly Written[] {
+  #written({ hash }: PastEdit): readonly Written[] {
     const { documents } = this.#replica;
     const entry = documents.entryByHash(hash);
-    const ops = (entry === null ? null : documents.change(entry))?.ops ?? [];
-    const own = new Set(ops.map(({ id }) => id));
-    const leaves = new Map<string, Written>();
-    for (const op of ops) {
-      const ref = documents.leafOf(doc, op);
-      if (ref === null) continue;
-      const name = `${ref.container}${ref.pointer}`;
-      const leaf = leaves.get(name) ?? { ref, over: [], to: null };
-      leaf.over.push(...op.pred.filter((id) => !own.has(id)));
-      leaf.to = op.value;
-      leaves.set(name, leaf);
-    }
-    return [...leaves.values()];
+    const all = entry === null ? [] : documents.writes(entry);
+    const own = new Set(all.map(({ op }) => op.id));
+    return byField(all).map((writes) => {
+      const { ref, op } = writes.at(-1)!;
+      const over = writes.flatMap((write) => write.op.pred).filter((id) => !own.has(id));
+      return { ref, over, to: op.value };
+    });
   }
 }
 

@@ -8,7 +8,7 @@ import type { DocName } from '../node-api.ts';
 import type { Clock, Crypto, KeyPair, Log, Network, Random, Storage } from '../ports.ts';
 
 /** Identifies which kind of replicated state changed. Listeners query the details themselves. */
-export type Change = 'roster' | 'cluster' | 'env' | 'facts' | 'reports' | 'plan';
+export type Change = 'roster' | 'document' | 'facts' | 'reports' | 'plan';
 
 export interface Ports {
   readonly clock: Clock;
@@ -49,8 +49,4 @@ export interface ReplicaOptions {
     text: string,
     details: Record<string, unknown>,
   ): void;
-}
-
-export function changeOf(doc: DocName): Change {
-  return doc === 'cluster' ? 'cluster' : 'env';
 }

@@ -21,7 +21,7 @@ import { operatorName } from './access/operator-privileges.ts';
 import { levelOfEnv } from './level-checks.ts';
 import { LocalEdits, type LocalWriteParts } from './local-edits.ts';
 import { Plans } from './plans/plans.ts';
-import { changeOf, type ReplicaOptions } from './replica-options.ts';
+import type { ReplicaOptions } from './replica-options.ts';
 import {
   isEditAuthorized,
   isPlanAuthorized,
@@ -296,9 +296,9 @@ export class Replica {
   }
 
   #makePlans(options: ReplicaOptions): Plans {
-    const { clusterId, ports, config } = options;
+    const { ports, config } = options;
     return new Plans({
-      clusterId,
+      ...options,
       crypto: ports.crypto,
       blobBytesMax: config.planBlobBytesMax,
       sessionKey: (session) => this.roster.session(session)?.sessionKey ?? null,
@@ -312,10 +312,7 @@ export class Replica {
       isMemberOf: (node, env) => this.roster.members().get(node)?.record.env === env,
       isOtherEnv: (env) => !['', env].includes(this.homeEnv()),
       compute: (inputs) => options.computePlan(inputs),
-      desired: (env) => options.desired(env),
-      areHosts: (env, hosts) => options.areHosts(env, hosts),
       approved: (env) => approvalsIn(this, env).at(-1),
-      level: options.level,
       levelOf: (env) => levelOfEnv(this.documents, env),
       rulesOf: (env) => sharedRules(this.documents.document(`env/${env}`)),
       hasHeads: (heads) => this.documents.hasHeads(heads),
@@ -339,7 +336,7 @@ export class Replica {
     const isEnded = revokedBy(this.roster, added);
     if (isEnded === null) return;
     for (const doc of this.documents.review(isEnded))
-      this.#options.onChange(changeOf(doc), undefined, doc);
+      this.#options.onChange('document', undefined, doc);
   }
 
   #onEnvelopes(
@@ -353,7 +350,7 @@ export class Replica {
       this.journal.appendEnvelope(entry, warn);
     }
     this.#snapshots.note(entries);
-    for (const [doc, containers] of touched) this.#options.onChange(changeOf(doc), containers, doc);
+    for (const [doc, containers] of touched) this.#options.onChange('document', containers, doc);
   }
 
   /**

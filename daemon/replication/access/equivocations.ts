@@ -5,7 +5,7 @@
  */
 import type { Hash, NodeId, SessionId } from '../../../crdt/ids.ts';
 import type { Entry } from '../chain-entry.ts';
-import { changeOf, type ReplicaOptions } from '../replica-options.ts';
+import type { ReplicaOptions } from '../replica-options.ts';
 import type { Roster } from './roster.ts';
 
 const namedMax = 5;
@@ -48,8 +48,7 @@ export class Equivocations {
     const more = gone.length > named.length ? '; and more' : '';
     const text = `this host was restored to an earlier state; changes made on it before this was detected have been reverted and must be made again: ${named.join('; ')}${more}`;
     onEvent('session.set-back', 'alarm', text, { edits: gone.length });
-    for (const doc of new Set(gone.map((entry) => entry.doc)))
-      onChange(changeOf(doc), undefined, doc);
+    for (const doc of new Set(gone.map((entry) => entry.doc))) onChange('document', undefined, doc);
   }
 }
 

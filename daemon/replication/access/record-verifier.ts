@@ -120,7 +120,7 @@ export class RecordVerifier {
 
   #verifyMember(opened: Opened<'member'>): Verdict {
     const { record } = opened;
-    if (!this.#hasConsent(record))
+    if (!hasConsent(record, this.#crypto))
       return { reason: 'the signature with which the host agreed to join is invalid' };
     if (record.admittedBy === undefined) return this.#signedByAuthority(opened);
     if (record.invite === undefined)
@@ -141,17 +141,6 @@ export class RecordVerifier {
     if (this.#known.member(hex(record.admittedBy) as NodeId) === null)
       return { reason: '', wait: `member/${hex(record.admittedBy)}` };
     return this.#signedBy(opened, record.admittedBy);
-  }
-
-  /**
-   * Verifies the signature with which a host agreed to join. A signature that does not cover the invitation ID is also
-   * accepted, because the first release signed without it.
-   */
-  #hasConsent({ hostId, hostKey, invite, consent }: MemberRecord): boolean {
-    const host = { clusterId: this.#clusterId, hostId, hostKey };
-    return [invite, undefined].some((named) =>
-      this.#crypto.verify(hostKey, consentBytes({ ...host, invite: named }), consent),
-    );
   }
 
   #hasProof({ hostId, hostKey, proof }: MemberRecord, { id, codeKey }: InviteRecord): boolean {
@@ -183,4 +172,18 @@ export class RecordVerifier {
       ? 'ok'
       : { reason: 'invalid signature' };
   }
+}
+
+/**
+ * Verifies the signature with which a host agreed to join. A signature that does not cover the invitation ID is also
+ * accepted, because the first release signed without it.
+ */
+export function hasConsent(
+  member: Pick<MemberRecord, 'clusterId' | 'hostId' | 'hostKey' | 'invite' | 'consent'>,
+  crypto: Crypto,
+): boolean {
+  const { clusterId, hostId, hostKey, consent } = member;
+  return [member.invite, undefined].some((invite) =>
+    crypto.verify(hostKey, consentBytes({ clusterId, hostId, hostKey, invite }), consent),
+  );
 }

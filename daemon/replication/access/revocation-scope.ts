@@ -2,7 +2,7 @@
  * Builds the list of records that stay valid when a session, login or operator is revoked (the revocation's `knew`
  * field). It contains everything that this host has received from that signer.
  */
-import { type SessionId } from '../../../crdt/ids.ts';
+import type { SessionId } from '../../../crdt/ids.ts';
 import type { RemovalRecord } from '../../../crdt/records.ts';
 import type { Documents } from '../documents.ts';
 import type { Plans } from '../plans/plans.ts';
@@ -24,6 +24,8 @@ export interface RevocationSubject {
   readonly invite?: string;
 }
 
+const signerFields = ['session', 'login', 'operator'] as const;
+
 export function knownOf(
   planes: Planes,
   ended: RevocationSubject,
@@ -31,21 +33,13 @@ export function knownOf(
   const { roster, documents, plans } = planes;
   const isTheirs = (session: string): boolean => {
     const signer = roster.signer(session as SessionId);
-    if (signer === null) return false;
-    return (
-      session === ended.session ||
-      signer.login === ended.login ||
-      signer.operator === ended.operator
-    );
+    return signer !== null && signerFields.some((field) => signer[field] === ended[field]);
   };
   // When an operator is revoked, the edits that an earlier revocation of a login already lists can be left out.
   const isAlreadyListed = (session: string): boolean => {
     const login = roster.signer(session as SessionId)?.login;
-    return (
-      ended.operator !== undefined &&
-      login !== undefined &&
-      roster.authorization().isLoginOver(login)
-    );
+    if (ended.operator === undefined || login === undefined) return false;
+    return roster.authorization().isLoginOver(login);
   };
   const signed = roster.signed(
     isTheirs,

@@ -27,7 +27,6 @@ import type {
 } from '../../../crdt/records.ts';
 import type { Crypto } from '../../ports.ts';
 import { admitted, byRank, type Admitted, type MemberEntry } from './admissions.ts';
-import { ParkedRecords } from '../parked-records.ts';
 import { RecordVerifier } from './record-verifier.ts';
 import { sessionEntryOf, sessionIdOf, type SessionEntry } from './session-entry.ts';
 import { Authorization, type HashedRecord, type Signer } from './authorization.ts';
@@ -50,12 +49,15 @@ const removalsReserve = 10_000;
 const recordBytesMax = 64 << 10;
 /** The most quiet sessions of other hosts that are kept. The oldest is evicted, and added again with its next request. */
 const guestsMax = 1_000;
+/** The most records that may wait for verification. The oldest is dropped, and fetched again later. */
+const parkedMax = 2_000;
 
 export class Roster {
   readonly clusterId: ClusterId;
   readonly #crypto: Crypto;
   readonly #records = new Map<Hash, SignedBytes>();
-  readonly #parked = new ParkedRecords();
+  /** The records that cannot be verified yet, each with the key of the record that it is waiting for. */
+  readonly #parked = new Map<Hash, { readonly signed: SignedBytes; readonly wait: string }>();
   readonly #verifier: RecordVerifier;
   #authority: AuthorityRecord | null = null;
   readonly #operators: HashedRecord<OperatorRecord>[] = [];
@@ -100,8 +102,9 @@ export class Roster {
     const hashes: Hash[] = [first.hash];
     const arrived = [first.key];
     for (let key = arrived.pop(); key !== undefined; key = arrived.pop()) {
-      for (const parked of this.#parked.take(key)) {
-        const outcome = this.#acceptOne(parked);
+      for (const [hash, parked] of [...this.#parked].filter(([, { wait }]) => wait === key)) {
+        this.#parked.delete(hash);
+        const outcome = this.#acceptOne(parked.signed);
         if (outcome.kind !== 'added') continue;
         hashes.push(outcome.hash);
         arrived.push(outcome.key);
@@ -127,7 +130,7 @@ export class Roster {
     }
     const verdict = this.#verifier.verify(opened);
     if (verdict === 'ok') {
-      this.#parked.drop(hash);
+      this.#parked.delete(hash);
       const key = this.#index(opened, hash);
       this.#records.set(hash, signed);
       this.#digest = null;
@@ -136,7 +139,10 @@ export class Roster {
       return { kind: 'added', hash, key };
     }
     if (verdict.wait === undefined) return { kind: 'rejected', reason: verdict.reason };
-    this.#parked.add(hash, { signed, wait: verdict.wait });
+    // A copy with another signature replaces the parked one, so that a forged copy cannot block the genuine one.
+    this.#parked.delete(hash);
+    if (this.#parked.size >= parkedMax) this.#parked.delete(this.#parked.keys().next().value!);
+    this.#parked.set(hash, { signed, wait: verdict.wait });
     return { kind: 'parked', reason: verdict.wait };
   }
 
@@ -144,10 +150,9 @@ export class Roster {
     if (!this.isFull()) return true;
     if (this.#records.size >= this.#recordsMax + removalsReserve) return false;
     if (record.kind !== 'session') return record.kind === 'removal';
-    const waiting = this.#parked.waitingFor(
-      `session/${sessionIdOf(record.sessionKey, this.#crypto)}`,
-    );
-    return waiting.some((signed) => openAs('removal', signed) !== null);
+    const key = `session/${sessionIdOf(record.sessionKey, this.#crypto)}`;
+    const waiting = this.#parked.values().filter(({ wait }) => wait === key);
+    return waiting.some(({ signed }) => openAs('removal', signed) !== null);
   }
 
   // ---- In-memory (quiet) sessions ----
@@ -376,7 +381,7 @@ export class Roster {
         const known = this.#invites.get(record.id);
         // An invitation that a host has signed is as valid as its grant, so it takes the grant's hash.
         const grant = grantOf(record);
-        const signed = grant === null ? hash : (hex(this.#crypto.sha256(grant.payload)) as Hash);
+        const signed = grant === null ? hash : this.hashOf(grant.payload);
         if (known === undefined || known.hash > signed)
           this.#invites.set(record.id, { record, hash: signed });
         return `invite/${record.id}`;

@@ -48,9 +48,7 @@ export function pointerOf(opened: Opened<'plan'>): PlanPointer {
     after: after as Hash,
     past: (past ?? []) as Hash[],
     decided: (decided ?? null) as Hash | null,
-    heads: Object.fromEntries(
-      Object.entries(heads ?? {}).map(([doc, known]) => [doc, known as Hash[]]),
-    ),
+    heads: (heads ?? {}) as Record<string, Hash[]>,
     ...(needs === undefined ? {} : { needs }),
   };
 }
