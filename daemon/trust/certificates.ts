@@ -5,7 +5,7 @@
  * browsers. It is tied to the cluster by being included in the cluster's founding record, which is signed with the root
  * key. Name constraints limit a stolen CA key to `*.trellis.internal` and IP addresses.
  */
-import { KeyObject, webcrypto } from 'node:crypto';
+import { KeyObject, webcrypto, createPrivateKey } from 'node:crypto';
 import { isIP } from 'node:net';
 import { systemRandom } from '../random.ts';
 import { hex } from '../../crdt/ids.ts';
@@ -100,7 +100,7 @@ export async function issueCertificate(options: {
     ),
     signingAlgorithm: algorithm,
     publicKey: keys.publicKey,
-    signingKey: await issuingKey(options.authority.keyPem),
+    signingKey: issuingKey(options.authority.keyPem),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -143,11 +143,8 @@ async function keyPemOf(key: webcrypto.CryptoKey): Promise<string> {
   return KeyObject.from(key).export({ format: 'pem', type: 'pkcs8' }) as string;
 }
 
-async function issuingKey(pem: string): Promise<webcrypto.CryptoKey> {
-  const base64 = pem.replaceAll(/-----[A-Z ]+-----|\s/g, '');
-  return webcrypto.subtle.importKey('pkcs8', Buffer.from(base64, 'base64'), algorithm, false, [
-    'sign',
-  ]);
+function issuingKey(pem: string): webcrypto.CryptoKey {
+  return createPrivateKey(pem).toCryptoKey(algorithm, false, ['sign']);
 }
 
 /**

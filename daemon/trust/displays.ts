@@ -84,9 +84,9 @@ export class Displays {
         todo: 'remove one with `trellis display rm NAME`',
       });
     const token = prefixes[made.isForMetrics ? 'metrics' : 'display'] + randomToken(32);
-    const one = { name, hash: hashToken(token), ...made };
+    const one = { name, hash: hashToken(token), ...made, end: new AbortController() };
     this.#save([...known.values(), one]);
-    known.set(name, { ...one, end: new AbortController() });
+    known.set(name, one);
     return token;
   }
 
@@ -116,24 +116,14 @@ export class Displays {
   }
 
   #known(): Map<string, ActiveDisplay> {
-    this.#all ??= new Map(
-      this.#read().map((one) => [one.name, { ...one, end: new AbortController() }]),
-    );
+    if (this.#all !== null) return this.#all;
+    const { displays } = readState({ ...displaysState, name: basename(this.#path) }, this.#place);
+    this.#all = new Map(displays.map((one) => [one.name, { ...one, end: new AbortController() }]));
     return this.#all;
   }
 
-  #read(): readonly StoredDisplay[] {
-    return readState({ ...displaysState, name: basename(this.#path) }, this.#place).displays;
-  }
-
-  #save(displays: readonly StoredDisplay[]): void {
-    const rows = displays.map(({ name, hash, operator, sinceWallMs, isForMetrics }) => ({
-      name,
-      hash,
-      operator,
-      sinceWallMs,
-      isForMetrics,
-    }));
+  #save(displays: readonly ActiveDisplay[]): void {
+    const rows = displays.map(({ end: _end, ...stored }) => stored);
     writeSecretFile(this.#path, `${JSON.stringify({ v: 1, displays: rows })}\n`);
   }
 }

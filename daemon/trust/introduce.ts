@@ -11,12 +11,12 @@
  */
 import { z } from 'zod';
 import { hex, type NodeId } from '../../crdt/ids.ts';
-import { open, openAs, signedBytes } from '../../crdt/records.ts';
+import { openAs, signedBytes } from '../../crdt/records.ts';
 import type { MemberRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import { postToPeer } from './join-client.ts';
-import { proofOf, proofOfRemoval, summarize } from './proof.ts';
+import { issuerKey, recordKey, type Summary, proofOf, proofOfRemoval, summarize } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { base64, fromBase64 } from './text-forms.ts';
 
@@ -102,15 +102,12 @@ function chainTo(
   node: NodeId,
   records: readonly SignedBytes[],
 ): readonly SignedBytes[] | null {
-  const shown = new Map<string, SignedBytes>();
-  for (const signed of records) {
-    const summary = summarize(signed);
-    if (summary !== null) shown.set(`${summary.kind}/${summary.id}`, signed);
-  }
+  const summaries = records.flatMap((signed) => summarize(signed) ?? []);
+  const shown = new Map(summaries.map((one) => [recordKey(one), one]));
   const chain: SignedBytes[] = [];
   for (let at = node; !roster.isMember(at);) {
     const name = `member/${at}`;
-    const signed = shown.get(name);
+    const signed = shown.get(name)?.signed;
     const member = signed === undefined ? null : openAs('member', signed);
     // Use each record only once. Otherwise two members that admitted each other would cause an endless loop.
     shown.delete(name);
@@ -127,20 +124,11 @@ function chainTo(
  * Collects the records needed to verify an invitation: the session that signed it, that session's operator, and the
  * operators who added them.
  */
-function issuerChain(shown: Map<string, SignedBytes>, name: string): readonly SignedBytes[] {
-  const signed = shown.get(name);
-  if (signed === undefined) return [];
+function issuerChain(shown: Map<string, Summary>, name: string): readonly SignedBytes[] {
+  const summary = shown.get(name);
+  if (summary === undefined) return [];
   shown.delete(name);
-  const record = open(signed)?.record;
-  const before =
-    record?.kind === 'invite'
-      ? `session/${record.session}`
-      : record?.kind === 'session'
-        ? `operator/${hex(openAs('login', record.login)?.record.operator ?? new Uint8Array())}`
-        : record?.kind === 'operator'
-          ? `session/${record.signedBy}`
-          : '';
-  return [...issuerChain(shown, before), signed];
+  return [...issuerChain(shown, issuerKey(summary)), summary.signed];
 }
 
 /**

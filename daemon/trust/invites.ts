@@ -149,10 +149,7 @@ export function countInviteUses(
   roster: Pick<RosterAccess, 'membersEver'>,
   inviteId: string,
 ): number {
-  const keys = new Set<string>();
-  for (const { record } of roster.membersEver())
-    if (record.invite === inviteId) keys.add(hex(record.hostKey));
-  return keys.size;
+  return roster.membersEver().filter(({ record }) => record.invite === inviteId).length;
 }
 
 function isRevoked(roster: RosterAccess, invite: InviteRecord): boolean {

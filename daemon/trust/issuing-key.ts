@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
 import { readMirrored, writeMirrored } from '../store/mirrored-file.ts';
 import type { CertificateAuthority } from './certificates.ts';
+import { unlessFailing } from '../../plugins/shared/system-calls.ts';
 
 const fileName = 'issuing.key';
 
@@ -39,10 +40,8 @@ export function readIssuingKey(
 
 /** Checks the key against the CA certificate. A corrupt key would issue certificates that no client accepts. */
 export function isKeyOf(pem: Buffer | string, caCertificate: Uint8Array | string): boolean {
-  try {
-    return new X509Certificate(caCertificate).checkPrivateKey(createPrivateKey(pem));
-  } catch {
-    // A key or certificate that cannot be parsed is corrupt, so it does not match.
-    return false;
-  }
+  const check = (): boolean =>
+    new X509Certificate(caCertificate).checkPrivateKey(createPrivateKey(pem));
+  // A key or certificate that cannot be parsed is corrupt, so it does not match.
+  return unlessFailing(check, false);
 }

@@ -341,7 +341,7 @@ export class Admission {
    */
   #assertValidRetry(request: JoinRequest, known: SignedBytes): void {
     const member = open(known)?.record as MemberRecord;
-    assertConsent(fromBase64(request.consent), member, member.invite);
+    assertConsent({ ...member, consent: fromBase64(request.consent) });
     if (this.#options.isHeard?.(request.hostKey as NodeId) === true)
       throw refused('this host is already a member', 'run `trellis leave` on it first');
     const checked = checkCode(this.#options.roster, presentedCode(request), {

@@ -12,6 +12,7 @@ import { proofOfCode } from './invites.ts';
 import type { JoinRequest } from './join-wire.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { fromBase64 } from './text-forms.ts';
+import { hasConsent } from '../replication/access/record-verifier.ts';
 
 export interface MemberRecordOptions {
   readonly clusterId: ClusterId;
@@ -38,7 +39,7 @@ export function createMemberRecord(
   const hostKey = unhex(request.hostKey) as Uint8Array;
   const host = { clusterId, hostId: request.hostId, hostKey };
   const consent = fromBase64(request.consent);
-  assertConsent(consent, host, invite.id);
+  assertConsent({ ...host, invite: invite.id, consent });
   const record: MemberRecord = {
     kind: 'member',
     v: 1,
@@ -60,16 +61,9 @@ export function createMemberRecord(
   return seal(record, (bytes) => hostKeys.sign(bytes));
 }
 
-/** Verifies that the host owns its key. Hosts running the first release do not include the invitation in what they sign. */
-export function assertConsent(
-  consent: Uint8Array,
-  { clusterId, hostId, hostKey }: Parameters<typeof consentBytes>[0],
-  inviteId: string | undefined,
-): void {
-  const isConsent = [inviteId, undefined].some((invite) =>
-    systemCrypto.verify(hostKey, consentBytes({ clusterId, hostId, hostKey, invite }), consent),
-  );
-  if (!isConsent)
+/** Verifies that the host owns its key. */
+export function assertConsent(member: Parameters<typeof hasConsent>[0]): void {
+  if (!hasConsent(member, systemCrypto))
     throw refused('the host could not prove ownership of its key', 'try joining again');
 }
 

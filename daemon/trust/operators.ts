@@ -93,8 +93,28 @@ export async function withSeed<Result>(
   request: Unsealing,
   use: (seed: Uint8Array, record: OperatorRecord) => Promise<Result>,
 ): Promise<Result> {
-  const { record, seed } = await unsealOperator(roster, request);
-  return await use(seed, record).finally(() => seed.fill(0));
+  const operators = roster.operators().filter(({ isToken }) => isToken !== true);
+  const names = new Set(operators.map(({ name }) => name));
+  if (request.operator === null && names.size > 1) {
+    throw new ClusterError('INVALID', {
+      // Do not list the operators' names, because the client is not authenticated.
+      reason: 'this cluster has several operators; specify your name with --operator',
+    });
+  }
+  const name = request.operator ?? [...names][0] ?? '';
+  const candidates = operators.filter(
+    (operator) => operator.name === name && operator.sealed !== undefined,
+  );
+  const origin = request.isKept === false ? 'network' : 'here';
+  const { passphrase } = request;
+  for (const record of candidates) {
+    const seed = await unsealSeed(record.sealed as Sealed, record.publicKey, passphrase, origin);
+    if (seed === null) continue;
+    if (equalBytes(systemCrypto.keyPair(seed).publicKey, record.publicKey))
+      return await use(seed, record).finally(() => seed.fill(0));
+  }
+  if (candidates.length === 0) await derive(passphrase, systemRandom.bytes(16), cost, origin);
+  throw new ClusterError('LOGIN_REFUSED', { operator: name });
 }
 
 /**
@@ -113,18 +133,11 @@ export async function resealOperator(
   },
 ): Promise<SignedBytes> {
   assertStrongPassphrase(request.next, [request.operator]);
-  const { record, seed } = await unsealOperator(roster, request);
-  const sealed = await sealSeed(seed, record.publicKey, request.next);
-  seed.fill(0);
-  const { rights: _, ...own } = record;
-  const changed = {
-    ...own,
-    seq: record.seq + 1,
-    isFirst: false,
-    signedBy: request.session,
-    sealed,
-  };
-  return seal(changed, request.sign);
+  return await withSeed(roster, request, async (seed, { rights: _rights, ...own }) => {
+    const sealed = await sealSeed(seed, own.publicKey, request.next);
+    const changed = { seq: own.seq + 1, isFirst: false, signedBy: request.session, sealed };
+    return seal({ ...own, ...changed }, request.sign);
+  });
 }
 
 interface Unsealing {
@@ -132,33 +145,6 @@ interface Unsealing {
   readonly passphrase: string;
   /** Whether the login is made locally and stored on this host. False for a login over the network. */
   readonly isKept?: boolean;
-}
-
-async function unsealOperator(
-  roster: Pick<RosterAccess, 'operators'>,
-  request: Unsealing,
-): Promise<{ record: OperatorRecord; seed: Uint8Array }> {
-  const operators = roster.operators().filter(({ isToken }) => isToken !== true);
-  const names = new Set(operators.map(({ name }) => name));
-  if (request.operator === null && names.size > 1) {
-    throw new ClusterError('INVALID', {
-      // Do not list the operators' names, because the client is not authenticated.
-      reason: 'this cluster has several operators; specify your name with --operator',
-    });
-  }
-  const name = request.operator ?? [...names][0] ?? '';
-  const candidates = operators.filter(
-    (operator) => operator.name === name && operator.sealed !== undefined,
-  );
-  const origin = request.isKept === false ? 'network' : 'here';
-  const { passphrase } = request;
-  for (const record of candidates) {
-    const seed = await unsealSeed(record.sealed as Sealed, record.publicKey, passphrase, origin);
-    if (seed === null) continue;
-    if (equalBytes(systemCrypto.keyPair(seed).publicKey, record.publicKey)) return { record, seed };
-  }
-  if (candidates.length === 0) await derive(passphrase, systemRandom.bytes(16), cost, origin);
-  throw new ClusterError('LOGIN_REFUSED', { operator: name });
 }
 
 /**

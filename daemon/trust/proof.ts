@@ -2,8 +2,8 @@
  * Selects the signed records that prove membership to a host that does not know the members yet. Each signer's record
  * comes before the records that it signed.
  */
-import { hex, type NodeId, type SessionId } from '../../crdt/ids.ts';
-import { open, type RecordKind, type SignedBytes } from '../../crdt/records.ts';
+import { hex, type NodeId } from '../../crdt/ids.ts';
+import { open, type RecordKind, type SignedBytes, openAs } from '../../crdt/records.ts';
 import { sessionIdOf } from './identity.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { memoized } from '../../crdt/memoized.ts';
@@ -36,49 +36,19 @@ export function proofOfAll(roster: RosterAccess): readonly SignedBytes[] {
 export function proofOf(roster: RosterAccess, node: NodeId): readonly SignedBytes[] {
   const members = new Map(roster.membersEver().map((member) => [member.node, member.record]));
   const shown = new Set<string>();
-  const invites = new Set<string>();
+  const wanted = new Set<string>();
   for (let at: NodeId | null = node; at !== null && shown.size < chainMax;) {
     const record = members.get(at);
     if (record === undefined || shown.has(at)) break;
     shown.add(at);
-    if (record.invite !== undefined) invites.add(record.invite);
+    wanted.add(`member/${at}`).add(`invite/${record.invite}`);
     at = record.admittedBy === undefined ? null : (hex(record.admittedBy) as NodeId);
   }
   const all = summaries(roster);
-  const signers = all.filter(({ kind, id }) => kind === 'invite' && invites.has(id));
-  const { sessions, operators } = collectIssuers(roster, all, signers);
-  const isShown = ({ kind, id }: Summary): boolean =>
-    (kind === 'operator' && operators.has(id)) ||
-    (kind === 'session' && sessions.has(id)) ||
-    (kind === 'invite' && invites.has(id)) ||
-    (kind === 'member' && shown.has(id));
-  return inOrder(all.filter(isShown));
-}
-
-/**
- * Collects the sessions that signed the given records, their operators, the sessions that added those operators, and so
- * on.
- */
-function collectIssuers(
-  roster: RosterAccess,
-  all: readonly Summary[],
-  signed: readonly Summary[],
-): { readonly sessions: ReadonlySet<string>; readonly operators: ReadonlySet<string> } {
-  const sessions = new Set<string>();
-  const operators = new Set<string>();
-  const queue = signed.map(({ signer }) => signer);
-  for (let id = queue.pop(); id !== undefined; id = queue.pop()) {
-    const operator = roster.session(id as SessionId)?.operatorKey;
-    if (sessions.has(id) || operator === undefined) continue;
-    sessions.add(id);
-    operators.add(operator);
-    queue.push(
-      ...all
-        .filter((one) => one.kind === 'operator' && one.id === operator)
-        .map((one) => one.signer),
-    );
-  }
-  return { sessions, operators };
+  const byKey = Map.groupBy(all, recordKey);
+  // The loop also visits the keys that it adds.
+  for (const key of wanted) for (const one of byKey.get(key) ?? []) wanted.add(issuerKey(one));
+  return inOrder(all.filter((one) => wanted.has(recordKey(one))));
 }
 
 /**
@@ -113,6 +83,17 @@ export interface Summary {
   /** The session that signed the record, or '' if it was not signed by a session. */
   readonly signer: string;
   readonly signed: SignedBytes;
+}
+
+export function recordKey({ kind, id }: Summary): string {
+  return `${kind}/${id}`;
+}
+
+/** Returns the key of the record that verifies this one: the operator of a session, and otherwise the signing session. */
+export function issuerKey({ kind, signer, signed }: Summary): string {
+  if (kind !== 'session') return `session/${signer}`;
+  const login = openAs('login', openAs('session', signed)!.record.login);
+  return `operator/${login === null ? '' : hex(login.record.operator)}`;
 }
 
 /** A cache of parsed membership records, so that each join does not have to parse them all again. */

@@ -8,6 +8,7 @@ import type { MemberEntry } from '../replication/access/admissions.ts';
 import type { RevocationSubject } from '../replication/access/revocation-scope.ts';
 import type { Roster, RosterOutcome } from '../replication/access/roster.ts';
 import type { SessionEntry } from '../replication/access/session-entry.ts';
+import type { Authorization } from '../replication/access/authorization.ts';
 
 export type RosterSession = SessionEntry;
 export type RosterMember = MemberEntry;
@@ -24,27 +25,17 @@ export interface RosterAccess extends Pick<
   | 'isRemoved'
   | 'records'
 > {
-  operatorsEver(): readonly OperatorRecord[];
-  /**
-   * Returns the operators who removed each other concurrently. They are all locked out until the recovery key is used
-   * to resolve the conflict.
-   */
-  disputedOperators(): readonly OperatorRecord[];
   /** Returns the records of all single-use codes for inviting operators, including used and expired ones. */
   operatorCodes(): readonly OperatorRecord[];
-  /**
-   * Returns all permissions ever granted to the operator with this key. If one permission includes another, only the
-   * broader one is listed.
-   */
-  rightsOf(
-    operatorKey: string,
-  ): readonly { readonly right: string; readonly env: string | null; readonly project?: string }[];
+  rightsOf: Authorization['rightsOf'];
+  operatorsEver: Authorization['operatorsEver'];
+  disputedOperators: Authorization['disputedOperators'];
+  isLoginOver: Authorization['isLoginOver'];
   /** Looks up a session, including sessions that only this host knows. */
   session(id: SessionId): RosterSession | null;
   isMember(node: NodeId): boolean;
   /** Returns the record that revoked this session, its login or its operator, or null if the session may still sign. */
   endOf(session: SessionId): RemovalRecord | null;
-  isLoginOver(loginKey: string): boolean;
   /** Whether a session may revoke an operator's logins. Operators may revoke their own, and admins may revoke anyone's. */
   mayRevokeLoginsOf(by: SessionId, operatorKey: string): boolean;
   /** Lists everything that a key is known to have signed, for inclusion in its revocation. */
