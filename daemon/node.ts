@@ -9,7 +9,7 @@ import { AccessProblems, bypassKind } from './health/alerts/access-problems.ts';
 import { Exclusions } from './member/exclusion.ts';
 import { Membership, type StatusChange } from './membership/membership.ts';
 import type { DocName, NodeApi, MemberInfo } from './node-api.ts';
-import { type DataFile, type VolumeData } from './plan/data/volume-data.ts';
+import type { DataFile, VolumeData } from './plan/data/volume-data.ts';
 import { noLeases, type PlanningLeases } from './plan/leases/planning-leases.ts';
 import { Planning } from './plan/planning.ts';
 import type { Damage } from './ports.ts';
@@ -66,8 +66,6 @@ export class TrellisNode extends EnvNode implements NodeApi {
   protected readonly leases: PlanningLeases;
   protected readonly planning: Planning;
   readonly #access: AccessProblems;
-  readonly #eventLog: EventLog;
-  readonly #hostList: KnownHosts;
   readonly #others = new Map<string, NodeApi>();
   readonly #ticks: TickScheduler;
   readonly #options: NodeOptions;
@@ -82,7 +80,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
     this.leases = leases;
     this.clusterId = options.clusterId;
     this.self = self;
-    this.#eventLog = new EventLog({
+    const nowMs = (): number => this.#nowMs();
+    const eventLog = new EventLog({
       keptMax: config.eventsKeptMax,
       incarnation,
       self,
@@ -107,7 +106,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
     this.exclusions = new Exclusions({
       roster: this.replica.roster,
       self: self.node,
-      nowMs: () => this.#nowMs(),
+      nowMs,
       emit: this.emit,
     });
     this.membership = new Membership({
@@ -120,29 +119,22 @@ export class TrellisNode extends EnvNode implements NodeApi {
         ports.network.send(to, encodeMessage(this.clusterId, { t: 'swim', b: body })),
       onChange: (change) => this.#onStatus(change),
     });
-    this.#hostList = new KnownHosts({
+    const hostList = new KnownHosts({
       replica: this.replica,
       self: self.node,
       liveness: this.membership,
       connected: () => ports.network.connected(),
-      nowMs: () => this.#nowMs(),
+      nowMs,
     });
     this.#ticks = new TickScheduler({
       clock: ports.clock,
       run: (nowMs) => this.#run(nowMs),
       nextDeadlineMs: () => this.#nextDeadlineMs(),
       batchMs: () =>
-        this.#isLarge() ? config.batchMsPerHost * this.replica.roster.members().size : 0,
+        this.replica.sync.isLarge ? config.batchMsPerHost * this.replica.roster.members().size : 0,
       settle: (nowMs) => void this.planning.evaluate(nowMs),
     });
-    const nowMs = (): number => this.#nowMs();
-    this.parts = {
-      replica: this.replica,
-      hostList: this.#hostList,
-      eventLog: this.#eventLog,
-      level,
-      nowMs,
-    };
+    this.parts = { replica: this.replica, hostList, eventLog, level, nowMs };
     this.planning = new Planning(this.#planningOptions());
   }
 
@@ -163,7 +155,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
       // services unchanged.
       isBehind: () => this.isBehind() || this.replica.roster.authorization().disputed().size > 0,
       ...(dataFile === undefined ? {} : { dataFile }),
-      hasLivePeer: () => this.#hostList.hasLivePeer(this.env, freshMs),
+      hasLivePeer: () => this.parts.hostList.hasLivePeer(this.env, freshMs),
       hasGateway: () => this.#options.hasGateway(),
       probeMachine: (host, onResponse) => {
         const node = this.hosts().find(({ id }) => id === host)?.node;
@@ -175,7 +167,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
         publish: (fact) => this.publishFact(rolloutStepsTopic, fact),
         run: this.#options.incarnation,
       },
-      reach: (host) => this.#hostList.reach(this.env, host),
+      reach: (host) => this.parts.hostList.reach(this.env, host),
       isOut: () => this.exclusions.isOut(),
       wallTime: () => ({ wallMs: ports.clock.wallMs(), offsetOf: zoneOffset }),
       commit: (proposal) => this.replica.keptPlans.commit(null, this.env, proposal, () => {}),
@@ -202,7 +194,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   accessProblems: NodeApi['accessProblems'] = () => this.#access.current(this.#nowMs());
 
   emit: NodeApi['emit'] = (event) => {
-    this.#eventLog.emit(event);
+    this.parts.eventLog.emit(event);
     if (event.kind === bypassKind) this.#access.noteBypass(event, this.#nowMs());
   };
   signAsHost: NodeApi['signAsHost'] = (bytes) => this.#options.keys.sign(bytes);
@@ -234,7 +226,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   /** Records that a damaged state file was repaired earlier during startup, so that it is reported to operators. */
   noteDamage(damage: Damage): void {
     this.replica.journal.note(damage);
-    this.#eventLog.emitDamage(damage);
+    this.parts.eventLog.emitDamage(damage);
   }
 
   /**
@@ -247,7 +239,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   }
 
   allMembers(): readonly MemberInfo[] {
-    return this.#hostList.members(null);
+    return this.parts.hostList.members(null);
   }
 
   mayWrite(session: SessionId, doc: DocName): boolean {
@@ -267,8 +259,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
   start(): void {
     const { network } = this.#options.ports;
     this.replica.load();
-    this.#hostList.rosterChanged();
-    for (const damage of this.replica.journal.damages()) this.#eventLog.emitDamage(damage);
+    this.parts.hostList.rosterChanged();
+    for (const damage of this.replica.journal.damages()) this.parts.eventLog.emitDamage(damage);
     this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
     network.onFrame((from, frame) => this.#onFrame(from, frame));
     network.onPeer((peer, isConnected) => this.#onPeer(peer, isConnected));
@@ -281,7 +273,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
   stop(): void {
     this.replica.saveDocuments(true);
     this.#ticks.stop();
-    this.#eventLog.stop();
+    this.parts.eventLog.stop();
   }
 
   // ---- External events ----
@@ -315,30 +307,27 @@ export class TrellisNode extends EnvNode implements NodeApi {
     this.#ticks.reschedule();
   }
 
-  #onReplica(
-    what: Change,
-    touched: ReadonlySet<Container> | undefined,
-    doc: DocName | undefined,
-  ): void {
+  #onReplica(what: Change, touched?: ReadonlySet<Container>, doc?: DocName): void {
     if (what === 'reports') return this.#ticks.changed(true);
     if (what === 'roster') {
-      this.#hostList.rosterChanged();
+      this.parts.hostList.rosterChanged();
       this.membership.setRoster(this.replica.roster.members().keys(), this.#nowMs());
       this.exclusions.tell();
     }
-    if (doc !== undefined) this.#hostList.documentChanged(doc, touched ?? null);
-    this.#hostList.changed();
+    if (doc !== undefined) this.parts.hostList.documentChanged(doc, touched ?? null);
+    this.parts.hostList.changed();
     this.#changed();
     this.#ticks.reschedule();
   }
 
   #onStatus(change: StatusChange): void {
-    this.#hostList.changed();
+    this.parts.hostList.changed();
     if (change.status === 'dead') this.#options.onDead?.(change.node);
     this.replica.reviewPlans();
     const isNews = change.status === 'dead' || (change.status === 'alive' && change.was === 'dead');
     const isReported =
-      isNews && (!this.#isLarge() || (!change.isFirst && this.#hostList.isReporter(this.env)));
+      isNews &&
+      (!this.replica.sync.isLarge || (!change.isFirst && this.parts.hostList.isReporter(this.env)));
     const host = isReported ? this.hosts().find((view) => view.node === change.node) : undefined;
     if (host !== undefined) {
       this.emit({
@@ -382,10 +371,6 @@ export class TrellisNode extends EnvNode implements NodeApi {
       this.planning.nextDeadlineMs(),
       this.#housekeepingAtMs,
     );
-  }
-
-  #isLarge(): boolean {
-    return this.replica.sync.isLarge;
   }
 
   #nowMs(): number {

@@ -9,19 +9,10 @@ const formatsMax = 500;
 export const zoneOffset: ZoneOffset = (zone, wallMs) => {
   const format = formatOf(zone);
   if (format === null) return null;
-  const parts = new Map(
-    format.formatToParts(wallMs).map(({ type, value }) => [type, Number(value)]),
-  );
-  const part = (name: Intl.DateTimeFormatPartTypes): number => parts.get(name) ?? 0;
-  const localMs = Date.UTC(
-    part('year'),
-    part('month') - 1,
-    part('day'),
-    part('hour'),
-    part('minute'),
-    part('second'),
-  );
-  return localMs - Math.floor(wallMs / 1_000) * 1_000;
+  // The text ends with an offset such as GMT-03:30, or with only GMT.
+  const [, sign, offset = '0'] = /GMT([+-])([\d:]+)/.exec(format.format(wallMs)) ?? [];
+  const [hours = 0, minutes = 0, seconds = 0] = offset.split(':').map(Number);
+  return (sign === '-' ? -1_000 : 1_000) * (hours * 3_600 + minutes * 60 + seconds);
 };
 
 /**
@@ -43,16 +34,7 @@ function formatOf(zone: string): Intl.DateTimeFormat | null {
 
 function makeFormat(timeZone: string): Intl.DateTimeFormat | null {
   try {
-    return new Intl.DateTimeFormat('en-US', {
-      timeZone,
-      hourCycle: 'h23',
-      year: 'numeric',
-      month: 'numeric',
-      day: 'numeric',
-      hour: 'numeric',
-      minute: 'numeric',
-      second: 'numeric',
-    });
+    return new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
   } catch {
     return null;
   }

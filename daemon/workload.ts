@@ -15,7 +15,7 @@ import {
 import type { ContainerRuntime } from '../plugins/container-runtime.ts';
 import type { HostId } from '../crdt/ids.ts';
 import { type InstancesFact, instancesTopic } from '../crdt/facts/instances-fact.ts';
-import { BlobReplicas } from './member/blob-replicas.ts';
+import { keepBlobReplicas } from './member/blob-replicas.ts';
 import { StartupWait } from './member/startup-wait.ts';
 import type { BlobTransfer } from './net/blob-transfer.ts';
 import { ClusterError } from './errors.ts';
@@ -83,7 +83,6 @@ export class Workload {
   #stopListening: () => void = () => {};
   #changeTimer: Timer | null = null;
   #changeRestUntilMs = 0;
-  readonly #copies: BlobReplicas;
   readonly #initialSync: StartupWait;
   readonly load: LoadHistory;
   readonly disks: DataDisks;
@@ -120,7 +119,6 @@ export class Workload {
         return writtenDirectories(member.node.envView(), new Set(own.map(({ name }) => name)));
       },
     });
-    this.#copies = new BlobReplicas({ node: member.node, blobs, clock, log });
     this.#initialSync = new StartupWait({
       node: member.node,
       clock,
@@ -218,7 +216,7 @@ export class Workload {
     );
     this.#attachLeases();
     this.#reconciler.request();
-    this.#copies.start();
+    keepBlobReplicas({ node: member.node, blobs, clock, log }, this.#timers);
     collectBlobs(member.node, blobs, { timers: this.#timers, log }, () =>
       daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node, blobs) ?? []),
     );
@@ -337,7 +335,6 @@ export class Workload {
     this.#timers.stop();
     this.#stopListening();
     this.#changeTimer?.cancel();
-    this.#copies.stop();
     this.load.stop();
     for (const { background } of this.#parts) background?.stop?.();
     await this.#reconciler?.stop();

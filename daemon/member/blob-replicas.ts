@@ -97,50 +97,38 @@ export interface BlobReplicasOptions {
   readonly log: Log;
 }
 
-export class BlobReplicas {
-  readonly #options: BlobReplicasOptions;
-  readonly #timers: Timers;
-  #scannedMs = Number.NEGATIVE_INFINITY;
-  #scannedPlan: string | undefined = undefined;
+/** Fetches missing copies after each new plan and periodically, until the timers stop. */
+export function keepBlobReplicas(options: BlobReplicasOptions, timers: Timers): void {
+  let scannedMs = Number.NEGATIVE_INFINITY;
+  let scannedPlan: string | undefined;
+  timers.loop(planPollMs, async (stopped) => {
+    const plan = options.node.committedPlan()?.pointerHash;
+    const nowMs = options.clock.monotonicMs();
+    if (plan === scannedPlan && nowMs - scannedMs < scanIntervalMs) return;
+    [scannedPlan, scannedMs] = [plan, nowMs];
+    await fetchReplicas(options, stopped);
+  });
+}
 
-  constructor(options: BlobReplicasOptions) {
-    this.#options = options;
-    this.#timers = new Timers(options.clock);
-  }
-
-  start(): void {
-    const { clock, node } = this.#options;
-    this.#timers.loop(planPollMs, async () => {
-      const plan = node.committedPlan()?.pointerHash;
-      const nowMs = clock.monotonicMs();
-      if (plan === this.#scannedPlan && nowMs - this.#scannedMs < scanIntervalMs) return;
-      [this.#scannedPlan, this.#scannedMs] = [plan, nowMs];
-      await this.look();
-    });
-  }
-
-  stop(): void {
-    this.#timers.stop();
-  }
-
-  /**
-   * Downloads the images and files that this host must keep a copy of but lacks. Never throws; failed downloads are
-   * retried on the next pass.
-   */
-  async look(): Promise<void> {
-    const { node, blobs, log } = this.#options;
-    const inputs = node.committedPlan()?.inputs;
-    if (inputs === undefined) return;
-    const hosts = node.hosts();
-    const keepsAll = hosts.find(({ id }) => id === node.self.host)?.roles.includes(recoveryRole);
-    for (const blob of neededBlobs(inputs)) {
-      if (!keepsAll && !replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
-      try {
-        await ensureBlob(blobs, blob, this.#timers.stopped);
-      } catch (error) {
-        if (this.#timers.stopped.aborted) return;
-        log.info('blobs.no-copy-yet', { blob, reason: String(error) });
-      }
+/**
+ * Downloads the images and files that this host must keep a copy of but lacks. Never throws; failed downloads are
+ * retried on the next pass.
+ */
+export async function fetchReplicas(
+  { node, blobs, log }: BlobReplicasOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const inputs = node.committedPlan()?.inputs;
+  if (inputs === undefined) return;
+  const hosts = node.hosts();
+  const keepsAll = hosts.find(({ id }) => id === node.self.host)?.roles.includes(recoveryRole);
+  for (const blob of neededBlobs(inputs)) {
+    if (!keepsAll && !replicaHostsOf(blob, hosts).includes(node.self.host)) continue;
+    try {
+      await ensureBlob(blobs, blob, signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      log.info('blobs.no-copy-yet', { blob, reason: String(error) });
     }
   }
 }

@@ -147,11 +147,13 @@ export function addressToUse(last: string, local: readonly LocalAddress[]): stri
  * published ports must still be restored on the previous one.
  */
 export function lastAddressOf(self: NodeId, facts: readonly SignedBytes[]): string | null {
-  for (const signed of facts) {
+  return new Map(storedHostFacts(facts)).get(self)?.advertise || null;
+}
+
+export function storedHostFacts(facts: readonly SignedBytes[]): readonly [NodeId, HostFact][] {
+  return facts.flatMap((signed) => {
     const record = openAs('fact', signed)?.record;
-    if (record === undefined || hex(record.owner) !== self) continue;
-    const advertise = readFact(hostTopic, record.body)?.advertise ?? '';
-    if (advertise !== '') return advertise;
-  }
-  return null;
+    const fact = record && readFact(hostTopic, record.body);
+    return fact ? [[hex(record.owner) as NodeId, fact]] : [];
+  });
 }

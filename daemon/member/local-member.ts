@@ -54,6 +54,7 @@ import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 import { damagedMachineFile } from '../store/machine-file.ts';
 import { activeProjects } from '../replication/access/permissions.ts';
 import { AccessTokens } from '../trust/access-tokens.ts';
+import { refused } from '../trust/member-record.ts';
 
 export interface MemberSettings extends HostSettings {
   readonly paths: Paths;
@@ -261,21 +262,12 @@ export class LocalMember {
   async keep(record: SignedBytes): Promise<void> {
     const written = Promise.withResolvers<void>();
     const outcome = this.node.addRecord(record, (error) => {
-      if (error === undefined) written.resolve();
-      else {
-        const details = {
-          dir: this.#options.store.stateDir,
-          reason: error.message,
-          isApplied: true,
-        };
-        written.reject(new ClusterError('DISK_FULL', details, error));
-      }
+      if (error === undefined) return written.resolve();
+      const details = { dir: this.#options.store.stateDir, reason: error.message, isApplied: true };
+      written.reject(new ClusterError('DISK_FULL', details, error));
     });
     if (outcome.kind === 'added' || outcome.kind === 'known') return written.promise;
-    throw new ClusterError('JOIN_REFUSED', {
-      reason: outcome.reason,
-      todo: 'ask for a new invitation',
-    });
+    throw refused(outcome.reason, 'ask for a new invitation');
   }
 
   /**

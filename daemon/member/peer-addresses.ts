@@ -39,16 +39,11 @@ export class PeerAddresses {
   /** Returns a member's multiaddrs, best first. */
   of(node: NodeId): readonly string[] {
     const fact = this.#hostFactOf(node);
-    const known =
-      fact === undefined || fact.peerPort === 0
-        ? []
-        : dialAddresses(fact, this.#lastOf(node)).map((address) =>
-            tcpMultiaddr(address, fact.peerPort),
-          );
+    const published = fact?.peerPort ? dialAddresses(fact, this.#lastOf(node)) : [];
     const given = this.#given.get(node);
-    const first =
-      given === undefined ? [] : [tcpMultiaddr(given, fact?.peerPort || peerPortDefault)];
-    return [...new Set([...first, ...known, ...(this.#hints.get(node) ?? [])])];
+    const port = fact?.peerPort || peerPortDefault;
+    const known = [given ?? [], published].flat().map((address) => tcpMultiaddr(address, port));
+    return [...new Set([...known, ...(this.#hints.get(node) ?? [])])];
   }
 
   /** Sets an IP address to try before the member's known addresses. Pass null to remove it. */

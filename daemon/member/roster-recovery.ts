@@ -4,10 +4,8 @@
  * is still possible because the members' addresses are stored separately, and the members still recognize this host's
  * key.
  */
-import { decode } from '../../crdt/codec.ts';
-import { hex, type NodeId } from '../../crdt/ids.ts';
-import { hostTopic } from '../../crdt/facts/host-fact.ts';
-import { openAs, type SignedBytes } from '../../crdt/records.ts';
+import type { NodeId } from '../../crdt/ids.ts';
+import type { SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError } from '../errors.ts';
 import { tcpMultiaddr } from '../net/format-address.ts';
@@ -17,7 +15,8 @@ import { decodeMessage, encodeMessage } from '../replication/wire.ts';
 import type { Store } from '../store/open-store.ts';
 import type { PeerHint } from '../trust/join-wire.ts';
 import { PeerNetwork, type NetworkOptions } from '../net/peer-network.ts';
-import { readFact } from '../../crdt/facts/topic.ts';
+import { storedHostFacts } from './local-host-fact.ts';
+import { Journal } from '../replication/journal.ts';
 
 export interface RosterRecoveryOptions extends Pick<
   NetworkOptions,
@@ -51,16 +50,12 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
   const addresses = knownAddresses(options);
   const roster = new Roster(clusterId, systemCrypto);
   const network = new PeerNetwork({
+    ...options,
     seed: store.identity.seed,
-    clusterId,
-    listen: options.listen,
     isMember: (node) => addresses.has(node),
     addressesOf: (node) => addresses.get(node) ?? [],
     nameOf: () => null,
     roster: () => [...addresses.keys()],
-    log,
-    config: options.config,
-    random: options.random,
   });
   log.warn('roster.lost', { peers: addresses.size });
   const { promise, resolve, reject } = Promise.withResolvers<void>();
@@ -112,14 +107,7 @@ export async function fetchRoster(options: RosterRecoveryOptions): Promise<reado
 
 function knownAddresses({ store, hints }: RosterRecoveryOptions): Map<NodeId, readonly string[]> {
   const known = new Map(hints.map((hint) => [hint.node as NodeId, hint.addresses]));
-  const { bytes } = store.storage.readFile('addresses');
-  const facts = bytes === null ? null : decode(bytes);
-  for (const signed of Array.isArray(facts) ? facts : []) {
-    const opened = signed instanceof Uint8Array ? openAs('fact', signed) : null;
-    if (opened === null) continue;
-    const fact = readFact(hostTopic, opened.record.body);
-    if (fact === null) continue;
-    const node = hex(opened.record.owner) as NodeId;
+  for (const [node, fact] of storedHostFacts(new Journal(store.storage).addresses())) {
     const hosts = [fact.advertise, ...fact.addresses].filter((one) => one !== '');
     const multiaddrs = hosts.map((host) => tcpMultiaddr(host, fact.peerPort));
     known.set(node, [...new Set([...multiaddrs, ...(known.get(node) ?? [])])]);

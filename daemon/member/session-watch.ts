@@ -2,19 +2,12 @@
  * Closes shells, followed logs and event streams together with the session that opened them. That happens on logout,
  * after 12 hours, and when the session's login, operator or host is revoked on any host.
  */
-import type { SessionId } from '../../crdt/ids.ts';
 import { ClusterError } from '../errors.ts';
 import type { EditSession } from '../node-api.ts';
 import type { Clock, Timer } from '../ports.ts';
 
 /** How often to poll for expired sessions. Revocations are handled as soon as they arrive. */
 const pollMs = 30_000;
-
-interface Open {
-  readonly session: EditSession;
-  readonly controller: AbortController;
-  count: number;
-}
 
 export interface SessionWatchOptions {
   readonly clock: Clock;
@@ -23,7 +16,7 @@ export interface SessionWatchOptions {
 
 export class SessionWatch {
   readonly #options: SessionWatchOptions;
-  readonly #open = new Map<SessionId, Open>();
+  readonly #open = new Map<AbortController, EditSession>();
   #timer: Timer | null = null;
 
   constructor(options: SessionWatchOptions) {
@@ -35,21 +28,10 @@ export class SessionWatch {
    * longer needed.
    */
   watch(session: EditSession): { readonly signal: AbortSignal; release(): void } {
-    const open = this.#open.get(session.id) ?? {
-      session,
-      controller: new AbortController(),
-      count: 0,
-    };
-    open.count += 1;
-    this.#open.set(session.id, open);
+    const controller = new AbortController();
+    this.#open.set(controller, session);
     this.#timer ??= this.#options.clock.setTimer(pollMs, () => this.#tick());
-    return {
-      signal: open.controller.signal,
-      release: () => {
-        open.count -= 1;
-        if (open.count === 0 && this.#open.get(session.id) === open) this.#open.delete(session.id);
-      },
-    };
+    return { signal: controller.signal, release: () => this.#open.delete(controller) };
   }
 
   /**
@@ -57,9 +39,9 @@ export class SessionWatch {
    * records change.
    */
   look(): void {
-    for (const [id, { session, controller }] of this.#open) {
+    for (const [controller, session] of this.#open) {
       if (!this.#options.isOver(session)) continue;
-      this.#open.delete(id);
+      this.#open.delete(controller);
       const action = 'continuing this command';
       controller.abort(new ClusterError('LOGIN_REQUIRED', { action }));
     }

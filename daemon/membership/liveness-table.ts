@@ -239,7 +239,8 @@ export class LivenessTable {
   }
 
   #suspect(member: Member, claim: { incarnation: number; by: NodeId; nowMs: number }): void {
-    const liveCount = this.#liveCount();
+    // This node is live too.
+    const liveCount = [...this.#members.values()].filter(isLive).length + 1;
     const scale = suspicionScale(liveCount);
     // Any live member can confirm the suspicion, except the suspect and the node that first reported it.
     const witnesses = liveCount - (isLive(member) ? 1 : 0) - 1;
@@ -281,13 +282,6 @@ export class LivenessTable {
     if (!isLive(member) && !member.isConnected) member.connectingUntilMs = null;
     this.#options.log.info(`membership.${status}`, { node: member.id, incarnation });
     this.#options.onChange({ node: member.id, was, status, incarnation, isFirst });
-  }
-
-  /** Counts the live members, including this node. */
-  #liveCount(): number {
-    let count = 1;
-    for (const member of this.#members.values()) if (isLive(member)) count++;
-    return count;
   }
 }
 

@@ -19,6 +19,7 @@ import {
   withFile,
 } from './durable.ts';
 import { diskSpaceAt } from '../../plugins/shared/disk-usage.ts';
+import { isCode } from '../../plugins/shared/system-calls.ts';
 
 const hashPattern = /^[0-9a-f]{64}$/;
 /** Free disk space is checked again each time this many bytes have been written. */
@@ -221,8 +222,7 @@ export class BlobStore {
 
   /** Converts the error of a full disk to DISK_FULL, and returns any other error unchanged. */
   diskError(error: unknown): unknown {
-    const code = error instanceof Error && 'code' in error ? error.code : '';
-    if (code !== 'ENOSPC' && code !== 'EDQUOT') return error;
+    if (!isCode(error, 'ENOSPC', 'EDQUOT')) return error;
     const { dir } = this.#options;
     return new ClusterError('DISK_FULL', { dir, reason: reasonOf(error) }, error);
   }
@@ -288,7 +288,6 @@ export class BlobPart {
    */
   async finish(): Promise<boolean> {
     if (this.#sum.digest('hex') !== this.#hash) {
-      this.#sum = createHash('sha256');
       await this.reset();
       return false;
     }
@@ -297,7 +296,6 @@ export class BlobPart {
       await this.#store.adopt(this.#path, this.#hash, this.#size);
       return true;
     } catch (error) {
-      this.#sum = createHash('sha256');
       await this.reset();
       throw this.#store.diskError(error);
     }

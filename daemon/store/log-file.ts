@@ -34,14 +34,18 @@ const queuedBytesMax = 256 << 20;
 const batchBytesMax = 8 << 20;
 
 export type Synced = (error?: Error) => void;
-type Operation =
-  | { readonly kind: 'append'; readonly frame: Uint8Array; readonly synced: Synced }
-  | { readonly kind: 'refuse'; readonly error: Error; readonly synced: Synced };
+
+interface Append {
+  readonly frame: Uint8Array;
+  readonly synced: Synced;
+  /** Set if the queue was full. The append stays queued without its bytes, so that callbacks keep their order. */
+  readonly refusal?: Error;
+}
 
 export class LogFile {
   readonly #path: string;
   readonly #name: string;
-  readonly #queue: Operation[] = [];
+  readonly #queue: Append[] = [];
   #queuedBytes = 0;
   #draining: Promise<void> | null = null;
   #file: FileHandle | null = null;
@@ -73,23 +77,19 @@ export class LogFile {
   append(record: Uint8Array, synced: Synced): void {
     const frame = encodeFrame(record);
     if (this.#queuedBytes + frame.length > queuedBytesMax) {
-      const error = new Error(`the write queue is full (${this.#queuedBytes} bytes pending)`);
-      this.#enqueue({ kind: 'refuse', error, synced });
-      return;
+      const refusal = new Error(`the write queue is full (${this.#queuedBytes} bytes pending)`);
+      this.#queue.push({ frame: new Uint8Array(), synced, refusal });
+    } else {
+      this.#queuedBytes += frame.length;
+      this.#queue.push({ frame, synced });
     }
-    this.#queuedBytes += frame.length;
-    this.#enqueue({ kind: 'append', frame, synced });
+    this.#draining ??= this.#drain();
   }
 
   async close(): Promise<void> {
     while (this.#draining !== null) await this.#draining;
     await this.#file?.close();
     this.#file = null;
-  }
-
-  #enqueue(operation: Operation): void {
-    this.#queue.push(operation);
-    this.#draining ??= this.#drain();
   }
 
   async #drain(): Promise<void> {
@@ -100,11 +100,12 @@ export class LogFile {
         const batch = this.#takeBatch();
         let failure: Error | undefined;
         try {
-          await this.#perform(batch);
+          if (batch[0]?.refusal !== undefined) throw batch[0].refusal;
+          await this.#write(Buffer.concat(batch.map(({ frame }) => frame)));
         } catch (error) {
           failure = diskError(this.#path, error);
         }
-        for (const operation of batch) operation.synced(failure);
+        for (const { synced } of batch) synced(failure);
       }
     } finally {
       // Mark the writer as idle with no `await` since the last queue check, or an append queued in between would never
@@ -114,28 +115,16 @@ export class LogFile {
   }
 
   /** Takes the next batch from the queue: as many consecutive appends as fit in one write, or a single refusal. */
-  #takeBatch(): Operation[] {
-    const batch: Operation[] = [];
+  #takeBatch(): Append[] {
+    let count = 0;
     let bytes = 0;
-    for (const operation of this.#queue) {
-      if (operation.kind !== 'append') break;
-      if (batch.length > 0 && bytes + operation.frame.length > batchBytesMax) break;
-      bytes += operation.frame.length;
-      batch.push(operation);
+    for (const { frame, refusal } of this.#queue) {
+      if (refusal !== undefined || (count > 0 && bytes + frame.length > batchBytesMax)) break;
+      bytes += frame.length;
+      count++;
     }
     this.#queuedBytes -= bytes;
-    if (batch.length === 0) return this.#queue.splice(0, 1);
-    this.#queue.splice(0, batch.length);
-    return batch;
-  }
-
-  async #perform(batch: readonly Operation[]): Promise<void> {
-    const [first] = batch;
-    if (first?.kind === 'refuse') throw first.error;
-    const frames = batch.flatMap((operation) =>
-      operation.kind === 'append' ? [operation.frame] : [],
-    );
-    return this.#write(Buffer.concat(frames));
+    return this.#queue.splice(0, Math.max(1, count));
   }
 
   async #write(bytes: Uint8Array): Promise<void> {

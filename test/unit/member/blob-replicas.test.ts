@@ -5,10 +5,16 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Hash, HostId } from '../../../crdt/ids.ts';
 import type { Liveness } from '../../../crdt/model.ts';
-import { BlobReplicas, replicaHostsOf, neededBlobs } from '../../../daemon/member/blob-replicas.ts';
+import {
+  fetchReplicas,
+  replicaHostsOf,
+  neededBlobs,
+  keepBlobReplicas,
+} from '../../../daemon/member/blob-replicas.ts';
 import type { BlobReplicasOptions } from '../../../daemon/member/blob-replicas.ts';
 import { serviceOf } from '../../property/plan/plan-arbitraries.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
+import { Timers } from '../../../plugins/timers.ts';
 
 const blob = (digit: string): Hash => digit.repeat(64) as Hash;
 const host = (id: string, liveness: Liveness = 'alive') => ({
@@ -72,7 +78,7 @@ test.each(['a', 'remote'])('host %s fetches each blob of an image exactly once',
   writeFileSync(join(dir, layer), 'x');
   let isReachable = false;
   const quiet = (): void => undefined;
-  const copies = new BlobReplicas({
+  const options = {
     node: {
       self: { host: self },
       hosts: () => [host('a'), host('b'), host('remote')],
@@ -97,11 +103,11 @@ test.each(['a', 'remote'])('host %s fetches each blob of an image exactly once',
       },
     },
     log: { info: quiet },
-  } as unknown as BlobReplicasOptions);
-  await copies.look();
+  } as unknown as BlobReplicasOptions;
+  await fetchReplicas(options, new AbortController().signal);
   isReachable = true;
-  await copies.look();
-  await copies.look();
+  await fetchReplicas(options, new AbortController().signal);
+  await fetchReplicas(options, new AbortController().signal);
   expect(fetched).toEqual([manifest, config, layer]);
 });
 
@@ -110,7 +116,7 @@ test('hosts scan for missing replicas soon after each new plan, and rarely other
   let plan = 'first';
   let scans = 0;
   let pass = (): void => undefined;
-  const copies = new BlobReplicas({
+  const options = {
     node: {
       self: { host: 'a' },
       hosts: () => {
@@ -129,7 +135,7 @@ test('hosts scan for missing replicas soon after each new plan, and rarely other
         return { cancel: () => undefined };
       },
     },
-  } as unknown as BlobReplicasOptions);
+  } as unknown as BlobReplicasOptions;
   const scansWithin = async (ms: number): Promise<number> => {
     const [untilMs, before] = [nowMs + ms, scans];
     while (nowMs < untilMs) {
@@ -138,11 +144,12 @@ test('hosts scan for missing replicas soon after each new plan, and rarely other
     }
     return scans - before;
   };
-  copies.start();
+  const timers = new Timers(options.clock);
+  keepBlobReplicas(options, timers);
   expect(await scansWithin(2_000)).toBe(1);
   expect(await scansWithin(10_000)).toBe(0);
   plan = 'second';
   expect(await scansWithin(2_000)).toBe(1);
   expect(await scansWithin(60_000)).toBe(4);
-  copies.stop();
+  timers.stop();
 });
