@@ -160,7 +160,7 @@ export class ReservedPorts {
     const [host = '', port = ''] = target.to.split(':');
     const service = connect({ host, port: Number(port), allowHalfOpen: true });
     service.on('error', () => client.resetAndDestroy());
-    service.on('close', () => client.destroy());
+    service.on('close', () => client.destroySoon());
     client.on('close', () => {
       this.#proxied.delete(client);
       service.destroy();
