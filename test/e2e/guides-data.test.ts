@@ -128,6 +128,7 @@ volumes: { data: }`;
   await sql('DROP TABLE orders', 'DROP TABLE');
   await guide.through('storage rollback');
   await sql('TABLE orders', '4711');
+  expect(await guide.type('trellis events -n 500')).toMatch(/restored backup.*rolled shop back/s);
 });
 
 test('drain-a-host', async ({ task }) => {

@@ -64,6 +64,8 @@ export async function download(
   try {
     const replacement = { bytes, signal, fill, beforeSwap };
     const kept = await tools.plugin(storageDataKey).replaceData(storage.id, replacement);
+    const text = `restored backup ${given.id} to ${storage.name}`;
+    node.emit({ kind: 'storage.restored', severity: 'info', text });
     await tools.plugin(agentKey).confirm(storage, { isCopy });
     return kept;
   } catch (error) {

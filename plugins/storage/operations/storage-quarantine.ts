@@ -67,7 +67,13 @@ async function runAction(
     return await runOn(context, host, callOf(`storage/${command}`, { ...answer, here: true }));
   context.progress(`${isRestore ? 'restoring' : 'deleting'} ${quarantined.name}`);
   if (isRestore) await restore(tools, quarantined);
-  else await tools.plugin(storageKey).removeAside(quarantined.path, quarantined.name);
+  else if (!(await tools.plugin(storageKey).removeAside(quarantined.path, quarantined.name)))
+    refuse(
+      `nothing was deleted, because ${host.name} no longer finds ${quarantined.name}`,
+      'check that its disk is mounted, and run `trellis storage ls`',
+    );
+  const text = `${isRestore ? 'restored' : 'deleted'} ${formatQuarantined(quarantined)}`;
+  node.emit({ kind: isRestore ? 'storage.restored' : 'storage.discarded', severity: 'info', text });
   return answer;
 }
 

@@ -190,6 +190,8 @@ async function rollBack(
       tools.plugin(storageKey).rollBack(storage.id, target.name),
     ),
   );
+  const text = `rolled ${name} back to ${describe(snapshot)}`;
+  node.emit({ kind: 'storage.restored', severity: 'info', text });
   return { ...answer, undo: snapshotId(before) };
 }
 

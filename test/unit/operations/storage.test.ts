@@ -26,7 +26,12 @@ import type { RunOptions } from './fake-node.ts';
 const asked: string[] = [];
 const plugin = {
   accept: async (id: string) => void asked.push(`accept ${id}`),
-  removeAside: async (path: string, name: string) => void asked.push(`remove ${path} ${name}`),
+  removeAside: async (path: string, name: string) => {
+    const call = `remove ${path} ${name}`;
+    const isThere = !asked.includes(call);
+    if (isThere) asked.push(call);
+    return isThere;
+  },
   restoreAside: async (id: string, name: string) => void asked.push(`restore ${id} ${name}`),
 };
 const tools = { plugin: () => plugin } as unknown as HostTools;
@@ -432,6 +437,9 @@ services: { pg: { role: db, image: x } }
     );
     expect(asked).toEqual([]);
     await run('storage/discard', { ...given, host: 'h1' });
+    await expect(run('storage/discard', { ...given, host: 'h1' })).rejects.toThrow(
+      'nothing was deleted',
+    );
     await run('storage/discard', { name: '/srv/old', aside: 'aside-3' });
     expect(asked).toEqual(['remove /srv/pg aside-3', 'remove /srv/old aside-3']);
   });
