@@ -13,6 +13,8 @@ import type { EventContext } from './event-context.ts';
 const hintIntervalMs = 5_000;
 /** How long an announcement of the lease's holder may be delayed so that it can be sent along with a renewal. */
 const hintDelayMsMax = 1_500;
+/** For this long, a report that the lease is parked outweighs the responses of voters that store no park. */
+const parkReportMs = 2_000;
 
 export interface HintedHost {
   readonly name: LeaseName;
@@ -71,14 +73,22 @@ export class Hints {
     this.#last = null;
   }
 
-  onLearn({ owner, epoch, state, remainMs }: Learn, turn: EventContext): void {
-    if (this.#last === null || epoch >= this.#last.epoch)
+  onLearn(from: HostId, { owner, epoch, state, remainMs }: Learn, turn: EventContext): void {
+    const last = this.#last;
+    // Voters report a park with a higher epoch than the one with which its holder announces the unpark. A voter waits
+    // for the other voters instead, because it would not ask them again.
+    const isFromParkedHolder =
+      last?.state === 'parked' && from === last.owner.host && from === owner.host;
+    const isVoter = this.#shared.electorate?.voters.includes(turn.self) === true;
+    if (last === null || epoch >= last.epoch || (isFromParkedHolder && !isVoter))
       this.#last = { owner, epoch, state, untilMs: turn.authorityMs + remainMs };
   }
 
-  onExpired({ epoch }: Expired): void {
-    if (this.#last && epoch >= this.#last.epoch && this.#last.state === 'active')
-      this.#last = { ...this.#last, state: 'released' };
+  onExpired({ epoch }: Expired, turn: EventContext): void {
+    const last = this.#last;
+    if (last === null || epoch < last.epoch) return;
+    if (last.state === 'parked' && turn.authorityMs < last.untilMs + parkReportMs) return;
+    this.#last = { ...last, state: 'released' };
   }
 
   /** Whether the given epoch is outdated, because another host has announced the lease with a higher one. */

@@ -4,6 +4,7 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { ConfigRef, Watch } from './wire/messages.ts';
+import type { Lease } from './holder/lease.ts';
 import type { LeaseName } from './model.ts';
 import type { EventContext } from './event-context.ts';
 
@@ -21,17 +22,7 @@ const doubtfulMax = 8;
 const daemonDownMs = 5_000;
 
 export interface ReminderPorts {
-  leases(): Iterable<{
-    readonly name: LeaseName;
-    readonly needsWatch: boolean;
-    readonly isHolding: boolean;
-    readonly hasGate: boolean;
-    /**
-     * Whether the lease may be free, because no other host has announced holding it or the last announcement has
-     * expired.
-     */
-    isDoubtful(turn: EventContext): boolean;
-  }>;
+  leases(): Iterable<Lease>;
   /**
    * Returns an arbitrary lease of this environment, for checking that the voters are up. They know that lease too, so
    * they respond to a query about it.
@@ -123,14 +114,15 @@ export class Reminders {
    * second polling interval.
    *
    * A host that is not a voter also asks about leases that it is not waiting for, because it is told only who acquired
-   * them, not whether they were renewed or ended.
+   * them, not whether they were renewed or ended. Every host asks about the leases that were reported as parked.
    */
   #probeVoters(
     own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean },
     turn: EventContext,
   ) {
     const voters = this.#ports.voters() ?? [];
-    let asked = voters.includes(turn.self) ? [] : this.#someDoubtful(own.names, turn);
+    let asked = this.#someDoubtful(own.names, voters.includes(turn.self), turn);
+    if (asked.length > 0 && voters.includes(turn.self)) turn.send(turn.self, this.#watch(asked));
     const first = this.#ports.firstListed();
     const hearsNobody =
       !own.isHolding && own.names.every((one) => this.#ports.isTrackedLocally(one, turn));
@@ -143,12 +135,12 @@ export class Reminders {
    * Returns the next round-robin batch of leases whose holder is uncertain, excluding those in `names`, which the
    * voters were already asked about.
    */
-  #someDoubtful(names: readonly LeaseName[], turn: EventContext): LeaseName[] {
+  #someDoubtful(names: readonly LeaseName[], isVoter: boolean, turn: EventContext): LeaseName[] {
     const waiting = new Set(names);
     const all: LeaseName[] = [];
     for (const lease of this.#ports.leases()) {
       const { name } = lease;
-      if (this.#ports.isListed(name) && !waiting.has(name) && lease.isDoubtful(turn))
+      if (this.#ports.isListed(name) && !waiting.has(name) && lease.isDoubtful(isVoter, turn))
         all.push(name);
     }
     if (all.length <= doubtfulMax) return all;

@@ -210,7 +210,7 @@ export class LeaseAgent {
     if (message.state === 'active') {
       lease.news.heard(owner.host, epoch, turn);
     }
-    lease.hints.onLearn(message, turn);
+    lease.hints.onLearn(from, message, turn);
     if (message.state === 'released') {
       lease.candidate.onOpening(epoch, turn);
       return;
@@ -245,7 +245,7 @@ export class LeaseAgent {
   onExpired(message: Expired, turn: EventContext): void {
     const { lease } = this;
     lease.proposer.sawEpoch(message.epoch);
-    lease.hints.onExpired(message);
+    lease.hints.onExpired(message, turn);
     lease.candidate.onOpening(message.epoch, turn);
   }
 

@@ -256,11 +256,14 @@ export class Lease
     return !this.#shared.attempts.isWaiting(this.name) && this.whyNotHere() === '';
   }
 
-  /** Whether the lease may be free, because no other host has announced holding it or the last announcement has expired. */
-  isDoubtful(turn: EventContext): boolean {
+  /**
+   * Whether the voters should be asked who holds the lease, because the last announcement is missing or has expired. A
+   * voter sees the renewals itself, so it only needs to check a reported park, which could otherwise be shown forever.
+   */
+  isDoubtful(isVoter: boolean, turn: EventContext): boolean {
     const { last } = this.hints;
-    if (this.isHolding || this.isParked || last?.state === 'parked') return false;
-    return last === null || turn.authorityMs >= last.untilMs;
+    if (this.isHolding || this.isParked) return false;
+    return isVoter ? last?.state === 'parked' : last === null || turn.authorityMs >= last.untilMs;
   }
 
   others(): readonly HostId[] {
