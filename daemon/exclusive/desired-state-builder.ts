@@ -232,8 +232,6 @@ export class DesiredStateBuilder {
       return {
         host: id,
         deadForMs: sinceMs === undefined ? null : nowMs - sinceMs,
-        // Hosts do not report their uptime yet, so voters are chosen by their location and a hash instead.
-        uptimeMs: 0,
         location: meta['location'] ?? '',
         isWitness: meta['witness'] === 'true',
         heldCount: heldBy.get(id)?.length ?? 0,

@@ -5,7 +5,7 @@
 import type { HostId } from '../../crdt/ids.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { newestSets, type NamedCopySet } from '../lease/copy-set.ts';
-import { chosenConfig, copySetList, Malformed } from '../lease/wire/fields.ts';
+import { chosenConfig, copySetList, unlessMalformed } from '../lease/wire/fields.ts';
 import type { GuardStatus, LeaseStatus } from '../lease/guard-api.ts';
 import { isServiceOrStorageLease, leaseLimits } from '../lease/model.ts';
 import type { ChosenConfig, LeaseName } from '../lease/model.ts';
@@ -13,6 +13,7 @@ import { runsWithoutLease, isHeld } from '../plan/leases/holders.ts';
 import { z } from 'zod';
 import { listOf, optional, parsedBy, flagOrFalse, textOrNull } from '../../crdt/shapes.ts';
 import { type FactOf, defineFact } from '../../crdt/facts/topic.ts';
+import { compareRefs } from '../lease/chain/voter-config.ts';
 
 const count = z.int().nonnegative();
 const leaseName = z.string().max(leaseLimits.nameCharsMax);
@@ -203,9 +204,7 @@ function isFork(a: ChosenConfig, b: ChosenConfig): boolean {
 }
 
 function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
-  return a.config.generation !== b.config.generation
-    ? a.config.generation > b.config.generation
-    : a.config.n > b.config.n;
+  return compareRefs(a.config, b.config) > 0;
 }
 
 /**
@@ -215,19 +214,10 @@ function isNewer(a: ChosenConfig, b: ChosenConfig): boolean {
 function readChosen(value: unknown): ChosenConfig | null {
   // Most hosts report none, and an exception for each of them is expensive.
   if (value === null) return null;
-  try {
-    return chosenConfig(value).config.voters.length === 0 ? null : (value as ChosenConfig);
-  } catch (error) {
-    if (error instanceof Malformed) return null;
-    throw error;
-  }
+  const voters = unlessMalformed(() => chosenConfig(value))?.config.voters ?? [];
+  return voters.length === 0 ? null : (value as ChosenConfig);
 }
 
 function readCopySets(value: unknown): readonly NamedCopySet[] {
-  try {
-    return copySetList(value);
-  } catch (error) {
-    if (error instanceof Malformed) return [];
-    throw error;
-  }
+  return unlessMalformed(() => copySetList(value)) ?? [];
 }

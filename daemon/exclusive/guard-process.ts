@@ -3,9 +3,9 @@
  * and keeps the leases when the daemon stops or crashes. Its parent is a supervisor shell that restarts it if it is
  * killed, even while no daemon is running.
  */
-import { closeSync, existsSync, mkdirSync, openSync, readdirSync, rmdirSync } from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, rmdirSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { reasonOf } from '../errors.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import {
@@ -19,6 +19,7 @@ import { supervisorCommand } from '../guard/supervisor.ts';
 import type { Log } from '../ports.ts';
 import { privateDirMode, privateFileMode } from '../store/durable.ts';
 import { startProgram } from '../../plugins/shared/start-program.ts';
+import { cgroupsOf, directoriesIn } from '../guard/gates/freezer.ts';
 
 /** The locations of the guard's systemd unit, which applies to a daemon that uses the default directories. */
 const unitFiles = [
@@ -83,30 +84,20 @@ export function removeGates(cluster8: string, host: HostId, log: Log): void {
   const pattern = new RegExp(`^trellis-x-${cluster8}-[0-9a-z]+-${host.slice(0, 6)}$`);
   const nameOf = (entry: string): string =>
     entry.replace(/\.slice$/, '').replaceAll(String.raw`\x2d`, '-');
-  const tops = [cgroupRoot, ...directoriesIn(cgroupRoot).map((name) => join(cgroupRoot, name))];
+  const tops = existsSync(cgroupRoot) ? [cgroupRoot, ...directoriesIn(cgroupRoot)] : [];
   for (const top of tops) {
-    for (const name of directoriesIn(top).filter((entry) => pattern.test(nameOf(entry)))) {
+    if (!existsSync(top)) continue;
+    for (const dir of directoriesIn(top).filter((one) => pattern.test(nameOf(basename(one))))) {
       try {
-        removeTree(join(top, name));
+        for (const cgroup of cgroupsOf(dir).toReversed()) rmdirSync(cgroup);
       } catch (error) {
-        log.warn('lease.gate-stays', { gate: name, error: String(error) });
+        log.warn('lease.gate-stays', { gate: basename(dir), error: String(error) });
       }
     }
   }
 }
 
 const cgroupRoot = '/sys/fs/cgroup';
-
-function directoriesIn(dir: string): string[] {
-  if (!existsSync(dir)) return [];
-  const entries = readdirSync(dir, { withFileTypes: true });
-  return entries.filter((entry) => entry.isDirectory()).map(({ name }) => name);
-}
-
-function removeTree(dir: string): void {
-  for (const name of directoriesIn(dir)) removeTree(join(dir, name));
-  rmdirSync(dir);
-}
 
 /**
  * Raises the CPU priority of the supervisor shell, which the guard process inherits until it sets its own. A restarted

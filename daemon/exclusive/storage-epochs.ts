@@ -17,8 +17,7 @@ import { LatestFile } from '../store/latest-file.ts';
 import { z } from 'zod';
 import { defineState, readState } from '../../plugins/shared/state.ts';
 import type { StatePlace } from '../../plugins/api.ts';
-import { storageTopic } from '../../crdt/facts/storage-fact.ts';
-import { storageEpochsTopic } from '../../crdt/facts/storage-fact.ts';
+import { storageEpochsTopic, storageTopic } from '../../crdt/facts/storage-fact.ts';
 
 export interface StorageEpochsOptions {
   readonly node: Pick<NodeApi, 'env' | 'self' | 'facts' | 'publishFact' | 'leaseGrants'>;
@@ -41,8 +40,9 @@ const epochsState = defineState({
 export class StorageEpochs {
   readonly #options: StorageEpochsOptions;
   readonly #file: LatestFile;
-  readonly #epochs = new Highest();
-  readonly #uses = new Highest();
+  /** The highest value of each counter by storage, in the order in which they last increased. */
+  readonly #epochs = new Map<string, number>();
+  readonly #uses = new Map<string, number>();
   #isPublished = true;
 
   constructor(options: StorageEpochsOptions) {
@@ -51,7 +51,7 @@ export class StorageEpochs {
     this.#file = new LatestFile(join(stateDir, epochsState.name));
     this.#merge(readState(epochsState, { stateDir, reportDamage }));
     // Publish at once, or a command could take storage for unused while the daemon is starting.
-    if (this.#epochs.byId.size + this.#uses.byId.size > 0) this.#publish();
+    if (this.#epochs.size + this.#uses.size > 0) this.#publish();
   }
 
   /**
@@ -76,19 +76,22 @@ export class StorageEpochs {
     for (const { value } of node.facts(storageEpochsTopic)) this.#merge(value, highest);
     if (this.#isPublished) {
       this.#file.retrySave(log);
-      return this.#epochs.byId;
+      return this.#epochs;
     }
-    for (const numbers of [this.#epochs, this.#uses]) numbers.forget(live);
+    // If there are too many entries, evict the oldest of those for storages that no host has any more.
+    for (const numbers of [this.#epochs, this.#uses])
+      for (const id of numbers.keys())
+        if (numbers.size > storageMax && !live.has(id)) numbers.delete(id);
     this.#file.keep(JSON.stringify(this.#publish()), log);
-    return this.#epochs.byId;
+    return this.#epochs;
   }
 
   #publish(): StorageEpochsFact {
-    const uses = Object.fromEntries(this.#uses.byId);
+    const uses = Object.fromEntries(this.#uses);
     const fact: StorageEpochsFact = {
       v: 1,
-      epochs: Object.fromEntries(this.#epochs.byId),
-      ...(this.#uses.byId.size === 0 ? {} : { uses }),
+      epochs: Object.fromEntries(this.#epochs),
+      ...(this.#uses.size === 0 ? {} : { uses }),
     };
     this.#options.node.publishFact(storageEpochsTopic, fact);
     this.#isPublished = true;
@@ -97,7 +100,7 @@ export class StorageEpochs {
 
   /** Returns the sequence number of each storage's most recent use, as of the last poll. */
   uses(): ReadonlyMap<string, number> {
-    return this.#uses.byId;
+    return this.#uses;
   }
 
   /**
@@ -111,29 +114,13 @@ export class StorageEpochs {
       [this.#uses, Object.entries(value.uses ?? {})],
     ] as const)
       for (const [id, number] of reported)
-        if (numbers.byId.has(id) || numbers.byId.size < storageMax)
-          this.#raise(numbers, id, number);
+        if (numbers.has(id) || numbers.size < storageMax) this.#raise(numbers, id, number);
   }
 
-  #raise(numbers: Highest, id: string, number: number): void {
-    if (numbers.raise(id, number)) this.#isPublished = false;
-  }
-}
-
-/** Tracks the highest value of a counter for each storage. Entries are kept in the order in which they last increased. */
-class Highest {
-  readonly byId = new Map<string, number>();
-
-  raise(id: string, number: number): boolean {
-    if (number <= (this.byId.get(id) ?? 0)) return false;
-    this.byId.delete(id);
-    this.byId.set(id, number);
-    return true;
-  }
-
-  /** Evicts the oldest entries for storages that no host has any more, if there are too many. */
-  forget(live: ReadonlySet<string>): void {
-    for (const id of this.byId.keys())
-      if (this.byId.size > storageMax && !live.has(id)) this.byId.delete(id);
+  #raise(numbers: Map<string, number>, id: string, number: number): void {
+    if (number <= (numbers.get(id) ?? 0)) return;
+    numbers.delete(id);
+    numbers.set(id, number);
+    this.#isPublished = false;
   }
 }

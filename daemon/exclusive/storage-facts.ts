@@ -13,8 +13,7 @@ import type { FactEntry, NodeApi } from '../node-api.ts';
 import { leaseNameOf } from '../plan/leases/leases.ts';
 import { filesOf } from '../plan/data/storage-files.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
-import { storageTopic } from '../../crdt/facts/storage-fact.ts';
-import { storageEpochsTopic } from '../../crdt/facts/storage-fact.ts';
+import { storageEpochsTopic, storageTopic } from '../../crdt/facts/storage-fact.ts';
 
 type Facts = CopySetSource & Pick<NodeApi, 'fact' | 'leaseGrants'>;
 

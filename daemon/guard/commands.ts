@@ -3,7 +3,7 @@
  * directly. Such leases are not part of the daemon's desired state, so the guard process itself creates their cgroups,
  * kills the processes in them, and releases the leases when the client disconnects.
  */
-import type { GuardCommand, GuardNotice, GuardReply, LeaseStatus } from '../lease/guard-api.ts';
+import type { GuardCommand, GuardNotice, GuardReply } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Clients } from './clients.ts';
 import type { CoreRunner, CoreRunnerParts } from './core-runner.ts';
@@ -14,7 +14,6 @@ export interface CommandParts extends Pick<CoreRunnerParts, 'log' | 'table' | 'f
   readonly clients: Clients;
   readonly run: CoreRunner;
   readonly stoppedWork: AutoPark;
-  readonly leases: () => readonly LeaseStatus[];
   /** Shuts down the guard process. */
   readonly end: () => void;
 }
@@ -128,9 +127,9 @@ export class Commands {
    * settings, especially the cgroup that its processes run in.
    */
   #isTaken(id: number, name: LeaseName): boolean {
-    const { clients, leases, table } = this.#parts;
+    const { clients, run, table } = this.#parts;
     if (table.isWanted(name)) return false;
-    return clients.isAskedFor(name, id) || leases().some((lease) => lease.name === name);
+    return clients.isAskedFor(name, id) || run.status().leases.some((lease) => lease.name === name);
   }
 
   #gatePaths(name: LeaseName): { gateProcs?: readonly string[]; leaseDir?: string } {

@@ -11,11 +11,12 @@ import type { EffectParts, Effects } from './effects.ts';
 import type { Fencing } from './fencing.ts';
 import { HistoryFile, type HistorySource } from './history-file.ts';
 import type { Continuity } from './memory/continuity.ts';
-import { EventLoop, type Core } from './event-loop.ts';
+import { EventLoop } from './event-loop.ts';
+import type { GuardCore } from '../lease/core.ts';
 
 export interface CoreRunnerParts extends Pick<EffectParts, 'log' | 'table' | 'durable'> {
   readonly clocks: Clocks;
-  readonly makeCore: (start: CoreStart) => Core;
+  readonly makeCore: (start: CoreStart) => GuardCore;
   readonly stateDir: string;
   /** True if no guard has run since the kernel booted. */
   readonly isFreshBoot: boolean;
@@ -25,7 +26,6 @@ export interface CoreRunnerParts extends Pick<EffectParts, 'log' | 'table' | 'du
   readonly afterTick: (events: readonly CoreEvent[], effects: readonly CoreEffect[]) => void;
   /** Called just before the lease state machine handles its first event. */
   readonly onStarted: () => void;
-  readonly leases: () => GuardStatus['leases'];
 }
 
 export class CoreRunner {
@@ -34,7 +34,7 @@ export class CoreRunner {
   /** The latest desired state from the daemon, or null if none has been received. */
   desired: GuardDesired | null = null;
   /** The lease state machine, or null until it has started. */
-  core: Core | null = null;
+  core: GuardCore | null = null;
   #loop: EventLoop | null = null;
   #isStarting = false;
   #isDaemonThere = false;
@@ -125,7 +125,7 @@ export class CoreRunner {
     const core = this.#parts.makeCore(start);
     this.core = core;
     if (kept !== null) await continuity.resumeGates(core, desired, effects);
-    fencing.traffic?.follow(table, this.desired ?? desired, core);
+    fencing.filterTraffic(this.desired ?? desired, core);
     this.#loop = new EventLoop({
       core,
       clocks,
@@ -149,11 +149,11 @@ export class CoreRunner {
    * Selects the lease histories to save. Only the leases of the desired state are included, because a lease that a
    * client requested ends with that client's connection.
    */
-  #historyOf(core: Core): HistorySource {
-    const { leases, table } = this.#parts;
+  #historyOf(core: GuardCore): HistorySource {
+    const { table } = this.#parts;
     return {
       changes: core.historyChanges(),
-      leases: () => leases().filter(({ name }) => table.isWanted(name)),
+      leases: () => this.status().leases.filter(({ name }) => table.isWanted(name)),
     };
   }
 }

@@ -11,7 +11,7 @@ import type { Message } from '../lease/wire/messages.ts';
 import type { ProfileName } from '../lease/model.ts';
 import { reasonOf } from '../errors.ts';
 import type { Log } from '../ports.ts';
-import { foreverMs } from '../lease/holder/gate.ts';
+import { foreverMs, gateSuccess } from '../lease/holder/gate.ts';
 import { profiles, type Profile } from '../lease/profiles.ts';
 import type { Deadman, DeadmanEntry } from './gates/deadman.ts';
 import type { DurableLog } from './memory/durable-state.ts';
@@ -350,23 +350,19 @@ export class Effects {
    * it meanwhile.
    */
   async #actAlone(name: string, act: Gate['act']): Promise<GateResult> {
-    const gate = this.#parts.table.get(name)?.gate ?? '';
+    const { gates, table } = this.#parts;
+    const gate = table.get(name)?.gate ?? null;
+    // A lease without a cgroup has no processes to freeze, thaw or kill, so the operation succeeds trivially.
+    if (gate === null) return gateSuccess[act];
+    if (gates === null) return 'failed';
     this.#acting.set(gate, (this.#acting.get(gate) ?? 0) + 1);
     try {
-      return await this.#act(name, act);
+      return await gates[act](gate);
     } finally {
       const left = (this.#acting.get(gate) ?? 0) - 1;
       if (left > 0) this.#acting.set(gate, left);
       else this.#acting.delete(gate);
     }
-  }
-
-  async #act(name: string, act: Gate['act']): Promise<GateResult> {
-    const { gates, table } = this.#parts;
-    const gate = table.get(name)?.gate ?? null;
-    // A lease without a cgroup has no processes to freeze, thaw or kill, so the operation succeeds trivially.
-    if (gate === null) return withoutGate[act];
-    return gates === null ? 'failed' : gates[act](gate);
   }
 
   #leaseFile({ name, epoch, authorityUntilMs }: LeaseFile): void {
@@ -412,9 +408,3 @@ class Rotation {
     return some;
   }
 }
-
-const withoutGate = {
-  freeze: 'frozen',
-  thaw: 'open',
-  clear: 'empty',
-} as const satisfies Record<Gate['act'], GateResult>;

@@ -4,23 +4,8 @@
  * workload is allowed to run. A late wake-up can interrupt a service but never lets two hosts run it.
  */
 import { tickMs, type CoreEffect, type CoreEvent } from '../lease/core-api.ts';
-import type { GuardStatus } from '../lease/guard-api.ts';
-import type { Instant } from '../lease/model.ts';
 import type { Clocks } from './clocks.ts';
-
-/** The part of `GuardCore` that the guard process uses. Tests substitute a simpler implementation. */
-export interface Core {
-  handle(event: CoreEvent, now: Instant): readonly CoreEffect[];
-  /** Returns the next deadline on the monotonic clock, or Infinity if there is none. */
-  nextDeadlineMs(): number;
-  /** Returns the status. `wallMs` is the current wall-clock time, used only for displayed timestamps. */
-  status(now: Instant, wallMs: number): GuardStatus;
-  volatileState(): unknown;
-  /** Returns a counter that changes whenever any lease's history does. */
-  historyChanges(): number;
-  /** Whether this host does not hold the lease and has emptied the lease's cgroup. */
-  isVacant(name: string): boolean;
-}
+import type { GuardCore } from '../lease/core.ts';
 
 /**
  * The maximum number of events handled per loop iteration. The rest wait for the next one, so that a flood of events
@@ -38,7 +23,7 @@ interface Queued {
 }
 
 interface EventLoopOptions {
-  readonly core: Core;
+  readonly core: GuardCore;
   readonly clocks: Clocks;
   readonly run: (effects: readonly CoreEffect[]) => void;
   readonly isGateOpen: () => boolean;

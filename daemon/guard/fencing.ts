@@ -14,13 +14,13 @@ import type { Clocks } from './clocks.ts';
 import { Deadman } from './gates/deadman.ts';
 import { GateHealth } from './gates/gate-health.ts';
 import type { Gates } from './gates/gates.ts';
-import { TrafficFilter } from './gates/traffic-filter.ts';
+import { TrafficGate } from './gates/traffic.ts';
 import { Watchdog } from './gates/watchdog.ts';
 import { LeaseDirs } from './lease-dir.ts';
-import type { LeaseTable } from './lease-table.ts';
+import { openUntil, type LeaseTable } from './lease-table.ts';
 import type { Settings } from './settings.ts';
-import type { Core } from './event-loop.ts';
 import { maskUnavailableFences } from './gates/host-fences.ts';
+import type { GuardCore } from '../lease/core.ts';
 
 export interface FencingParts {
   readonly settings: Settings;
@@ -40,14 +40,16 @@ export class Fencing {
   readonly gates: Gates | null;
   readonly dirs: LeaseDirs;
   readonly deadman: Deadman;
-  readonly traffic: TrafficFilter | null;
+  /** The manager of the nftables rules, or null until some lease has container addresses to filter. */
+  traffic: TrafficGate | null = null;
+  #reportedTrafficFault: string | null = null;
   readonly #parts: FencingParts;
   readonly #watchdog: Watchdog | null;
   readonly #gateHealth: GateHealth;
 
   constructor(parts: FencingParts) {
     this.#parts = parts;
-    const { settings, log, clocks, random, bootId, gates, openUntilMs } = parts;
+    const { settings, log, random, bootId, gates, openUntilMs } = parts;
     const { runDir, watchdogPath: path } = settings;
     this.gates = typeof gates === 'string' ? null : gates;
     this.dirs = new LeaseDirs(join(runDir, guardRunFiles.leases));
@@ -57,7 +59,6 @@ export class Fencing {
       tree: this.gates?.tree ?? null,
       log,
     });
-    this.traffic = settings.hasTraffic ? new TrafficFilter(clocks, log) : null;
     const markPath = join(runDir, 'watchdog');
     this.#watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
     this.#gateHealth = new GateHealth({ gates, runDir, bootId, log });
@@ -85,11 +86,47 @@ export class Fencing {
    * Creates each lease's cgroup and directory before the daemon creates containers that use them. `core` is null until
    * the lease state machine has started.
    */
-  prepare(desired: GuardDesired, core: Core | null): void {
+  prepare(desired: GuardDesired, core: GuardCore | null): void {
     const { table } = this.#parts;
     for (const { gate } of table.all()) if (gate !== null) this.prepareGate(gate);
     this.#watchdog?.setLeases(desired.leases);
-    if (core !== null) this.traffic?.follow(table, desired, core);
+    if (core !== null) this.filterTraffic(desired, core);
+  }
+
+  /**
+   * Updates the container addresses to filter. Also passes on the current lease deadlines, so that a restarted guard
+   * process does not block the traffic of leases that are still valid.
+   */
+  filterTraffic({ cluster8, self }: GuardDesired, core: GuardCore): void {
+    const { settings, table, clocks, log } = this.#parts;
+    if (!settings.hasTraffic) return;
+    const filtered = table.all().filter(({ traffic }) => traffic.length > 0);
+    const wanted = new Map(filtered.map(({ name, traffic }) => [name, traffic]));
+    const nowMs = (): number => clocks.now().authorityMs;
+    if (wanted.size > 0)
+      this.traffic ??= new TrafficGate({ cluster8, host4: self.slice(0, 4), log, nowMs });
+    const now = clocks.now();
+    this.traffic?.setLeases(wanted, openUntil(core.status(now, 0).leases, now.authorityMs));
+  }
+
+  /**
+   * Returns an event if the packet filter rules have started failing or have recovered, or null. A failure is only a
+   * warning, because freezing the workload is what guarantees exclusivity.
+   */
+  trafficEvent(): GuardNotice | null {
+    const fault = this.traffic?.fault ?? null;
+    if (fault === this.#reportedTrafficFault) return null;
+    this.#reportedTrafficFault = fault;
+    return {
+      kind: 'event',
+      event: 'lease.traffic-gate',
+      severity: fault === null ? 'info' : 'warn',
+      name: null,
+      text:
+        fault === null
+          ? 'the packet filter rules for exclusive services are working again'
+          : `the packet filter cannot block the traffic of exclusive services, so they are only frozen, not cut off from the network, when their lease expires: ${fault}`,
+    };
   }
 
   prepareGate(gate: string): void {
@@ -158,6 +195,6 @@ export class Fencing {
   close(): void {
     this.deadman.close();
     this.#watchdog?.close();
-    this.traffic?.gate?.close();
+    this.traffic?.close();
   }
 }

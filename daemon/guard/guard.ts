@@ -31,10 +31,10 @@ import { DesiredFile, DurableLog, isFirstOfBoot } from './memory/durable-state.t
 import { VolatileStore } from './memory/volatile-store.ts';
 import { Mesh } from './mesh/mesh.ts';
 import { AutoPark } from './auto-park.ts';
-import type { Core } from './event-loop.ts';
+import type { GuardCore } from '../lease/core.ts';
 
 export interface GuardParts extends Omit<FencingParts, 'table' | 'openUntilMs'> {
-  readonly makeCore: (start: CoreStart) => Core;
+  readonly makeCore: (start: CoreStart) => GuardCore;
   readonly exit: (status: number) => void;
 }
 
@@ -90,7 +90,6 @@ export class Guard {
       effects: this.#effects,
       afterTick: (events, effects) => this.#afterTurn(events, effects),
       onStarted: () => this.#onStarted(),
-      leases: () => this.#status().leases,
     });
     this.#mesh = this.#makeMesh();
     this.#autoPark = new AutoPark({
@@ -111,7 +110,6 @@ export class Guard {
       fencing: this.#fencing,
       run: this.#run,
       stoppedWork: this.#autoPark,
-      leases: () => this.#status().leases,
       end: () => this.#end(),
     });
   }
@@ -240,7 +238,7 @@ export class Guard {
       durable: this.#durable,
       deadman,
       sysrqPath: this.#parts.settings.sysrqPath,
-      traffic: () => this.#fencing.traffic?.gate ?? null,
+      traffic: () => this.#fencing.traffic,
       keep: () => this.#run.keep(),
       send: (to, messages) => this.#mesh.send(to, messages),
       enqueue: (event, then) => this.#run.enqueue(event, then),
@@ -337,7 +335,7 @@ export class Guard {
     if (this.#run.core === null) return;
     if (!this.#isStopped) void this.#autoPark.takeUp();
     if (this.#table.all().length > 0) this.#clients.pushStatus();
-    const trafficEvent = this.#fencing.traffic?.news() ?? null;
+    const trafficEvent = this.#fencing.trafficEvent();
     if (trafficEvent !== null) this.#commands.notice(trafficEvent);
     if (++this.#rounds % roundsPerCleanup === 0) this.#removeUnusedGates();
     this.#run.keepHistory();

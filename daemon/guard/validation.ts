@@ -15,6 +15,7 @@ import {
   nullOr,
   readBoolean,
   text,
+  type Fields,
 } from '../lease/wire/fields.ts';
 import type { GuardCommand, GuardDesired } from '../lease/guard-api.ts';
 import { leaseLimits } from '../lease/model.ts';
@@ -60,8 +61,6 @@ export function validateCommand(command: unknown): string | null {
     at(kind, () => check(all));
   });
 }
-
-type Fields = Readonly<Record<string, unknown>>;
 
 function checkName({ name }: Fields): void {
   at('name', () => text(name, textCharsMax));

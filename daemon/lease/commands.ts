@@ -1,28 +1,29 @@
 /** Validates commands from the daemon and from users, and dispatches each to the lease that it applies to. */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Acceptor } from './voter/acceptor.ts';
-import type { LeaseAgent } from './holder/agent.ts';
 import type { Chain } from './chain/chain.ts';
 import { pauseMsMax } from './holder/gate.ts';
-import { handoverInProgress, type GuardCommand, type GuardReply } from './guard-api.ts';
+import {
+  abortedByPark,
+  handoverInProgress,
+  type GuardCommand,
+  type GuardReply,
+} from './guard-api.ts';
 import { leaseLimits, type Instant, type LeaseName } from './model.ts';
 import { clockMarginMs, clockRateError } from './profiles.ts';
 import type { Shared } from './shared.ts';
 import type { EventContext, PendingCommand } from './event-context.ts';
+import type { Agents } from './holder/agents.ts';
+import type { Lease } from './holder/lease.ts';
+import type { DesiredLeases } from './desired-leases.ts';
 
-export interface CommandParts {
+/** The components of the lease state machine. */
+export interface CoreParts {
   readonly shared: Shared;
-  readonly agents: ReadonlyMap<LeaseName, LeaseAgent>;
+  readonly agents: Agents;
   readonly acceptor: Acceptor;
   readonly chain: Chain;
-  readonly isListed: (name: LeaseName) => boolean;
-  /**
-   * Returns the object that manages the lease on this host, creating it if necessary. Returns null if the lease limit
-   * is reached.
-   */
-  readonly agent: (name: LeaseName) => LeaseAgent | null;
-  readonly touch: (agent: LeaseAgent) => void;
-  readonly daemonStopping: () => void;
+  readonly desired: DesiredLeases;
 }
 
 /** A command that applies to several leases. The reply is sent once all of them have finished. */
@@ -32,6 +33,8 @@ interface Group {
   fault: GuardReply | null;
 }
 
+type LeaseCommand = Extract<GuardCommand, { name: LeaseName | null }>;
+
 interface Forcing extends PendingCommand {
   readonly generation: number;
 }
@@ -40,68 +43,31 @@ interface Forcing extends PendingCommand {
 const forceMsMax = 70_000;
 
 export class Commands {
-  readonly #parts: CommandParts;
+  readonly #parts: CoreParts;
   readonly #groups = new Map<number, Group>();
   #inner = 0;
   #forcing: Forcing | null = null;
 
-  constructor(parts: CommandParts) {
+  constructor(parts: CoreParts) {
     this.#parts = parts;
   }
 
   run(id: number, command: GuardCommand, turn: EventContext, now: Instant): void {
     turn.onInnerReply ??= (inner, reply) => this.#onInner(inner, reply, turn);
-    switch (command.kind) {
-      case 'acquire':
-        this.#acquire(id, command, turn);
-        return;
-      case 'park':
-      case 'unpark':
-        if (command.name === null) this.#all(id, command.kind, turn);
-        else
-          this.#one(id, command.name, turn, (agent) => this.#park(id, command.kind, agent, turn));
-        return;
-      case 'force-voters':
-        this.#forceVoters(id, command.voters, command.assertDead, turn, now);
-        return;
-      case 'pause':
-        this.#one(id, command.name, turn, (agent) => this.#pause(id, agent, command.maxMs, turn));
-        return;
-      case 'resume':
-        this.#one(id, command.name, turn, (agent) => {
-          if (agent.lease.gate.resumePaused(turn))
-            turn.reply(id, { isOk: true, epoch: agent.lease.epoch });
-          else
-            this.#busy(
-              id,
-              agent,
-              'the workload did not stay paused until this request to resume it',
-              turn,
-            );
-        });
-        return;
-      case 'confirm-copies':
-        this.#one(id, command.name, turn, ({ lease }) => {
-          if (command.epoch === lease.epoch) lease.copies.confirm(command.copies, turn);
-          turn.reply(id, { isOk: true });
-        });
-        return;
-      case 'daemon-stopping':
-        this.#parts.daemonStopping();
-        turn.reply(id, { isOk: true });
-        return;
-      case 'exit':
-        this.#exit(id, command.isForced, turn);
-        return;
-      case 'switch':
-      case 'release':
-      case 'force-active':
-      case 'prepared':
-      case 'stopped':
-      case 'settled':
-      case 'start-failed':
-        this.#one(id, command.name, turn, (agent) => this.#onAgent(id, command, agent, turn));
-    }
+    if (command.kind === 'acquire') this.#acquire(id, command, turn);
+    else if (command.kind === 'exit') this.#exit(id, command.isForced, turn);
+    else if (command.kind === 'force-voters')
+      this.#forceVoters(id, command.voters, command.assertDead, turn, now);
+    else if (command.kind === 'daemon-stopping') {
+      this.#parts.shared.isDaemonDue = false;
+      turn.reply(id, { isOk: true });
+    } else if (command.name !== null) {
+      const agent = this.#parts.agents.get(command.name);
+      if (!agent) return turn.refuse(id, 'LEASE_UNKNOWN', { name: command.name });
+      this.#onLease(id, command, agent.lease, turn);
+      this.#parts.agents.touch(agent);
+    } else if (command.kind === 'park' || command.kind === 'unpark')
+      this.#all(id, command.kind, turn);
   }
 
   nextMs(): number {
@@ -121,80 +87,44 @@ export class Commands {
     }
   }
 
-  #one(id: number, name: LeaseName, turn: EventContext, act: (agent: LeaseAgent) => void): void {
-    const agent = this.#parts.agents.get(name);
-    if (!agent) {
-      turn.refuse(id, 'LEASE_UNKNOWN', { name });
-      return;
-    }
-    act(agent);
-    this.#parts.touch(agent);
-  }
-
-  #onAgent(
-    id: number,
-    command: Extract<
-      GuardCommand,
-      {
-        kind:
-          | 'switch'
-          | 'release'
-          | 'force-active'
-          | 'prepared'
-          | 'stopped'
-          | 'settled'
-          | 'start-failed';
-      }
-    >,
-    agent: LeaseAgent,
-    turn: EventContext,
-  ): void {
-    const { lease } = agent;
+  #onLease(id: number, command: LeaseCommand, lease: Lease, turn: EventContext): void {
+    const { source, target } = lease.handovers;
+    const acknowledge = (isExpected: boolean): void => {
+      if (isExpected) turn.reply(id, { isOk: true });
+      else this.#busy(id, lease, 'no handover is waiting for this response', turn);
+    };
     switch (command.kind) {
+      case 'park':
+      case 'unpark':
+        return this.#park(id, command.kind, lease, turn);
+      case 'pause':
+        return this.#pause(id, lease, command.maxMs, turn);
+      case 'resume':
+        return this.#resume(id, lease, turn);
+      case 'confirm-copies':
+        if (command.epoch === lease.epoch) lease.copies.confirm(command.copies, turn);
+        return turn.reply(id, { isOk: true });
       case 'switch':
-        this.#switch(id, agent, command.to, command.reason, turn);
-        return;
+        return this.#switch(id, lease, command.to, command.reason, turn);
       case 'release':
-        this.#release(id, agent, command.reason, turn);
-        return;
+        return this.#release(id, lease, command.reason, turn);
       case 'force-active':
-        this.#forceActive(id, agent, command.of ?? null, turn);
-        return;
+        return this.#forceActive(id, lease, command.of ?? null, turn);
       case 'prepared':
-        this.#acknowledge(
-          id,
-          agent,
-          turn,
-          lease.handovers.target.onPrepared(command.id, command.isReady, command.why, turn),
-        );
-        return;
+        return acknowledge(target.onPrepared(command.id, command.isReady, command.why, turn));
       case 'stopped':
-        this.#acknowledge(id, agent, turn, lease.handovers.source.onStopped(command, turn));
-        return;
+        return acknowledge(source.onStopped(command, turn));
       case 'settled':
-        this.#acknowledge(
-          id,
-          agent,
-          turn,
-          lease.handovers.target.onSettled(command.id, command.isSettled, command.why, turn),
-        );
-        return;
+        return acknowledge(target.onSettled(command.id, command.isSettled, command.why, turn));
       case 'start-failed':
-        if (!this.#isHeld(id, agent, turn)) return;
-        if (command.epoch === lease.epoch)
-          lease.handovers.source.giveUp('start-failed', lease.newId(), command.why, id, turn);
+        if (!this.#isHeld(id, lease, turn)) return;
+        if (command.epoch === lease.epoch) source.giveUp('start-failed', command.why, id, turn);
         else
-          this.#busy(id, agent, `the current epoch is ${lease.epoch}, not ${command.epoch}`, turn);
+          this.#busy(id, lease, `the current epoch is ${lease.epoch}, not ${command.epoch}`, turn);
     }
   }
 
-  #acknowledge(id: number, agent: LeaseAgent, turn: EventContext, isExpected: boolean): void {
-    if (isExpected) turn.reply(id, { isOk: true });
-    else this.#busy(id, agent, 'no handover is waiting for this response', turn);
-  }
-
-  #isHeld(id: number, agent: LeaseAgent, turn: EventContext): boolean {
-    const { lease } = agent;
+  #isHeld(id: number, lease: Lease, turn: EventContext): boolean {
     const host = this.#parts.shared.self;
     if (lease.isParked) turn.refuse(id, 'LEASE_PARKED', { name: lease.name, host });
     else if (!lease.isHolding)
@@ -210,38 +140,34 @@ export class Commands {
    * Releases the lease. Also cancels any pending request for it, which could otherwise acquire the lease for a client
    * that has disconnected.
    */
-  #release(id: number, agent: LeaseAgent, why: string, turn: EventContext): void {
-    const { lease } = agent;
-    const wasAsked = agent.cancelAcquire(turn);
+  #release(id: number, lease: Lease, why: string, turn: EventContext): void {
+    const wasAsked = lease.candidate.cancel(turn);
     if (wasAsked && !lease.isHolding) turn.reply(id, { isOk: true });
-    else if (this.#isHeld(id, agent, turn))
-      lease.handovers.source.giveUp('release', lease.newId(), why, id, turn);
+    else if (this.#isHeld(id, lease, turn)) lease.handovers.source.giveUp('release', why, id, turn);
   }
 
-  #pause(id: number, agent: LeaseAgent, maxMs: number, turn: EventContext): void {
-    const { lease } = agent;
+  #pause(id: number, lease: Lease, maxMs: number, turn: EventContext): void {
     if (!(maxMs >= 1 && maxMs <= pauseMsMax)) {
       turn.refuse(id, 'INVALID', {
         reason: `the pause must last 1 to ${pauseMsMax} ms, not ${maxMs}`,
       });
       return;
     }
-    if (!this.#isHeld(id, agent, turn)) return;
+    if (!this.#isHeld(id, lease, turn)) return;
     const reason = lease.handovers.source.isGiving
       ? handoverInProgress
       : lease.gate.pause(turn, maxMs, id);
-    if (reason !== null) this.#busy(id, agent, reason, turn);
+    if (reason !== null) this.#busy(id, lease, reason, turn);
   }
 
-  #switch(
-    id: number,
-    agent: LeaseAgent,
-    to: HostId | null,
-    reason: string,
-    turn: EventContext,
-  ): void {
-    const { lease } = agent;
-    if (!this.#isHeld(id, agent, turn)) return;
+  #resume(id: number, lease: Lease, turn: EventContext): void {
+    const reason = 'the workload did not stay paused until this request to resume it';
+    if (lease.gate.resumePaused(turn)) turn.reply(id, { isOk: true, epoch: lease.epoch });
+    else this.#busy(id, lease, reason, turn);
+  }
+
+  #switch(id: number, lease: Lease, to: HostId | null, reason: string, turn: EventContext): void {
+    if (!this.#isHeld(id, lease, turn)) return;
     const { name } = lease;
     const others = lease.others();
     if (to === this.#parts.shared.self)
@@ -251,12 +177,12 @@ export class Commands {
         name,
         reason: 'an operator froze the lease or its environment',
       });
-    else if (lease.handovers.source.isGiving) this.#busy(id, agent, handoverInProgress, turn);
+    else if (lease.handovers.source.isGiving) this.#busy(id, lease, handoverInProgress, turn);
     else if (lease.isParking)
-      this.#busy(id, agent, 'it is being parked (reserved for this host indefinitely)', turn);
+      this.#busy(id, lease, 'it is being parked (reserved for this host indefinitely)', turn);
     else if (to !== null && !others.includes(to))
       turn.refuse(id, 'LEASE_DENIED', { name, host: to, reason: 'it is no candidate' });
-    else if (others.length === 0) this.#busy(id, agent, 'there is no other candidate host', turn);
+    else if (others.length === 0) this.#busy(id, lease, 'there is no other candidate host', turn);
     else lease.handovers.source.give(lease.newId(), to, reason, id, turn);
   }
 
@@ -266,7 +192,11 @@ export class Commands {
     turn: EventContext,
   ): void {
     const { name } = command.lease;
-    if (name === '' || name.length > leaseLimits.nameCharsMax || this.#parts.isListed(name)) {
+    if (
+      name === '' ||
+      name.length > leaseLimits.nameCharsMax ||
+      this.#parts.desired.isListed(name)
+    ) {
       turn.refuse(id, 'LEASE_DENIED', {
         name,
         host: this.#parts.shared.self,
@@ -274,7 +204,7 @@ export class Commands {
       });
       return;
     }
-    const agent = this.#parts.agent(name);
+    const agent = this.#parts.agents.add(name);
     if (!agent || agent.lease.desired !== null || !agent.lease.isIdle) {
       turn.refuse(id, 'LEASE_BUSY', {
         name,
@@ -290,15 +220,16 @@ export class Commands {
       { ...command.lease, candidates: candidates.includes(self) ? candidates : [self] },
       turn,
     );
-    agent.acquire(id, command, turn);
-    this.#parts.touch(agent);
+    agent.lease.isByCommand = true;
+    agent.lease.candidate.acquire(id, command, turn);
+    this.#parts.agents.touch(agent);
   }
 
   #all(id: number, kind: 'park' | 'unpark', turn: EventContext): void {
-    // Locks are never parked (kept across a guard restart), because the client that holds a lock will have been
-    // disconnected by then.
-    const affected = [...this.#parts.agents.values()].filter((agent) =>
-      kind === 'park' ? agent.lease.isHolding && !isLock(agent) : agent.lease.isParked,
+    // Locks (leases with a cgroup that a client acquired) are never parked, because their client will have been
+    // disconnected by the time the guard has restarted.
+    const affected = [...this.#parts.agents.byName.values()].filter(({ lease }) =>
+      kind === 'park' ? lease.isHolding && !(lease.isByCommand && lease.hasGate) : lease.isParked,
     );
     if (affected.length === 0) {
       turn.reply(id, { isOk: true });
@@ -310,14 +241,13 @@ export class Commands {
       this.#groups.set(inner, group);
       // A lease without a cgroup has no workload to keep running, so release it and let another host take over.
       if (kind === 'park' && !agent.lease.hasGate)
-        agent.lease.handovers.source.giveUp('release', agent.lease.newId(), 'parked', inner, turn);
-      else this.#park(inner, kind, agent, turn);
-      this.#parts.touch(agent);
+        agent.lease.handovers.source.giveUp('release', 'parked', inner, turn);
+      else this.#park(inner, kind, agent.lease, turn);
+      this.#parts.agents.touch(agent);
     }
   }
 
-  #park(id: number, kind: 'park' | 'unpark', agent: LeaseAgent, turn: EventContext): void {
-    const { lease } = agent;
+  #park(id: number, kind: 'park' | 'unpark', lease: Lease, turn: EventContext): void {
     const { name } = lease;
     const host = this.#parts.shared.self;
     if (kind === 'park' && lease.isByCommand) {
@@ -325,11 +255,11 @@ export class Commands {
         'a lease that belongs to a client connection ends with that connection and cannot be parked (reserved indefinitely)';
       turn.refuse(id, 'LEASE_DENIED', { name, host, reason });
     } else if (kind === 'park' && lease.isFencing)
-      this.#busy(id, agent, 'its previous holder is being fenced', turn);
+      this.#busy(id, lease, 'its previous holder is being fenced', turn);
     else if (lease.isParking)
       this.#busy(
         id,
-        agent,
+        lease,
         'it is being parked (reserved for this host indefinitely) or unparked',
         turn,
       );
@@ -341,8 +271,11 @@ export class Commands {
           host,
           reason: 'only its holder can park it (reserve it indefinitely)',
         });
-      else agent.park(id, turn);
-    } else if (lease.isParked) agent.unpark(id, turn);
+      else {
+        lease.parking.park(id, turn);
+        lease.handovers.source.abort(abortedByPark, turn);
+      }
+    } else if (lease.isParked) lease.parking.unpark(id, turn);
     else if (lease.isHolding) turn.reply(id, { isOk: true, epoch: lease.epoch });
     else
       turn.refuse(id, 'LEASE_NOT_HELD', {
@@ -360,8 +293,7 @@ export class Commands {
     if (--group.left === 0) turn.reply(group.id, group.fault ?? { isOk: true });
   }
 
-  #forceActive(id: number, agent: LeaseAgent, of: HostId | null, turn: EventContext): void {
-    const { lease } = agent;
+  #forceActive(id: number, lease: Lease, of: HostId | null, turn: EventContext): void {
     const { self, electorate } = this.#parts.shared;
     const { name } = lease;
     if (lease.isHolding) turn.reply(id, { isOk: true, epoch: lease.epoch, holder: self });
@@ -373,7 +305,7 @@ export class Commands {
     else if (!electorate) this.#noQuorum(id, 'this host does not know the voters yet', turn);
     else {
       const longest = (electorate.ttlMsMax * (1 + clockRateError)) / (1 - clockRateError);
-      agent.force(id, of, longest + clockMarginMs, turn);
+      lease.candidate.force(id, of, longest + clockMarginMs, turn);
     }
   }
 
@@ -407,29 +339,21 @@ export class Commands {
 
   #exit(id: number, isForced: boolean, turn: EventContext): void {
     const { agents, chain, acceptor, shared } = this.#parts;
-    const held = [...agents.values()].find(({ lease }) => lease.isHolding)?.lease;
+    const held = [...agents.leases()].find((lease) => lease.isHolding);
     const voters = chain.current()?.config.voters.length ?? 0;
-    const isNeeded = (chain.isVoter() && voters > 1) || acceptor.hasGrantOfOthers(turn.monoMs);
+    const isNeeded =
+      (chain.isVoter() && voters > 1) || acceptor.leases.hasGrantOfOthers(shared.self, turn.monoMs);
     if (isForced || (!held && !isNeeded)) turn.reply(id, { isOk: true });
     else if (held)
       turn.refuse(id, 'LEASE_BUSY', { name: held.name, reason: `host ${shared.self} holds it` });
     else turn.refuse(id, 'LEASE_BUSY', { name: 'voters', reason: 'this host is a voter' });
   }
 
-  #busy(id: number, agent: LeaseAgent, reason: string, turn: EventContext): void {
-    turn.refuse(id, 'LEASE_BUSY', { name: agent.lease.name, reason });
+  #busy(id: number, lease: Lease, reason: string, turn: EventContext): void {
+    turn.refuse(id, 'LEASE_BUSY', { name: lease.name, reason });
   }
 
   #noQuorum(id: number, reason: string, turn: EventContext): void {
     turn.refuse(id, 'NO_QUORUM', { env: this.#parts.chain.ref().env, reason });
   }
-}
-
-/**
- * Whether the lease is a lock, as used by `trellis lock`: a client acquired it directly, and it has a cgroup to run
- * processes in.
- */
-function isLock(agent: LeaseAgent): boolean {
-  const { lease } = agent;
-  return lease.isByCommand && lease.hasGate;
 }

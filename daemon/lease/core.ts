@@ -13,25 +13,25 @@
  * Based on M. Trencseni, "PaxosLease Revisited" (2026). Our changes are described at the top of each component, and
  * with their reasons in `daemon/docs/internals/leases.md`.
  */
-import type { HostId } from '../../crdt/ids.ts';
+import { hex, type HostId } from '../../crdt/ids.ts';
 import type { Random } from '../ports.ts';
 import { Acceptor, type AcceptorState } from './voter/acceptor.ts';
 import type { LeaseMemory } from './holder/lease.ts';
 import { Agents, sweepMsMin } from './holder/agents.ts';
 import { Chain } from './chain/chain.ts';
 import type { Adoption } from './chain/chain-ports.ts';
-import { Commands } from './commands.ts';
+import { Commands, type CoreParts } from './commands.ts';
 import type { CoreEffect, CoreEvent, CoreStart } from './core-api.ts';
 import { coreStatus, ContactTracker } from './core-status.ts';
 import type { GuardDesired, GuardStatus } from './guard-api.ts';
 import type { Accept, ConfigRef, Message, Prepare, StoreCopies } from './wire/messages.ts';
 import type { ChosenConfig, Instant } from './model.ts';
-import { silenceMs } from './profiles.ts';
+import { profiles, silenceMs } from './profiles.ts';
 import { Reminders } from './reminders.ts';
 import { newShared, type Shared } from './shared.ts';
 import { EventContext } from './event-context.ts';
-import { VoterReconciler } from './chain/voter-reconciler.ts';
 import { DesiredLeases } from './desired-leases.ts';
+import { leaseStatus } from './status.ts';
 
 /** The state that `volatileState()` returns, from which a restarted guard resumes. */
 export interface CoreMemory {
@@ -63,7 +63,6 @@ export class GuardCore {
   readonly #commands: Commands;
   readonly #agents: Agents;
   readonly #desiredLeases: DesiredLeases;
-  readonly #voterReconciler: VoterReconciler;
   readonly #reminders: Reminders;
   readonly #contacts = new ContactTracker();
   readonly #counters = { messages: 0, ticks: 0, dropped: 0, turns: 0 };
@@ -76,9 +75,8 @@ export class GuardCore {
    */
   #dueMs = -Infinity;
   #chainDueMs = -Infinity;
-  /** True if the daemon has connected and has not announced a shutdown. */
-  #isDaemonDue = false;
-  #isStarted = false;
+  /** The inputs from which voter changes were last requested, or null if the voters have changed since. */
+  #requested: { readonly desired: GuardDesired; readonly isPlanner: boolean } | null = null;
 
   constructor(start: CoreStart, random: Random, now: Instant) {
     this.#self = start.self;
@@ -88,10 +86,7 @@ export class GuardCore {
     this.#shared = newShared(start, random, now);
     this.#agents = new Agents(this.#shared);
     this.#desiredLeases = new DesiredLeases(start.self);
-    this.#reminders = this.#newReminders();
-    this.#voterReconciler = this.#newVoterReconciler();
     this.#acceptor = new Acceptor({
-      self: start.self,
       isEligible: (name, host, isForced) => this.#desiredLeases.isEligible(name, host, isForced),
       lockDelayMs: (name) => this.#desiredLeases.lockDelayMs(name),
       isListed: (name) => this.#desiredLeases.isListed(name),
@@ -100,19 +95,18 @@ export class GuardCore {
       ttlMsMax: () => this.#chosen?.config.ttlMsMax ?? 0,
       env: () => this.#ref.env,
       hasForgotten: () => this.#chain.hasForgotten,
-      voters: () => this.#shared.electorate?.voters ?? [],
+      voters: () => this.#voters,
     });
-    this.#acceptor.restore(start.durable);
+    this.#acceptor.leases.restore(start.durable);
     this.#chain = new Chain({
       self: start.self,
       env: start.env,
       durable: start.durable,
       random,
-      isFounder: false,
       ports: {
-        floors: () => this.#acceptor.floors(),
-        raiseFloors: (floors, rest) => this.#acceptor.raiseFloors(floors, rest),
-        copySets: (at) => this.#acceptor.copySets(at.monoMs),
+        floors: () => this.#acceptor.leases.floors(),
+        raiseFloors: (floors, rest) => this.#acceptor.leases.raiseFloors(floors, rest),
+        copySets: (at) => this.#acceptor.leases.copySets(at.monoMs),
         token: () => this.#turn.nextToken(),
         isSilent: (at) => at.monoMs < this.#acceptor.silentUntilMs,
         keepsPark: () => this.#acceptor.hintParks(this.#turn),
@@ -120,8 +114,17 @@ export class GuardCore {
         adopted: (adoption) => this.#onAdopted(adoption),
       },
     });
+    const parts: CoreParts = {
+      shared: this.#shared,
+      agents: this.#agents,
+      acceptor: this.#acceptor,
+      chain: this.#chain,
+      desired: this.#desiredLeases,
+    };
+    this.#reminders = new Reminders(parts);
+    this.#commands = new Commands(parts);
     this.#ref = this.#chain.ref();
-    this.#turn.effects.push(...this.#chain.start(now));
+    this.#chain.start(now);
     if (this.#chain.hasForgotten) {
       this.#turn.event(
         'lease.voter-forgot',
@@ -135,43 +138,6 @@ export class GuardCore {
     this.#noteVoters();
     if (memory && memory.generation === this.#ref.generation) this.#resume(memory);
     else this.#startNewSession(start, now);
-    this.#commands = this.#newCommands();
-  }
-
-  #newReminders(): Reminders {
-    return new Reminders({
-      leases: () => this.#agents.leases(),
-      firstListed: () => this.#desiredLeases.listed.keys().next().value,
-      isListed: (name) => this.#desiredLeases.isListed(name),
-      peers: () => this.#desiredLeases.peers,
-      ref: () => this.#chain.askRef(),
-      voters: () => this.#shared.electorate?.voters ?? null,
-      isTrackedLocally: (name, turn) => this.#isVoter && this.#acceptor.refusesUs(name, turn),
-    });
-  }
-
-  #newVoterReconciler(): VoterReconciler {
-    return new VoterReconciler({
-      isPlanner: (env) => this.#agents.get(`planner/${env}`)?.lease.isHolding ?? true,
-      ttlMsMax: () => this.#chosen?.config.ttlMsMax ?? null,
-      want: (voters, now) => this.#runChain(this.#chain.want(voters, now)),
-      wantTtlMsMax: (ttlMsMax, now) => this.#runChain(this.#chain.wantTtlMsMax(ttlMsMax, now)),
-    });
-  }
-
-  #newCommands(): Commands {
-    return new Commands({
-      shared: this.#shared,
-      agents: this.#agents.byName,
-      acceptor: this.#acceptor,
-      chain: this.#chain,
-      isListed: (name) => this.#desiredLeases.isListed(name),
-      agent: (name) => this.#agents.add(name),
-      touch: (agent) => this.#agents.touch(agent),
-      daemonStopping: () => {
-        this.#isDaemonDue = false;
-      },
-    });
   }
 
   #resume(memory: CoreMemory): void {
@@ -181,12 +147,12 @@ export class GuardCore {
     for (const state of memory.agents) this.#agents.add(state.name)?.lease.resume(state);
     // The daemon may have been killed along with the previous guard process, so start the timer for the missing-daemon
     // alarm. A running daemon connects well before it fires.
-    this.#isDaemonDue = memory.isDaemonDue ?? false;
-    if (this.#isDaemonDue) this.#onDaemonMissed();
+    this.#shared.isDaemonDue = memory.isDaemonDue ?? false;
+    if (this.#shared.isDaemonDue) this.#onDaemonMissed();
   }
 
   #startNewSession(start: CoreStart, now: Instant): void {
-    this.#shared.session = newSession(this.#shared.random);
+    this.#shared.session = hex(this.#shared.random.bytes(12));
     // The voters may have changed while this host was down, so ask peers for the current ones before acquiring any
     // lease with this host's own vote.
     this.#reminders.mustAsk();
@@ -204,14 +170,10 @@ export class GuardCore {
   /** Handles one event. The caller owns the returned effects and must execute them in order. */
   handle(event: CoreEvent, now: Instant): readonly CoreEffect[] {
     const turn = this.#turn;
-    if (this.#isStarted) turn.begin(now);
-    else {
-      // The first event also returns the actions that the constructor produced, ahead of its own.
-      const first = turn.effects;
-      turn.begin(now);
-      turn.effects = first;
-      this.#isStarted = true;
-    }
+    // The first event also returns the actions that the constructor produced, ahead of its own.
+    const earlier = turn.effects;
+    turn.begin(now);
+    if (this.#counters.turns === 0) turn.effects = earlier;
     this.#counters.turns++;
     // Handle a suspend before the deadlines, so that the host does not act on state from before it was suspended.
     if (event.kind === 'clock' && event.what === 'suspend') this.#onSuspend(now);
@@ -240,13 +202,8 @@ export class GuardCore {
       ballots: this.#shared.ballots.last,
       acceptor: this.#acceptor.volatile(),
       agents: this.#agents.volatile(),
-      isDaemonDue: this.#isDaemonDue,
+      isDaemonDue: this.#shared.isDaemonDue,
     };
-  }
-
-  /** Returns false if a workload may be running without a valid lease. The watchdog must not be fed in that case. */
-  isSafe(now: Instant): boolean {
-    return this.#agents.isSafe(now.authorityMs);
   }
 
   /**
@@ -267,8 +224,8 @@ export class GuardCore {
       .filter((lease) => lease.desired !== null || !lease.isIdle)
       .map((lease) => {
         const granted = this.#acceptor.lastGrant(lease.name);
-        const status = lease.status(now, wallMs, this.#acceptor.peek(lease.name, now.monoMs));
-        const copies = lease.newestCopies(this.#acceptor.copiesOf(lease.name));
+        const status = leaseStatus(lease, this.#acceptor.peek(lease.name, now.monoMs), now, wallMs);
+        const copies = lease.newestCopies(this.#acceptor.leases.get(lease.name)?.copies ?? null);
         return { ...status, ...(granted && { granted }), ...(copies && { copies }) };
       });
     return coreStatus({
@@ -299,7 +256,7 @@ export class GuardCore {
     switch (event.kind) {
       case 'message':
         this.#counters.messages++;
-        this.#recordContact(event.from, event.message, turn.monoMs);
+        this.#contacts.note(event.from, event.message.kind, turn.monoMs, this.#voters);
         this.#onMessage(event.from, event.message, now);
         return;
       case 'tick':
@@ -313,7 +270,7 @@ export class GuardCore {
         return;
       case 'gate': {
         const agent = this.#agents.get(event.name);
-        agent?.onGate(event.token, event.result, turn);
+        agent?.lease.gate.answered(turn, event.token, event.result);
         this.#agents.touch(agent);
         return;
       }
@@ -335,19 +292,14 @@ export class GuardCore {
     }
   }
 
-  #recordContact(from: HostId, { kind }: Message, monoMs: number): void {
-    this.#contacts.note(from, kind, monoMs, this.#shared.electorate?.voters ?? []);
-  }
-
   #onMessage(from: HostId, message: Message, now: Instant): void {
     const turn = this.#turn;
     switch (message.kind) {
       case 'prepare':
+        if (this.#isForVoter(from, message, now)) this.#acceptor.onPrepare(from, message, turn);
+        return;
       case 'accept':
-        if (this.#isForVoter(from, message, now)) {
-          if (message.kind === 'accept') this.#acceptor.onAccept(from, message, turn);
-          else this.#acceptor.onPrepare(from, message, turn);
-        }
+        if (this.#isForVoter(from, message, now)) this.#acceptor.onAccept(from, message, turn);
         return;
       case 'store-copies':
         if (this.#isForVoter(from, message, now)) this.#acceptor.onStoreCopies(from, message, turn);
@@ -416,7 +368,7 @@ export class GuardCore {
     });
     if (desired.chosen) this.#runChain(this.#chain.adopt(desired.chosen, now));
     if (desired.isFounder) this.#runChain(this.#chain.found(now));
-    this.#voterReconciler.drive(desired, now);
+    this.#requestVoters(now);
     this.#reminders.onDesired(turn);
     this.#dueMs = -Infinity;
   }
@@ -428,10 +380,11 @@ export class GuardCore {
   #onSuspend(now: Instant): void {
     const turn = this.#turn;
     this.#agents.each((agent) => agent.lease.dropAll(turn));
-    this.#shared.session = newSession(this.#shared.random);
+    this.#shared.session = hex(this.#shared.random.bytes(12));
     const silentMs = silenceMs(this.#chain.exclusionMsMax());
     this.#acceptor.silence(turn.monoMs + silentMs);
-    this.#runChain(this.#chain.start(now));
+    this.#chain.start(now);
+    this.#chosenMayHaveChanged();
     // Request an empty disk write only to make the guard process save its in-memory state, so that a restart cannot
     // restore the state from before the suspend.
     turn.persist([]);
@@ -448,7 +401,7 @@ export class GuardCore {
     const turn = this.#turn;
     shared.isDaemonHere = isConnected;
     if (isConnected) {
-      this.#isDaemonDue = true;
+      this.#shared.isDaemonDue = true;
       shared.daemonGoneMs = Infinity;
       shared.daemonAwayMs = Infinity;
       this.#reminders.onDaemonHere();
@@ -456,7 +409,7 @@ export class GuardCore {
       return;
     }
     shared.daemonAwayMs = turn.authorityMs;
-    if (this.#isDaemonDue) this.#onDaemonMissed();
+    if (this.#shared.isDaemonDue) this.#onDaemonMissed();
     this.#agents.each(() => {});
   }
 
@@ -475,7 +428,7 @@ export class GuardCore {
     this.#commands.tick(turn);
     const dueMs = Math.min(this.#reminders.nextMs(), this.#commands.nextMs());
     this.#dueMs = Math.min(dueMs, this.#agents.settleDue(turn));
-    this.#voterReconciler.drive(this.#shared.desired, now);
+    this.#requestVoters(now);
   }
 
   /** Delivers messages addressed to this host until none are left and every affected lease has been reevaluated. */
@@ -498,6 +451,23 @@ export class GuardCore {
 
   // ---- Voters -----------------------------------------------------------------------------------------------------------------
 
+  /**
+   * Requests the voters and the longest lease duration that the desired state calls for. Only the holder of the
+   * environment's planner lease, if there is such a lease, proposes changes, which keeps competing proposals rare.
+   */
+  #requestVoters(now: Instant): void {
+    const { desired } = this.#shared;
+    if (desired === null || this.#chosen === null) return;
+    const isPlanner = this.#agents.get(`planner/${desired.env}`)?.lease.isHolding ?? true;
+    if (this.#requested?.desired === desired && this.#requested.isPlanner === isPlanner) return;
+    this.#requested = { desired, isPlanner };
+    this.#runChain(this.#chain.want(isPlanner ? desired.votersWanted : null, now));
+    const needMs = Math.max(...desired.leases.map((each) => profiles[each.profile].exclusionMs), 0);
+    // Read the allowed lease duration only now, because `want` may have activated a new voter configuration.
+    const isShort = this.#chosen.config.ttlMsMax < needMs;
+    this.#runChain(this.#chain.wantTtlMsMax(isPlanner && isShort ? needMs : null, now));
+  }
+
   #runChain(effects: readonly CoreEffect[]): void {
     for (const effect of effects) this.#turn.effects.push(effect);
     this.#chosenMayHaveChanged();
@@ -506,6 +476,10 @@ export class GuardCore {
   #chosenMayHaveChanged(): void {
     this.#chainDueMs = Math.max(this.#chain.nextDeadlineMs(), this.#turn.monoMs + sweepMsMin);
     if (this.#chain.current() !== this.#chosen) this.#noteVoters();
+  }
+
+  get #voters(): readonly HostId[] {
+    return this.#shared.electorate?.voters ?? [];
   }
 
   #noteVoters(): void {
@@ -519,12 +493,12 @@ export class GuardCore {
       : null;
     this.#reminders.onVoters(this.#turn);
     this.#dueMs = -Infinity;
-    this.#voterReconciler.again();
+    this.#requested = null;
     this.#agents.each((agent) => agent.onElectorate(this.#turn));
   }
 
-  #onAdopted(adoption: Adoption): readonly CoreEffect[] {
-    this.#acceptor.raiseCopies(adoption.chosen.config.copies ?? []);
+  #onAdopted(adoption: Adoption): void {
+    this.#acceptor.leases.raiseCopies(adoption.chosen.config.copies ?? []);
     if (adoption.endsLoss) {
       this.#acceptor.dropParks(this.#turn);
       this.#turn.event(
@@ -534,18 +508,11 @@ export class GuardCore {
         'this voter was readmitted and is voting again',
       );
     }
-    if (!adoption.mustDrop) return [];
+    if (!adoption.mustDrop) return;
     // An operator declared this host dead when forcibly replacing the voters, so all leases that it holds or has
     // granted are invalid.
-    this.#acceptor.forget();
+    this.#acceptor.leases.forget();
     this.#acceptor.dropParks(this.#turn);
     this.#agents.each((agent) => agent.lease.forcedOut(this.#turn));
-    return [];
   }
-}
-
-function newSession(random: Random): string {
-  let text = '';
-  for (const byte of random.bytes(12)) text += byte.toString(16).padStart(2, '0');
-  return text;
 }

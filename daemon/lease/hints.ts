@@ -4,10 +4,9 @@
  */
 import type { HostId } from '../../crdt/ids.ts';
 import type { Expired, Learn } from './wire/messages.ts';
-import type { Epoch, LeaseName } from './model.ts';
+import type { Epoch, LeaseName, Owner } from './model.ts';
 import type { Proposer } from './holder/proposer.ts';
 import type { Shared } from './shared.ts';
-import type { Hint } from './status.ts';
 import type { EventContext } from './event-context.ts';
 
 const hintIntervalMs = 5_000;
@@ -15,6 +14,18 @@ const hintIntervalMs = 5_000;
 const hintDelayMsMax = 1_500;
 /** For this long, a report that the lease is parked outweighs the responses of voters that store no park. */
 const parkReportMs = 2_000;
+
+/**
+ * Another host's report about a lease. Such reports only affect when this host tries to acquire the lease; they never
+ * allow a workload to start.
+ */
+export interface Hint {
+  readonly owner: Owner;
+  readonly epoch: Epoch;
+  readonly state: 'active' | 'parked' | 'released';
+  /** The time at which the reported lease expires, on this host's clock. */
+  readonly untilMs: number;
+}
 
 export interface HintedHost {
   readonly name: LeaseName;

@@ -2,11 +2,10 @@
  * A guard process's periodic messages that do not belong to a single lease: asking voters for notifications when leases
  * become free, asking peers for the current voter configuration, and raising the alarm that the daemon is down.
  */
-import type { HostId } from '../../crdt/ids.ts';
-import type { ConfigRef, Watch } from './wire/messages.ts';
-import type { Lease } from './holder/lease.ts';
+import type { Watch } from './wire/messages.ts';
 import type { LeaseName } from './model.ts';
 import type { EventContext } from './event-context.ts';
+import type { CoreParts } from './commands.ts';
 
 /** How often a host that is waiting for leases asks the voters again to notify it when they become free. */
 const watchIntervalMs = 3_000;
@@ -21,27 +20,8 @@ const doubtfulMax = 8;
 /** How long the daemon must be down before an alarm is raised. */
 const daemonDownMs = 5_000;
 
-export interface ReminderPorts {
-  leases(): Iterable<Lease>;
-  /**
-   * Returns an arbitrary lease of this environment, for checking that the voters are up. They know that lease too, so
-   * they respond to a query about it.
-   */
-  firstListed(): LeaseName | undefined;
-  isListed(name: LeaseName): boolean;
-  peers(): Iterable<HostId>;
-  ref(): ConfigRef;
-  /** Returns the active voters, or null if they are unknown. */
-  voters(): readonly HostId[] | null;
-  /**
-   * Whether this host, as a voter, has currently granted the lease to another host. If so, it sees every renewal and
-   * release, and need not ask other voters when the lease ends.
-   */
-  isTrackedLocally(name: LeaseName, turn: EventContext): boolean;
-}
-
 export class Reminders {
-  readonly #ports: ReminderPorts;
+  readonly #parts: CoreParts;
   #watchMs = -Infinity;
   #rounds = 0;
   /** The round-robin position in the list of leases whose holder is uncertain. */
@@ -50,8 +30,8 @@ export class Reminders {
   #asksLeft = 0;
   #daemonAlarmMs = Infinity;
 
-  constructor(ports: ReminderPorts) {
-    this.#ports = ports;
+  constructor(parts: CoreParts) {
+    this.#parts = parts;
   }
 
   nextMs(): number {
@@ -78,7 +58,7 @@ export class Reminders {
    */
   onDesired(turn: EventContext): void {
     this.#watchMs = turn.authorityMs;
-    if (this.#asksLeft > 0 || this.#ports.voters() === null)
+    if (this.#asksLeft > 0 || this.#parts.shared.electorate === null)
       this.#askMs = Math.min(this.#askMs, turn.authorityMs);
   }
 
@@ -99,7 +79,7 @@ export class Reminders {
     this.#watchMs = turn.authorityMs + watchIntervalMs;
     const names: LeaseName[] = [];
     let isHolding = false;
-    for (const lease of this.#ports.leases()) {
+    for (const lease of this.#parts.agents.leases()) {
       isHolding ||= lease.isHolding;
       if (lease.needsWatch) names.push(lease.name);
     }
@@ -120,12 +100,13 @@ export class Reminders {
     own: { readonly names: readonly LeaseName[]; readonly isHolding: boolean },
     turn: EventContext,
   ) {
-    const voters = this.#ports.voters() ?? [];
+    const voters = this.#parts.shared.electorate?.voters ?? [];
     let asked = this.#someDoubtful(own.names, voters.includes(turn.self), turn);
     if (asked.length > 0 && voters.includes(turn.self)) turn.send(turn.self, this.#watch(asked));
-    const first = this.#ports.firstListed();
+    // Any lease of this environment will do, because the voters know it too.
+    const first = this.#parts.desired.listed.keys().next().value;
     const hearsNobody =
-      !own.isHolding && own.names.every((one) => this.#ports.isTrackedLocally(one, turn));
+      !own.isHolding && own.names.every((one) => this.#isTrackedLocally(one, turn));
     if (asked.length === 0 && hearsNobody && first !== undefined) asked = [first];
     if (asked.length === 0) return;
     for (const voter of voters) if (voter !== turn.self) turn.send(voter, this.#watch(asked));
@@ -138,9 +119,13 @@ export class Reminders {
   #someDoubtful(names: readonly LeaseName[], isVoter: boolean, turn: EventContext): LeaseName[] {
     const waiting = new Set(names);
     const all: LeaseName[] = [];
-    for (const lease of this.#ports.leases()) {
+    for (const lease of this.#parts.agents.leases()) {
       const { name } = lease;
-      if (this.#ports.isListed(name) && !waiting.has(name) && lease.isDoubtful(isVoter, turn))
+      if (
+        this.#parts.desired.isListed(name) &&
+        !waiting.has(name) &&
+        lease.isDoubtful(isVoter, turn)
+      )
         all.push(name);
     }
     if (all.length <= doubtfulMax) return all;
@@ -155,32 +140,43 @@ export class Reminders {
    * not asked about leases that this host follows as a voter itself.
    */
   sendWatch(names: readonly LeaseName[], turn: EventContext): void {
-    const voters = this.#ports.voters();
+    const voters = this.#parts.shared.electorate?.voters;
     if (!voters || names.length === 0) return;
-    const unheard = names.filter((name) => !this.#ports.isTrackedLocally(name, turn));
+    const unheard = names.filter((name) => !this.#isTrackedLocally(name, turn));
     for (const voter of voters) {
       const wanted = voter === turn.self ? names : unheard;
       if (wanted.length > 0) turn.send(voter, this.#watch(wanted));
     }
   }
 
+  /**
+   * Whether this host, as a voter, has currently granted the lease to another host. If so, it sees every renewal and
+   * release, and need not ask other voters when the lease ends.
+   */
+  #isTrackedLocally(name: LeaseName, turn: EventContext): boolean {
+    const { chain, acceptor } = this.#parts;
+    if (!chain.isVoter() || acceptor.isSilent(turn)) return false;
+    const seen = acceptor.peek(name, turn.monoMs);
+    return seen?.state === 'active' && seen.owner.host !== turn.self;
+  }
+
   #watch(names: readonly LeaseName[]): Watch {
-    return { kind: 'watch', env: this.#ports.ref().env, names };
+    return { kind: 'watch', env: this.#parts.chain.askRef().env, names };
   }
 
   #askPeers(turn: EventContext): void {
     if (this.#asksLeft > 0) this.#asksLeft--;
     // Keep asking while no voters are known, because the guard can do nothing without them.
-    const mustAsk = this.#asksLeft > 0 || this.#ports.voters() === null;
+    const mustAsk = this.#asksLeft > 0 || this.#parts.shared.electorate === null;
     this.#askMs = mustAsk ? turn.authorityMs + askIntervalMs : Infinity;
-    const ref = this.#ports.ref();
-    for (const peer of this.#ports.peers())
+    const ref = this.#parts.chain.askRef();
+    for (const peer of this.#parts.desired.peers)
       if (peer !== turn.self) turn.send(peer, { kind: 'config-ask', ...ref });
   }
 
   #alarmDaemon(turn: EventContext): void {
     this.#daemonAlarmMs = Infinity;
-    for (const lease of this.#ports.leases()) {
+    for (const lease of this.#parts.agents.leases()) {
       if (!lease.isHolding || !lease.hasGate) continue;
       const text =
         'the daemon on the lease holder is not running; the guard process continues to renew the lease';

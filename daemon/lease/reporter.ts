@@ -18,11 +18,6 @@ export interface ReporterHost {
   others(): readonly HostId[];
 }
 
-function formatHandoverReason(given: ReceivedHandover | null): string {
-  if (given === null) return '';
-  return handedOverBy(given.from, given.why);
-}
-
 export class LeaseReporter {
   readonly #host: ReporterHost;
   readonly #shared: Shared;
@@ -50,7 +45,8 @@ export class LeaseReporter {
     const { name, epoch } = this.#host;
     const isOther = from !== null && from.host !== turn.self;
     const how = wasForced ? 'was declared dead' : automaticMoveReasons.silent;
-    const why = isOther ? `${from.host} ${how}` : formatHandoverReason(given);
+    const handover = given === null ? '' : handedOverBy(given.from, given.why);
+    const why = isOther ? `${from.host} ${how}` : handover;
     const what = wasForced ? 'forced' : 'acquired';
     this.#newest = Math.max(this.#newest, epoch);
     this.history.add(what, epoch, turn.self, why, turn.authorityMs);

@@ -21,6 +21,8 @@ export interface Shared {
   electorate: Electorate | null;
   desired: GuardDesired | null;
   isDaemonHere: boolean;
+  /** True if the daemon has connected and has not announced a shutdown. */
+  isDaemonDue: boolean;
   /** The time at which the daemon disconnected without announcing a shutdown, or Infinity if it has not. */
   daemonGoneMs: number;
   /** The time at which the daemon disconnected, whether or not it shut down cleanly, or Infinity while it is connected. */
@@ -50,6 +52,7 @@ export function newShared(start: CoreStart, random: Random, now: Instant): Share
     electorate: null,
     desired: null,
     isDaemonHere: false,
+    isDaemonDue: false,
     daemonGoneMs: Infinity,
     daemonAwayMs: now.authorityMs,
     renewedAtMs: -Infinity,

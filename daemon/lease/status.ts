@@ -1,26 +1,14 @@
 /** Builds the status report for one lease: who holds it as far as this host knows, and why this host does not. */
 import type { Gate } from './holder/gate.ts';
-import type { LeaseDesired, LeaseMoving, LeaseState, LeaseStatus } from './guard-api.ts';
-import type { History } from './history.ts';
-import type { Epoch, Instant, LeaseName, Owner } from './model.ts';
+import type { LeaseState, LeaseStatus } from './guard-api.ts';
+import type { Epoch, Instant, Owner } from './model.ts';
+import type { Lease } from './holder/lease.ts';
 
 /**
  * Another host's announcement that it holds a lease is ignored this long after the announced expiry. A host that still
  * held the lease would have sent a new one by then.
  */
 const hintMsMax = 10_000;
-
-/**
- * Another host's report about a lease. Such reports only affect when this host tries to acquire the lease; they never
- * allow a workload to start.
- */
-export interface Hint {
-  readonly owner: Owner;
-  readonly epoch: Epoch;
-  readonly state: 'active' | 'parked' | 'released';
-  /** The time at which the reported lease expires, on this host's clock. */
-  readonly untilMs: number;
-}
 
 /** The holder of a lease as recorded by this host in its role as a voter. */
 export interface LocalGrant {
@@ -30,84 +18,69 @@ export interface LocalGrant {
   readonly state: 'active' | 'parked';
 }
 
-export interface StatusView {
-  readonly name: LeaseName;
-  readonly desired: LeaseDesired | null;
-  readonly isHolding: boolean;
-  readonly isParked: boolean;
-  /** Whether the workload is being stopped, or was stopped, for a handover. */
-  readonly isStopping: boolean;
-  readonly moving: LeaseMoving | null;
-  readonly isAcquiring: boolean;
-  readonly whyNotHere: string;
-  readonly whyCode?: string;
-  /** This host, with the session in which it last held the lease. */
-  readonly owner: Owner;
-  readonly epoch: Epoch;
-  /** The time at which this host's lease expires, or null if it is not held. */
-  readonly untilMs: number | null;
-  readonly gate: Gate;
-  readonly hint: Hint | null;
-  readonly seen: LocalGrant | null;
-  readonly history: History;
-  readonly now: Instant;
-  /** The wall-clock time that corresponds to `now`. */
-  readonly wallMs: number;
-}
-
-export function leaseStatus(view: StatusView): LeaseStatus {
-  const { desired, now } = view;
-  const isOurs = view.isHolding || view.isParked;
-  const { gate } = view;
+/** `seen` is what this host knows about the lease from voting on it. `wallMs` is the wall-clock time at `now`. */
+export function leaseStatus(
+  lease: Lease,
+  seen: LocalGrant | null,
+  now: Instant,
+  wallMs: number,
+): LeaseStatus {
+  const { desired, gate } = lease;
+  const whyNotHere = lease.whyNotHere();
+  const isOurs = lease.isHolding || lease.isParked;
   // A workload that keeps running without its lease reports its old epoch, even if another host has a newer one.
   const runsOn = gate.onLoss === 'keep' && gate.state === 'open' && gate.epoch > 0;
-  const knownEpoch = runsOn ? gate.epoch : Math.max(view.hint?.epoch ?? 0, view.seen?.epoch ?? 0);
+  const knownEpoch = runsOn ? gate.epoch : Math.max(lease.hints.last?.epoch ?? 0, seen?.epoch ?? 0);
   return {
-    name: view.name,
-    title: desired?.title ?? view.name,
-    state: stateOf(view),
-    epoch: isOurs ? view.epoch : knownEpoch,
-    holder: holderOf(view),
-    remainMs: view.untilMs === null ? null : Math.max(0, view.untilMs - now.authorityMs),
-    gate: gateStatus(view.gate),
-    profile: view.isHolding ? view.gate.profile.name : (desired?.profile ?? 'fast'),
+    name: lease.name,
+    title: desired?.title ?? lease.name,
+    state: stateOf(lease),
+    epoch: isOurs ? lease.epoch : knownEpoch,
+    holder: holderOf(lease, seen, now),
+    remainMs: lease.isHolding ? remainMsOf(lease, now) : null,
+    gate: gateStatus(gate),
+    profile: lease.isHolding ? gate.profile.name : (desired?.profile ?? 'fast'),
     onLoss: desired?.onLoss ?? 'stop',
     candidates: desired?.candidates ?? [],
-    mayAcquire: view.whyNotHere === '',
-    why: isOurs ? '' : view.whyNotHere,
-    ...(!isOurs && view.whyNotHere !== '' && { whyCode: view.whyCode }),
-    moving: view.moving,
-    history: view.history.list(now, view.wallMs),
+    mayAcquire: whyNotHere === '',
+    why: isOurs ? '' : whyNotHere,
+    ...(!isOurs && whyNotHere !== '' && { whyCode: lease.eligibility.whyCode() }),
+    moving: lease.handovers.source.moving,
+    history: lease.history.list(now, wallMs),
   };
 }
 
-function stateOf(view: StatusView): LeaseState {
-  const { gate } = view;
-  if (view.isParked) return 'parked';
-  if (view.isHolding) {
-    if (view.isStopping) return 'handing-over';
+function stateOf(lease: Lease): LeaseState {
+  const { gate } = lease;
+  if (lease.isParked) return 'parked';
+  if (lease.isHolding) {
+    if (lease.handovers.source.isStopping) return 'handing-over';
     if (gate.isOpen) return 'active';
-    return gate.epoch === view.epoch && !gate.isEmpty ? 'frozen' : 'opening';
+    return gate.epoch === lease.epoch && !gate.isEmpty ? 'frozen' : 'opening';
   }
-  if (view.isAcquiring) return 'acquiring';
-  return view.whyNotHere === '' ? 'waiting' : 'idle';
+  if (lease.proposer.purpose === 'acquire') return 'acquiring';
+  return lease.whyNotHere() === '' ? 'waiting' : 'idle';
 }
 
-function holderOf(view: StatusView): LeaseStatus['holder'] {
-  const { owner, hint, now } = view;
-  if (view.untilMs !== null)
-    return { owner, state: 'active', remainMs: Math.max(0, view.untilMs - now.authorityMs) };
-  if (view.isParked) return { owner, state: 'parked', remainMs: 0 };
+function holderOf(lease: Lease, seen: LocalGrant | null, now: Instant): LeaseStatus['holder'] {
+  const owner = { host: lease.self, session: lease.heldBySession };
+  const hint = lease.hints.last;
+  if (lease.isHolding) return { owner, state: 'active', remainMs: remainMsOf(lease, now) };
+  if (lease.isParked) return { owner, state: 'parked', remainMs: 0 };
   // This host's own voting record may be outdated if it was offline, so use it only if no other host has announced a
   // later epoch.
-  if (view.seen && view.seen.epoch >= (hint?.epoch ?? 0)) {
-    const { owner: by, state, remainMs } = view.seen;
+  if (seen && seen.epoch >= (hint?.epoch ?? 0)) {
+    const { owner: by, state, remainMs } = seen;
     return { owner: by, state, remainMs };
   }
   if (!hint || hint.state === 'released') return null;
   if (hint.state === 'active' && now.authorityMs > hint.untilMs + hintMsMax) return null;
   const remainMs = Math.max(0, hint.untilMs - now.authorityMs);
   return { owner: hint.owner, state: hint.state, remainMs };
+}
+
+function remainMsOf({ proposer }: Lease, now: Instant): number {
+  return Math.max(0, proposer.tenure.untilMs - now.authorityMs);
 }
 
 function gateStatus(gate: Gate): LeaseStatus['gate'] {

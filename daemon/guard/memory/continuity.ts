@@ -12,8 +12,8 @@ import { jumpMs, type Clocks } from '../clocks.ts';
 import type { Effects } from '../effects.ts';
 import type { Gates } from '../gates/gates.ts';
 import { openUntil, type LeaseEntry, type LeaseTable } from '../lease-table.ts';
-import type { Core } from '../event-loop.ts';
 import type { VolatileStore } from './volatile-store.ts';
+import type { GuardCore } from '../../lease/core.ts';
 
 /** The state that a guard saves on tmpfs for its successor. */
 export interface SavedState {
@@ -69,7 +69,7 @@ export class Continuity {
   }
 
   /** Saves the state for the next guard. Throws if the file system is full. */
-  keep(core: Core, desired: GuardDesired): void {
+  keep(core: GuardCore, desired: GuardDesired): void {
     const { bootId, clocks, store, table } = this.#parts;
     const saved: SavedState = {
       v: 1,
@@ -107,7 +107,7 @@ export class Continuity {
    * others. The thawed cgroups are registered with `effects`, and are frozen in the first loop iteration if their lease
    * has expired.
    */
-  async resumeGates(core: Core, desired: GuardDesired, effects: Effects): Promise<void> {
+  async resumeGates(core: GuardCore, desired: GuardDesired, effects: Effects): Promise<void> {
     const { gates, clocks, table } = this.#parts;
     if (gates === null) return;
     /** Maps each cgroup that should be thawed to the time by which it must be frozen again. */

@@ -12,7 +12,7 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { DurableRecord, LinkMark } from '../../lease/core-api.ts';
 import { compactRecords, decodeLog, encodeBatch } from '../../lease/wire/durable.ts';
-import { Malformed, linkMark } from '../../lease/wire/fields.ts';
+import { Malformed, linkMark, unlessMalformed } from '../../lease/wire/fields.ts';
 import type { GuardDesired } from '../../lease/guard-api.ts';
 import { compareRefs } from '../../lease/chain/voter-config.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
@@ -28,6 +28,7 @@ import {
 } from '../../store/durable.ts';
 import { LatestFile, readText } from '../../store/latest-file.ts';
 import { validateDesired, withKnownProfiles } from '../validation.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 /**
  * A separate file that records the newest voter configuration, so that it survives log corruption. It is written after
@@ -201,14 +202,7 @@ function encodeMark(mark: LinkMark): Uint8Array {
 
 /** Reads the file that identifies the newest voter configuration, or returns null if it is missing or invalid. */
 function readMark(path: string): LinkMark | null {
-  const text = readText(path);
-  if (text === null) return null;
-  try {
-    return linkMark(JSON.parse(text));
-  } catch (error) {
-    if (error instanceof Malformed || error instanceof SyntaxError) return null;
-    throw error;
-  }
+  return unlessMalformed(() => linkMark(jsonOrNull(readText(path))));
 }
 
 /**

@@ -70,20 +70,12 @@ export interface ChainPorts {
    * does not take part yet. If omitted, no lease is assumed to be parked.
    */
   endsParks?(): boolean;
-  /**
-   * Called when a voter configuration has taken effect. The returned actions run after those that the configuration
-   * change itself causes.
-   */
-  adopted(adoption: Adoption, now: Instant): readonly CoreEffect[];
+  /** Called when a voter configuration has taken effect. */
+  adopted(adoption: Adoption): void;
 }
 
 export interface ChainOptions extends Pick<CoreStart, 'self' | 'env' | 'durable'> {
   readonly random: Random;
-  /**
-   * Whether `start` creates the first voter configuration, with this host as the only voter, if none is known. Calling
-   * `found` later has the same effect.
-   */
-  readonly isFounder: boolean;
   readonly ports: ChainPorts;
 }
 

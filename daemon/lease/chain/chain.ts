@@ -48,7 +48,6 @@ const persistMs = 5_000;
 export class Chain {
   readonly #self: HostId;
   readonly #env: string;
-  readonly #isFounder: boolean;
   readonly #ports: ChainPorts;
   readonly #voter: ChainVoter;
   readonly #memory: VoterMemory;
@@ -66,7 +65,6 @@ export class Chain {
   constructor(options: ChainOptions) {
     this.#self = options.self;
     this.#env = options.env;
-    this.#isFounder = options.isFounder;
     this.#ports = options.ports;
     const found = readDurable(options.durable, options.env);
     this.#chosen = found.chosen;
@@ -87,13 +85,12 @@ export class Chain {
    * Starts the delays that this voter must observe before voting on a voter change. Called once after construction, and
    * again after the host was suspended.
    */
-  start(now: Instant): CoreEffect[] {
+  start(now: Instant): void {
     this.#voter.start(now);
     if (this.#chosen !== null) {
       const { floors, floorRest } = this.#chosen.config;
       this.#ports.raiseFloors(floors, floorRest);
     }
-    return this.#isFounder ? this.found(now) : [];
   }
 
   /**
@@ -165,14 +162,14 @@ export class Chain {
     if (ref.env !== this.#env) return { isOurs: false, effects: [] };
     const order = compareRefs(ref, this.ref());
     const isOurs = order === 0 && this.#chosen !== null;
-    if (isOurs) return { isOurs, effects: [] };
-    return {
-      isOurs,
-      effects:
-        order < 0
-          ? this.#announcer.tell(from, this.#chosen, now)
-          : this.#announcer.askFor(from, this.askRef(), now),
-    };
+    return { isOurs, effects: isOurs ? [] : this.#exchangeConfig(from, order, now) };
+  }
+
+  /** Sends the voter configuration to a peer that is behind (`order` is negative), and otherwise asks for the peer's. */
+  #exchangeConfig(peer: HostId, order: number, now: Instant): CoreEffect[] {
+    return order < 0
+      ? this.#announcer.tell(peer, this.#chosen, now)
+      : this.#announcer.askFor(peer, this.askRef(), now);
   }
 
   /** Handles a reconfiguration message. The transport has already authenticated `from`. Never throws. */
@@ -304,10 +301,7 @@ export class Chain {
       if (this.#ports.endsParks?.() === false) return [];
     } else {
       const order = compareRefs(message, chosen.config);
-      if (order !== 0)
-        return order < 0
-          ? this.#announcer.tell(from, this.#chosen, now)
-          : this.#announcer.askFor(from, this.askRef(), now);
+      if (order !== 0) return this.#exchangeConfig(from, order, now);
       if (!this.isVoter() || this.#memory.isLost || this.#ports.keepsPark?.() === true) return [];
     }
     if (this.#ports.isSilent(now)) return [];
@@ -370,8 +364,8 @@ export class Chain {
     this.#proposer.reset(now);
     const { floors, floorRest } = chosen.config;
     this.#ports.raiseFloors(floors, floorRest);
-    const adopted = this.#ports.adopted({ chosen, previous, mustDrop, endsLoss }, now);
-    return [...adopted, ...this.tick(now)];
+    this.#ports.adopted({ chosen, previous, mustDrop, endsLoss });
+    return this.tick(now);
   }
 
   /**

@@ -19,7 +19,6 @@ export interface VoterHost {
   readonly host: HostId;
   /** How long the host has been dead, in milliseconds, or null if it is alive. */
   readonly deadForMs: number | null;
-  readonly uptimeMs: number;
   /** The location that an operator assigned to the host, such as a room or data center. Empty if not set. */
   readonly location: string;
   readonly isWitness: boolean;
@@ -165,7 +164,7 @@ function pick(
   return all;
 }
 
-/** Prefers live hosts, then witnesses (except as the sole voter), then locations without a voter, then longer uptime. */
+/** Prefers live hosts, then witnesses (except as the sole voter), then locations without a voter. */
 function compareHosts(
   a: VoterHost,
   b: VoterHost,
@@ -177,14 +176,7 @@ function compareHosts(
     Number(a.deadForMs !== null) - Number(b.deadForMs !== null) ||
     (Number(a.isWitness) - Number(b.isWitness)) * (count === 1 ? 1 : -1) ||
     Number(isFar(b)) - Number(isFar(a)) ||
-    uptimeRank(b) - uptimeRank(a) ||
     hash32(a.host) - hash32(b.host) ||
     compareText(a.host, b.host)
   );
-}
-
-/** Ranks uptime in coarse steps, so that the order of two hosts does not keep changing. */
-function uptimeRank({ uptimeMs }: VoterHost): number {
-  const hours = uptimeMs / 3_600_000;
-  return hours >= 24 ? 2 : hours >= 1 ? 1 : 0;
 }

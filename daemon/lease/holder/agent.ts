@@ -6,10 +6,8 @@
  * resulting actions.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { AcquireRequest } from './acquiring.ts';
-import type { GateResult } from '../core-api.ts';
 import { abortedByPark, type LeaseDesired } from '../guard-api.ts';
-import type { Expired, Handover, Learn, PromiseReply, Accepted, Reject } from '../wire/messages.ts';
+import type { Expired, Learn, PromiseReply, Accepted, Reject } from '../wire/messages.ts';
 import type { Epoch, LeaseName } from '../model.ts';
 import type { Outcome } from './outcome.ts';
 import type { Shared } from '../shared.ts';
@@ -89,7 +87,7 @@ export class LeaseAgent {
     if (!electorate || !lease.isHolding) return;
     const { source } = lease.handovers;
     if (lease.desired === null && !source.isGiving)
-      source.giveUp('unwanted', lease.newId(), 'the lease is no longer needed', null, turn);
+      source.giveUp('unwanted', 'the lease is no longer needed', null, turn);
     const isStuck = lease.gate.state === 'failed';
     const isRenewing = proposer.purpose !== 'park' && this.isRenewalDue(turn) && !isStuck;
     if (isRenewing) {
@@ -177,7 +175,7 @@ export class LeaseAgent {
     lease.isHolding = true;
     // Renew immediately, because the voters treat the lease as never expiring until they receive a renewal with a
     // deadline.
-    lease.renewal.dueMs = turn.authorityMs;
+    lease.renewNow(turn);
     lease.parking.onUnparked(turn);
     lease.news.unparked(turn);
   }
@@ -249,10 +247,6 @@ export class LeaseAgent {
     lease.candidate.onOpening(message.epoch, turn);
   }
 
-  onHandover(from: HostId, message: Handover, turn: EventContext): void {
-    this.lease.handovers.onMessage(from, message, turn);
-  }
-
   // ---- Local events
   // -------------------------------------------------------------------------------------------------------
 
@@ -273,10 +267,6 @@ export class LeaseAgent {
     if (isTrying && lease.whyNotHere() !== '') lease.proposer.cancel();
   }
 
-  onGate(token: number, result: GateResult, turn: EventContext): void {
-    this.lease.gate.answered(turn, token, result);
-  }
-
   onFenced(epoch: Epoch, isFenced: boolean, turn: EventContext): void {
     const { lease } = this;
     if (lease.contents.onFenced(epoch, isFenced, turn)) return;
@@ -287,7 +277,7 @@ export class LeaseAgent {
       'the workload was not started because the fence command failed',
     );
     const why = 'the fence command failed';
-    lease.handovers.source.giveUp('start-failed', lease.newId(), why, null, turn);
+    lease.handovers.source.giveUp('start-failed', why, null, turn);
   }
 
   /**
@@ -319,33 +309,6 @@ export class LeaseAgent {
     const { lease } = this;
     if (!lease.isHolding) return;
     lease.contents.onWall();
-    lease.renewal.dueMs = turn.authorityMs;
-  }
-
-  // ---- Commands -----------------------------------------------------------------------------------------------------------
-
-  park(command: number, turn: EventContext): void {
-    this.lease.parking.park(command, turn);
-    this.lease.handovers.source.abort(abortedByPark, turn);
-  }
-
-  unpark(command: number, turn: EventContext): void {
-    this.lease.parking.unpark(command, turn);
-  }
-
-  /** Acquires the lease on behalf of a client, for as long as the client stays connected. */
-  acquire(command: number, request: AcquireRequest, turn: EventContext): void {
-    this.lease.isByCommand = true;
-    this.lease.candidate.acquire(command, request, turn);
-  }
-
-  /** Cancels a pending `acquire` because the client disconnected or withdrew it. Returns false if there is none. */
-  cancelAcquire(turn: EventContext): boolean {
-    return this.lease.candidate.cancel(turn);
-  }
-
-  /** Takes the lease by force after an operator has declared its holder dead. */
-  force(command: number, of: HostId | null, waitMs: number, turn: EventContext): void {
-    this.lease.candidate.force(command, of, waitMs, turn);
+    lease.renewNow(turn);
   }
 }

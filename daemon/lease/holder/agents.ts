@@ -74,13 +74,6 @@ export class Agents {
     return states;
   }
 
-  /** Returns false if any workload may be running without a valid lease. */
-  isSafe(authorityMs: number): boolean {
-    for (const agent of this.#byName.values())
-      if (!agent.lease.isParked && !agent.lease.gate.isSafe(authorityMs)) return false;
-    return true;
-  }
-
   /**
    * Gives up all parked leases (held without renewal), because the voters are being forcibly replaced and the new ones
    * will not know about them. Returns true once none of their workloads is running.
@@ -110,7 +103,7 @@ export class Agents {
     if (!agent) return;
     if (message.kind === 'learn') agent.onLearn(from, message, turn);
     else if (message.kind === 'expired') agent.onExpired(message, turn);
-    else if (message.kind === 'handover') agent.onHandover(from, message, turn);
+    else if (message.kind === 'handover') agent.lease.handovers.onMessage(from, message, turn);
     else if (message.kind === 'copies-stored') agent.lease.copies.onStored(from, message, turn);
     else agent.onAnswer(from, message, turn);
     this.touch(agent);

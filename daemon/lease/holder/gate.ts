@@ -61,6 +61,9 @@ export const foreverMs = 1e15;
 /** For each stage of pausing a workload, the cgroup state to save in case the guard process restarts. */
 const savedPauseStates = { freezing: 'freezing', frozen: 'freezing', thawing: 'opening' } as const;
 
+/** The result of each operation on a cgroup if it succeeds. */
+export const gateSuccess = { freeze: 'frozen', thaw: 'open', clear: 'empty' } as const;
+
 type Act = Extract<CoreEffect, { kind: 'gate' }>['act'];
 
 /**
@@ -154,13 +157,6 @@ export class Gate {
   /** Whether the lease's cgroup is frozen and was verified empty, so that any process in it now is unauthorized. */
   get isVacant(): boolean {
     return this.hasGate && this.state === 'closed' && this.isEmpty;
-  }
-
-  /** Returns false if a process may be running without a valid lease. The watchdog must not be fed in that case. */
-  isSafe(authorityMs: number): boolean {
-    if (!this.hasGate || this.isEmpty || this.onLoss === 'keep') return true;
-    if (this.state === 'closed') return true;
-    return this.untilMs > 0 && authorityMs < this.untilMs - this.profile.verifiedBeforeMs;
   }
 
   /** Returns the next time at which the workload may have to be frozen, thawed or killed. */
@@ -528,11 +524,7 @@ export class Gate {
   #act(turn: EventContext, act: Act): void {
     this.#token = turn.nextToken();
     this.#isPending = true;
-    if (this.hasGate) {
-      turn.push({ kind: 'gate', name: this.name, token: this.#token, act });
-      return;
-    }
-    const result = act === 'thaw' ? 'open' : act === 'freeze' ? 'frozen' : 'empty';
-    this.answered(turn, this.#token, result);
+    if (this.hasGate) turn.push({ kind: 'gate', name: this.name, token: this.#token, act });
+    else this.answered(turn, this.#token, gateSuccess[act]);
   }
 }

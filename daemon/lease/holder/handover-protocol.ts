@@ -46,6 +46,7 @@ export interface HandoverHost {
   readonly isDaemonHere: boolean;
   readonly isGateEmpty: boolean;
   readonly copies: Pick<CurrentCopies, 'confirm' | 'isStored' | 'written'>;
+  newId(): string;
   /** Returns the other candidate hosts in order of preference. */
   others(): readonly HostId[];
   /** Returns the reason why this host may not acquire the lease once its containers exist, or '' if it may. */

@@ -86,20 +86,11 @@ export class HandoverSource {
   ): void {
     const targets = to === null ? [...this.#host.others()] : [to];
     this.#giving = {
-      kind: 'handover',
-      id,
-      why,
-      step: 'preparing',
+      ...newOutgoing('handover', id, why, command),
       targets,
-      ready: [],
       heardMs: new Map(targets.map((target) => [target, turn.authorityMs])),
-      to: null,
-      copies: [],
-      isFinishing: false,
-      chooseMs: Infinity,
       untilMs: turn.authorityMs + handoverLimits.prepareMsMax,
       resendMs: turn.authorityMs + handoverLimits.resendMs,
-      commands: command === null ? [] : [command],
     };
     for (const target of targets) this.#send(target, 'prepare', turn);
   }
@@ -108,32 +99,10 @@ export class HandoverSource {
    * Gives up the lease without choosing a successor: stops the workload (gracefully if the daemon can), kills any
    * remaining processes and releases the lease.
    */
-  giveUp(
-    kind: ReleaseKind,
-    id: string,
-    why: string,
-    command: number | null,
-    turn: EventContext,
-  ): void {
-    if (this.#giving) this.#abort('it was interrupted by a release of the lease', turn);
-    this.#giving = {
-      kind,
-      id,
-      why,
-      step: 'stopping',
-      targets: [],
-      ready: [],
-      heardMs: new Map(),
-      to: null,
-      copies: [],
-      isFinishing: false,
-      chooseMs: Infinity,
-      untilMs: this.#stopDeadlineMs(turn),
-      resendMs: Infinity,
-      commands: command === null ? [] : [command],
-    };
-    const isOrderly = kind === 'release' && this.#host.hasGate && this.#host.isDaemonHere;
-    if (isOrderly) this.#askDaemon(turn);
+  giveUp(kind: ReleaseKind, why: string, command: number | null, turn: EventContext): void {
+    this.abort('it was interrupted by a release of the lease', turn);
+    this.#giving = newOutgoing(kind, this.#host.newId(), why, command);
+    if (kind === 'release') this.#toStopping(turn);
     else this.#toClearing(turn);
   }
 
@@ -156,7 +125,7 @@ export class HandoverSource {
     if (isStopped) this.#giving.copies = copies;
     if (isStopped) this.#toClearing(turn);
     else if (this.#giving.kind === 'handover')
-      this.#abort(`the workload could not be stopped: ${why}`, turn);
+      this.abort(`the workload could not be stopped: ${why}`, turn);
     else this.#toClearing(turn);
     return true;
   }
@@ -192,7 +161,7 @@ export class HandoverSource {
     }
     if (turn.authorityMs >= giving.untilMs) {
       if (giving.step === 'stopping' && giving.kind !== 'handover') this.#toClearing(turn);
-      else this.#abort(`it timed out in the ${giving.step} step`, turn);
+      else this.abort(`it timed out in the ${giving.step} step`, turn);
       return;
     }
     if (turn.authorityMs < giving.resendMs) return;
@@ -221,7 +190,7 @@ export class HandoverSource {
     const silent = giving.targets.filter(isSilent);
     if (silent.length === giving.targets.length) {
       const why = `no response from ${silent.join(', ')} for ${silentMsMax / 1000} s (the host is down or unreachable, or its guard or daemon is hung)`;
-      this.#abort(why, turn);
+      this.abort(why, turn);
       return true;
     }
     for (const target of silent) this.#send(target, 'abort', turn);
@@ -237,14 +206,16 @@ export class HandoverSource {
     giving.to = to;
     giving.chooseMs = Infinity;
     giving.resendMs = Infinity;
-    giving.step = 'stopping';
-    giving.untilMs = this.#stopDeadlineMs(turn);
-    if (this.#host.hasGate && this.#host.isDaemonHere) this.#askDaemon(turn);
-    else this.#toClearing(turn);
+    this.#toStopping(turn);
   }
 
-  #stopDeadlineMs(turn: EventContext): number {
-    return turn.authorityMs + (this.#host.desired?.stopGraceMs ?? 0) + handoverLimits.stopMsMax;
+  #toStopping(turn: EventContext): void {
+    const { desired, hasGate, isDaemonHere } = this.#host;
+    const giving = this.#giving!;
+    giving.step = 'stopping';
+    giving.untilMs = turn.authorityMs + (desired?.stopGraceMs ?? 0) + handoverLimits.stopMsMax;
+    if (hasGate && isDaemonHere) this.#askDaemon(turn);
+    else this.#toClearing(turn);
   }
 
   #toClearing(turn: EventContext): void {
@@ -268,7 +239,7 @@ export class HandoverSource {
   #finishOnceStored(giving: OutgoingHandover, turn: EventContext): void {
     if (this.#host.isGateEmpty && this.#host.copies.isStored(turn)) this.#finish(turn);
     else if (turn.authorityMs >= giving.untilMs)
-      this.#abort('the voters did not record which replicas are current; check their disks', turn);
+      this.abort('the voters did not record which replicas are current; check their disks', turn);
   }
 
   /** Releases the lease. The handover cannot be aborted after this point. */
@@ -331,11 +302,8 @@ export class HandoverSource {
   }
 
   abort(why: string, turn: EventContext): void {
-    if (this.#giving) this.#abort(why, turn);
-  }
-
-  #abort(why: string, turn: EventContext): void {
-    const giving = this.#giving!;
+    const giving = this.#giving;
+    if (!giving) return;
     this.#giving = null;
     this.#sendAbort(giving, why, turn);
     const wasStopping = giving.step !== 'preparing';
@@ -412,11 +380,35 @@ export class HandoverSource {
       if (giving.ready.length === 0) giving.chooseMs = Infinity;
       return;
     }
-    this.#abort(`${from} cannot take over the lease: ${message.reason}`, turn);
+    this.abort(`${from} cannot take over the lease: ${message.reason}`, turn);
   }
 
   #send(to: HostId, step: Handover['step'], turn: EventContext): void {
     const { id, why } = this.#giving!;
     sendHandover(this.#host, to, { step, id, epoch: this.#host.epoch, to, reason: why }, turn);
   }
+}
+
+function newOutgoing(
+  kind: ReleaseKind,
+  id: string,
+  why: string,
+  command: number | null,
+): OutgoingHandover {
+  return {
+    kind,
+    id,
+    why,
+    step: 'preparing',
+    targets: [],
+    ready: [],
+    heardMs: new Map(),
+    to: null,
+    copies: [],
+    isFinishing: false,
+    chooseMs: Infinity,
+    untilMs: Infinity,
+    resendMs: Infinity,
+    commands: command === null ? [] : [command],
+  };
 }

@@ -6,7 +6,7 @@
  * lease across a shutdown, `Handovers` and `Moves` pass it to another host, and `CurrentCopies` records which hosts
  * may take it. `agent.ts` drives them.
  */
-import type { HostId } from '../../../crdt/ids.ts';
+import { hex, type HostId } from '../../../crdt/ids.ts';
 import type { Candidacy } from './candidacy.ts';
 import { Candidate, type CandidateHost } from './candidate.ts';
 import { newerSet, type CopySet } from '../copy-set.ts';
@@ -18,12 +18,12 @@ import {
 } from './current-copies.ts';
 import { GateContents, type ContentsHost } from './gate-contents.ts';
 import { Gate, type GateMemory } from './gate.ts';
-import type { LeaseDesired, LeaseStatus } from '../guard-api.ts';
+import type { LeaseDesired } from '../guard-api.ts';
 import { Handovers } from './handover.ts';
 import type { ReleaseKind } from './handover-state.ts';
 import type { HandoverHost } from './handover-protocol.ts';
 import { Hints, type HintedHost } from '../hints.ts';
-import type { Epoch, Instant, LeaseName, Owner } from '../model.ts';
+import type { Epoch, LeaseName, Owner } from '../model.ts';
 import { Moves, type MovingHost } from './moves.ts';
 import { LeaseReporter, type ReporterHost } from '../reporter.ts';
 import { Parking, type ParkingHost } from './parking.ts';
@@ -34,7 +34,6 @@ import { Renewal } from './renewal.ts';
 import type { Shared } from '../shared.ts';
 import { Eligibility, type EligibilityHost } from './eligibility.ts';
 import type { History } from '../history.ts';
-import { leaseStatus, type LocalGrant } from '../status.ts';
 import type { EventContext } from '../event-context.ts';
 
 /** The lease state that `volatile()` returns, from which a restarted guard resumes. */
@@ -275,33 +274,7 @@ export class Lease
   }
 
   newId(): string {
-    let id = '';
-    for (const byte of this.#shared.random.bytes(6)) id += byte.toString(16).padStart(2, '0');
-    return id;
-  }
-
-  /** Returns the lease's status. `seen` is what this host knows about the lease from voting on it. */
-  status(now: Instant, wallMs: number, seen: LocalGrant | null): LeaseStatus {
-    return leaseStatus({
-      name: this.name,
-      desired: this.desired,
-      isHolding: this.isHolding,
-      isParked: this.isParked,
-      isStopping: this.handovers.source.isStopping,
-      moving: this.handovers.source.moving,
-      isAcquiring: this.proposer.purpose === 'acquire',
-      whyNotHere: this.whyNotHere(),
-      whyCode: this.eligibility.whyCode(),
-      owner: { host: this.#shared.self, session: this.heldBySession },
-      epoch: this.epoch,
-      untilMs: this.isHolding ? this.proposer.tenure.untilMs : null,
-      gate: this.gate,
-      hint: this.hints.last,
-      seen,
-      history: this.history,
-      now,
-      wallMs,
-    });
+    return hex(this.#shared.random.bytes(6));
   }
 
   // ---- Losing and releasing the lease
@@ -345,10 +318,7 @@ export class Lease
 
   /** Drops the lease immediately because this host was suspended or restored from a snapshot. */
   dropAll(turn: EventContext): void {
-    if (this.isHolding) {
-      this.proposer.tenure.untilMs = 0;
-      this.lose(turn);
-    }
+    if (this.isHolding) this.lose(turn);
     this.proposer.drop();
     if (!this.isParked) this.contents.onSlept();
   }
@@ -360,10 +330,7 @@ export class Lease
   forcedOut(turn: EventContext): void {
     this.isParked = false;
     this.parking.onForcedOut(turn);
-    if (this.isHolding) {
-      this.proposer.tenure.untilMs = 0;
-      this.lose(turn);
-    }
+    if (this.isHolding) this.lose(turn);
     this.proposer.drop();
     this.contents.onForcedOut();
   }

@@ -31,7 +31,7 @@ import {
 import type { Attempt, Force } from './attempt.ts';
 import { newerSet, type CopySet } from '../copy-set.ts';
 import type { Failure, Outcome, Purpose } from './outcome.ts';
-import { sendAttempt, sendDisowned, sendRelease } from './requests.ts';
+import { sendAttempt, sendRelease } from './requests.ts';
 import { Tenure } from './tenure.ts';
 import { isSame } from '../voter/voter-lease.ts';
 import type { Accepted, PromiseReply, Reject } from '../wire/messages.ts';
@@ -135,7 +135,17 @@ export class Proposer {
     turn: EventContext,
   ): void {
     const ballot = { counter: ++this.#ballots.last, host: turn.self, session };
-    sendDisowned(this.name, to, electorate, { ballot, epoch }, turn);
+    turn.send(to, {
+      kind: 'accept',
+      ...electorate.ref,
+      name: this.name,
+      ballot,
+      purpose: 'unpark',
+      epoch,
+      exclusionMs: 0,
+      isForced: false,
+      unfenced: [],
+    });
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Builds and sends a proposer's requests to the voters: `prepare`, `accept` and `release`. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Electorate } from '../chain/electorate.ts';
-import type { Ballot, Epoch, LeaseName } from '../model.ts';
+import type { Ballot, LeaseName } from '../model.ts';
 import type { EventContext } from '../event-context.ts';
 import type { Accept, Prepare, Release } from '../wire/messages.ts';
 import type { Attempt } from './attempt.ts';
@@ -27,54 +27,12 @@ export function sendRelease(
   successor: HostId | null,
   turn: EventContext,
 ): void {
-  const { ref } = electorate;
-  const message: Release = {
-    kind: 'release',
-    env: ref.env,
-    generation: ref.generation,
-    n: ref.n,
-    name,
-    ballot,
-    successor,
-  };
+  const message: Release = { kind: 'release', ...electorate.ref, name, ballot, successor };
   for (const voter of electorate.voters) turn.send(voter, message);
 }
 
-/**
- * Tells one voter to drop a lease reservation that this host made before it lost its state, without requesting the
- * lease.
- */
-export function sendDisowned(
-  name: LeaseName,
-  to: HostId,
-  electorate: Electorate,
-  park: { readonly ballot: Ballot; readonly epoch: Epoch },
-  turn: EventContext,
-): void {
-  turn.send(to, {
-    kind: 'accept',
-    ...electorate.ref,
-    name,
-    ballot: park.ballot,
-    purpose: 'unpark',
-    epoch: park.epoch,
-    exclusionMs: 0,
-    isForced: false,
-    unfenced: [],
-  });
-}
-
-function buildPrepare(name: LeaseName, attempt: Attempt): Prepare {
-  const { ref } = attempt.electorate;
-  return {
-    kind: 'prepare',
-    env: ref.env,
-    generation: ref.generation,
-    n: ref.n,
-    name,
-    ballot: attempt.ballot,
-    isForced: attempt.isForced,
-  };
+function buildPrepare(name: LeaseName, { electorate, ballot, isForced }: Attempt): Prepare {
+  return { kind: 'prepare', ...electorate.ref, name, ballot, isForced };
 }
 
 function buildAccept(name: LeaseName, attempt: Attempt): Accept {

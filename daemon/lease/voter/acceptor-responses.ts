@@ -4,7 +4,7 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DurableRecord } from '../core-api.ts';
-import type { Accept, Accepted, Message, Prepare, Reject } from '../wire/messages.ts';
+import type { Accept, Accepted, Message, Prepare, PromiseReply, Reject } from '../wire/messages.ts';
 import { isSame, type VoterLease } from './voter-lease.ts';
 import type { EventContext } from '../event-context.ts';
 
@@ -81,29 +81,24 @@ export class AcceptorResponses {
   ): void {
     const isLive = lease.owner !== null && (blockedMs > 0 || turn.monoMs < lease.untilMs);
     const remainMs = Math.max(blockedMs, lease.untilMs - turn.monoMs);
-    this.send(
-      lease,
-      to,
-      {
-        kind: 'promise',
-        env: message.env,
-        generation: message.generation,
-        n: message.n,
-        name: message.name,
-        ballot: message.ballot,
-        isOpen,
-        live:
-          isLive && lease.owner ? { owner: lease.owner, epoch: lease.maxEpoch, remainMs } : null,
-        maxEpoch: lease.maxEpoch,
-        maxEpochOwner: lease.maxOwner,
-        isReleased: lease.isReleased,
-        promisedCounter: lease.promised?.counter ?? 0,
-        parkedBy: lease.parked?.owner ?? null,
-        unfenced: lease.unfenced,
-        ...(lease.copies !== null && { copies: lease.copies }),
-      },
-      turn,
-    );
+    const promise: PromiseReply = {
+      kind: 'promise',
+      env: message.env,
+      generation: message.generation,
+      n: message.n,
+      name: message.name,
+      ballot: message.ballot,
+      isOpen,
+      live: isLive && lease.owner ? { owner: lease.owner, epoch: lease.maxEpoch, remainMs } : null,
+      maxEpoch: lease.maxEpoch,
+      maxEpochOwner: lease.maxOwner,
+      isReleased: lease.isReleased,
+      promisedCounter: lease.promised?.counter ?? 0,
+      parkedBy: lease.parked?.owner ?? null,
+      unfenced: lease.unfenced,
+      ...(lease.copies !== null && { copies: lease.copies }),
+    };
+    this.send(lease, to, promise, turn);
   }
 
   reject(
@@ -115,23 +110,19 @@ export class AcceptorResponses {
     turn: EventContext,
   ): void {
     const promised = Math.max(lease?.promised?.counter ?? 0, lease?.released?.counter ?? 0);
-    this.send(
-      lease,
-      to,
-      {
-        kind: 'reject',
-        env: message.env,
-        generation: message.generation,
-        n: message.n,
-        name: message.name,
-        ballot: message.ballot,
-        why,
-        promisedCounter: promised,
-        maxEpoch: Math.max(lease?.maxEpoch ?? 0, lease?.parked?.epoch ?? 0),
-        remainMs,
-      },
-      turn,
-    );
+    const reject: Reject = {
+      kind: 'reject',
+      env: message.env,
+      generation: message.generation,
+      n: message.n,
+      name: message.name,
+      ballot: message.ballot,
+      why,
+      promisedCounter: promised,
+      maxEpoch: Math.max(lease?.maxEpoch ?? 0, lease?.parked?.epoch ?? 0),
+      remainMs,
+    };
+    this.send(lease, to, reject, turn);
   }
 
   accepted(

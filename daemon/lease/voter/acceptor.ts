@@ -20,10 +20,8 @@
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import { AcceptorResponses } from './acceptor-responses.ts';
-import { Watchers } from './acceptor-watchers.ts';
+import { Watchers, type WatcherPorts } from './acceptor-watchers.ts';
 import { VoterCopySets } from './copy-sets.ts';
-import type { CopySet, NamedCopySet } from '../copy-set.ts';
-import type { DurableRecord } from '../core-api.ts';
 import type {
   Accept,
   Learn,
@@ -34,10 +32,10 @@ import type {
   Watch,
 } from '../wire/messages.ts';
 import { compareBallots } from '../model.ts';
-import type { Ballot, Epoch, LeaseFloor, LeaseName } from '../model.ts';
+import type { Ballot, Epoch, LeaseName } from '../model.ts';
 import { isSameOwner, longAgoMs, type VoterLease } from './voter-lease.ts';
 import type { LastGrant } from '../guard-api.ts';
-import { VoterLeases, type VoterLeaseState } from './voter-leases.ts';
+import { VoterLeases, type VoterLeasePorts, type VoterLeaseState } from './voter-leases.ts';
 import type { LocalGrant } from '../status.ts';
 import type { EventContext } from '../event-context.ts';
 
@@ -52,27 +50,17 @@ export const reservationMs = 500;
  */
 const parkedElsewhereMs = 10_000;
 
-export interface AcceptorOptions {
-  readonly self: HostId;
+export interface AcceptorOptions extends VoterLeasePorts, WatcherPorts {
   /** Whether the host may acquire the lease. False for unknown leases. A forced takeover makes more hosts eligible. */
   readonly isEligible: (name: LeaseName, host: HostId, isForced: boolean) => boolean;
-  /** Returns how much longer other hosts must wait after the lease expires without being released. */
-  readonly lockDelayMs: (name: LeaseName) => number;
-  /**
-   * Whether the lease is in the environment's desired state. A voter may forget only leases that are not, to make room
-   * for new ones.
-   */
-  readonly isListed: (name: LeaseName) => boolean;
   /** Whether the lease is no longer configured and `host` is no longer a member. See `hintParks`. */
   readonly isAbandonedBy: (name: LeaseName, host: HostId) => boolean;
   /** Whether this voter is one of two and a voter change is pending, in which case lease renewals need both voters. */
   readonly isFull: () => boolean;
   /** Returns the longest lease duration that the active voter configuration allows. */
   readonly ttlMsMax: () => number;
-  readonly env: () => string;
   /** Whether this voter has lost durable state. See `voter-memory.ts`. */
   readonly hasForgotten: () => boolean;
-  readonly voters: () => readonly HostId[];
 }
 
 /** The voter's in-memory state, in a serializable form that is saved for a restart of the guard process. */
@@ -84,7 +72,7 @@ export interface AcceptorState {
 
 export class Acceptor {
   readonly #options: AcceptorOptions;
-  readonly #leases: VoterLeases;
+  readonly leases: VoterLeases;
   readonly #responses = new AcceptorResponses();
   readonly #watchers: Watchers;
   readonly #copySets: VoterCopySets;
@@ -92,7 +80,7 @@ export class Acceptor {
 
   constructor(options: AcceptorOptions) {
     this.#options = options;
-    this.#leases = new VoterLeases(options);
+    this.leases = new VoterLeases(options);
     this.#watchers = new Watchers(options, this.#responses);
     this.#copySets = new VoterCopySets({
       isFull: options.isFull,
@@ -102,34 +90,21 @@ export class Acceptor {
 
   // ---- State ----------------------------------------------------------------------------------------------------------
 
-  /** Loads the durable records from disk. Must be called before `resume`. */
-  restore(records: readonly DurableRecord[]): void {
-    this.#leases.restore(records);
-  }
-
   resume(state: AcceptorState): void {
     this.#silentUntilMs = state.silentUntilMs;
-    this.#leases.resume(state.seats, state.floorRest);
+    this.leases.resume(state.seats, state.floorRest);
     if (state.seats.length > 0) this.#watchers.dueAtLatest(-Infinity);
   }
 
   volatile(): AcceptorState {
-    const { floorRest } = this.#leases;
-    return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.#leases.volatile() };
+    const { floorRest } = this.leases;
+    return { silentUntilMs: this.#silentUntilMs, floorRest, seats: this.leases.volatile() };
   }
 
   /** Forgets which leases this voter has granted or promised, and stops voting until the given time. */
   silence(untilMs: number): void {
     this.#silentUntilMs = Math.max(this.#silentUntilMs, untilMs);
-    this.forget();
-  }
-
-  /**
-   * Forgets which leases this voter has granted or promised. Epoch counters and parked leases, which never expire, are
-   * kept.
-   */
-  forget(): void {
-    this.#leases.forget();
+    this.leases.forget();
   }
 
   /**
@@ -137,7 +112,7 @@ export class Acceptor {
    * declared dead. The other voters store those that are still valid.
    */
   dropParks(turn: EventContext): void {
-    for (const lease of this.#leases.all()) {
+    for (const lease of this.leases.all()) {
       lease.parked = null;
       this.#responses.save(lease, turn);
     }
@@ -165,7 +140,7 @@ export class Acceptor {
    */
   hintParks(turn: EventContext): boolean {
     let hasPark = false;
-    for (const lease of this.#leases.all()) {
+    for (const lease of this.leases.all()) {
       if (!lease.parked) continue;
       hasPark ||= !this.#options.isAbandonedBy(lease.name, lease.parked.owner.host);
       this.#watchers.hintPark(lease, turn);
@@ -173,13 +148,9 @@ export class Acceptor {
     return hasPark;
   }
 
-  hasGrantOfOthers(monoMs: number): boolean {
-    return this.#leases.hasGrantOfOthers(this.#options.self, monoMs);
-  }
-
   /** Returns the lease's owner as far as this voter knows, for display. */
   peek(name: LeaseName, monoMs: number): LocalGrant | null {
-    const lease = this.#leases.get(name);
+    const lease = this.leases.get(name);
     if (!lease) return null;
     const remainMs = Math.max(0, lease.untilMs - monoMs);
     if (lease.parked) return { ...lease.parked, remainMs: 0, state: 'parked' };
@@ -192,43 +163,9 @@ export class Acceptor {
    * null if there is none.
    */
   lastGrant(name: LeaseName): LastGrant | null {
-    const lease = this.#leases.get(name);
+    const lease = this.leases.get(name);
     if (!lease?.maxOwner || (lease.granted === null && lease.released === null)) return null;
     return { epoch: lease.maxEpoch, host: lease.maxOwner.host };
-  }
-
-  /**
-   * Whether this voter has currently granted the lease, with an expiry time, to another host. If so, this host is among
-   * the first to learn of its expiry or release.
-   */
-  refusesUs(name: LeaseName, turn: EventContext): boolean {
-    const seen = this.isSilent(turn) ? null : this.peek(name, turn.monoMs);
-    return seen?.state === 'active' && seen.owner.host !== turn.self;
-  }
-
-  floors(): { readonly floors: readonly LeaseFloor[]; readonly rest: Epoch } {
-    return this.#leases.floors();
-  }
-
-  /**
-   * Raises each lease's highest known epoch to the value recorded in a voter configuration. No disk write is needed,
-   * because the configuration is already stored.
-   */
-  raiseFloors(floors: readonly LeaseFloor[], rest: Epoch): void {
-    this.#leases.raiseFloors(floors, rest);
-  }
-
-  copiesOf(name: LeaseName): CopySet | null {
-    return this.#leases.get(name)?.copies ?? null;
-  }
-
-  copySets(monoMs: number): readonly NamedCopySet[] {
-    return this.#leases.copySets(monoMs);
-  }
-
-  /** Takes in the sets of current copies from a voter configuration, which is already stored. */
-  raiseCopies(sets: readonly NamedCopySet[]): void {
-    this.#leases.raiseCopies(sets);
   }
 
   // ---- Messages ---------------------------------------------------------------------------------------------------------
@@ -239,12 +176,12 @@ export class Acceptor {
    */
   onPrepare(from: HostId, message: Prepare, turn: EventContext): void {
     const ballot = message.ballot;
-    this.#watchers.passOnPark(from, this.#leases.get(message.name), turn);
+    this.#watchers.passOnPark(from, this.leases.get(message.name), turn);
     if (!this.#isEligible(message, from, turn)) {
-      this.#responses.reject(from, message, this.#leases.get(message.name), 'denied', 0, turn);
+      this.#responses.reject(from, message, this.leases.get(message.name), 'denied', 0, turn);
       return;
     }
-    const lease = this.#leases.getOrCreate(message.name, turn);
+    const lease = this.leases.getOrCreate(message.name, turn);
     if (!lease) {
       this.#responses.reject(from, message, null, 'limit', 0, turn);
       return;
@@ -266,25 +203,19 @@ export class Acceptor {
   }
 
   onAccept(from: HostId, message: Accept, turn: EventContext): void {
-    this.#watchers.passOnPark(from, this.#leases.get(message.name), turn);
+    this.#watchers.passOnPark(from, this.leases.get(message.name), turn);
     const isEligible = this.#isEligible(message, from, turn);
     const lease = isEligible
-      ? this.#leases.getOrCreate(message.name, turn)
-      : this.#leases.get(message.name);
+      ? this.leases.getOrCreate(message.name, turn)
+      : this.leases.get(message.name);
     if (!lease) {
       this.#responses.reject(from, message, null, isEligible ? 'limit' : 'denied', 0, turn);
       return;
     }
     const why = this.#rejectReason(from, message, lease, isEligible, turn);
     if (why !== null) {
-      this.#responses.reject(
-        from,
-        message,
-        lease,
-        why,
-        this.#blockedMs(lease, message.ballot, turn.monoMs),
-        turn,
-      );
+      const blockedMs = this.#blockedMs(lease, message.ballot, turn.monoMs);
+      this.#responses.reject(from, message, lease, why, blockedMs, turn);
       return;
     }
     const { ballot, epoch, purpose } = message;
@@ -319,12 +250,12 @@ export class Acceptor {
   }
 
   onStoreCopies(from: HostId, message: StoreCopies, turn: EventContext): void {
-    const lease = this.#leases.get(message.name);
+    const lease = this.leases.get(message.name);
     if (lease) this.#copySets.onStore(from, message, lease, turn);
   }
 
   onRelease(from: HostId, message: Release, turn: EventContext): void {
-    const lease = this.#leases.get(message.name);
+    const lease = this.leases.get(message.name);
     if (!lease || message.ballot.host !== from) return;
     const { ballot } = message;
     const isGrant =
@@ -350,7 +281,7 @@ export class Acceptor {
   onWatch(from: HostId, message: Watch, turn: EventContext): void {
     for (const name of message.names) {
       const isListed = this.#options.isListed(name);
-      const lease = isListed ? this.#leases.getOrCreate(name, turn) : this.#leases.get(name);
+      const lease = isListed ? this.leases.getOrCreate(name, turn) : this.leases.get(name);
       if (lease) this.#watchers.add(from, lease, turn);
     }
   }
@@ -361,7 +292,7 @@ export class Acceptor {
    */
   onParkElsewhere(from: HostId, { name, owner }: Learn, turn: EventContext): void {
     const lease = this.#options.voters().includes(from)
-      ? this.#leases.getOrCreate(name, turn)
+      ? this.leases.getOrCreate(name, turn)
       : null;
     if (!lease) return;
     lease.parkedElsewhere = owner.host;
@@ -381,7 +312,7 @@ export class Acceptor {
 
   /** Notifies subscribed hosts of leases that have expired. */
   tick(turn: EventContext): void {
-    this.#watchers.tick(this.#leases.all(), this.isSilent(turn), turn);
+    this.#watchers.tick(this.leases.all(), this.isSilent(turn), turn);
   }
 
   // ---- Rules ------------------------------------------------------------------------------------------------------------
@@ -392,7 +323,7 @@ export class Acceptor {
    */
   #isEligible({ name, isForced }: Prepare | Accept, host: HostId, turn: EventContext): boolean {
     if (this.#options.isEligible(name, host, isForced)) return true;
-    const lease = this.#leases.get(name);
+    const lease = this.leases.get(name);
     if (!lease) return false;
     const isElsewhere =
       lease.parkedElsewhere === host && turn.monoMs < lease.parkedElsewhereUntilMs;

@@ -1,5 +1,4 @@
 /** Constants and limits of the wire protocol between guards. Only append to these lists, and never reuse a number. */
-import type { Message } from './messages.ts';
 
 export const codecLimits = Object.freeze({
   /**
@@ -66,7 +65,7 @@ export const kinds = {
   stopping: 17,
   'store-copies': 18,
   'copies-stored': 19,
-} as const satisfies Record<Message['kind'], number>;
+} as const;
 
 /**
  * The type codes of the frame sections that define a repeated value, such as a lease name. The value is sent once per

@@ -18,6 +18,7 @@ import {
 import { durationMsMax } from './fields.ts';
 import type { ConfigRef, Message } from './messages.ts';
 import type { Ballot, LeaseName, Owner } from '../model.ts';
+import type { ChainMessage } from '../chain/chain-ports.ts';
 
 type Of<K extends Message['kind']> = Extract<Message, { kind: K }>;
 
@@ -164,16 +165,7 @@ export class MessageWriter {
   }
 
   /** Encodes reconfiguration messages. Voter configurations are rare and large, so they are sent as JSON. */
-  #chain(
-    message: Of<
-      | 'config'
-      | 'config-ask'
-      | 'chain-prepare'
-      | 'chain-promise'
-      | 'chain-accept'
-      | 'chain-accepted'
-    >,
-  ): void {
+  #chain(message: ChainMessage): void {
     const to = this.#part;
     if (message.kind === 'config') {
       to.text(JSON.stringify(message.chosen));

@@ -15,7 +15,7 @@
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { DurableRecord } from '../core-api.ts';
 import {
-  Malformed,
+  unlessMalformed,
   chosenConfig,
   copySet,
   counter,
@@ -30,6 +30,7 @@ import {
   readBoolean,
 } from './fields.ts';
 import { leaseLimits } from '../model.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
 
 export const durableVersion = 1;
 export const durableLimits = Object.freeze({
@@ -168,13 +169,9 @@ function endsInZeros(bytes: Uint8Array): boolean {
 
 /** Parses a batch, or returns null if it is invalid. Skips record kinds from newer versions. */
 function readBatch(json: Uint8Array): DurableRecord[] | null {
-  try {
-    const read = list(parse(json), durableLimits.recordsPerBatchMax, readRecord);
-    return read.filter((record) => record !== null);
-  } catch (error) {
-    if (error instanceof Malformed) return null;
-    throw error;
-  }
+  const batch = jsonOrNull(new TextDecoder().decode(json));
+  const read = unlessMalformed(() => list(batch, durableLimits.recordsPerBatchMax, readRecord));
+  return read?.filter((record) => record !== null) ?? null;
 }
 
 function readRecord(value: unknown): DurableRecord | null {
@@ -222,15 +219,5 @@ function readRecord(value: unknown): DurableRecord | null {
       };
     default:
       return null;
-  }
-}
-
-/** Parses JSON, or returns null if it is invalid. */
-function parse(bytes: Uint8Array): unknown {
-  try {
-    return JSON.parse(new TextDecoder().decode(bytes));
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
   }
 }

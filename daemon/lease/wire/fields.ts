@@ -23,7 +23,17 @@ const hashPattern = /^[0-9a-f]{64}$/;
 const namePattern = /^[\x21-\x7e]{1,160}$/;
 const envPattern = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/;
 
-type Fields = Readonly<Record<string, unknown>>;
+/** Returns the result of `read`, or null if the value that it reads is malformed. */
+export function unlessMalformed<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (error instanceof Malformed) return null;
+    throw error;
+  }
+}
+
+export type Fields = Readonly<Record<string, unknown>>;
 
 export function fields(value: unknown): Fields {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) {
@@ -176,7 +186,7 @@ export function linkMark(value: unknown): LinkMark {
  * the voter no longer knows what it promised.
  */
 export function readChainState(value: unknown): ChainState | null {
-  try {
+  return unlessMalformed(() => {
     const all = fields(value);
     const before = nullOr(all['before'], fields);
     return {
@@ -192,8 +202,5 @@ export function readChainState(value: unknown): ChainState | null {
         ttlMsMax: integer(before['ttlMsMax'], chainLimits.ttlMsMin, chainLimits.ttlMsMax),
       },
     };
-  } catch (error) {
-    if (error instanceof Malformed) return null;
-    throw error;
-  }
+  });
 }

@@ -14,6 +14,7 @@ import type {
   Owner,
   VoterConfig,
 } from '../model.ts';
+import type { learnStates, purposes, rejectReasons, steps } from './codec-constants.ts';
 
 /** Identifies the voter configuration that the sender is using. */
 export interface ConfigRef {
@@ -66,7 +67,7 @@ export interface PromiseReply extends LeaseHeader {
 
 export interface Accept extends LeaseHeader {
   readonly kind: 'accept';
-  readonly purpose: 'acquire' | 'renew' | 'park' | 'unpark';
+  readonly purpose: (typeof purposes)[number];
   readonly epoch: Epoch;
   /**
    * How long the voter should refuse other hosts (`D_A` in the protocol), at most the configuration's `ttlMsMax`. 0 is
@@ -96,7 +97,7 @@ export interface Accepted extends LeaseHeader {
 
 export interface Reject extends LeaseHeader {
   readonly kind: 'reject';
-  readonly why: 'ballot' | 'busy' | 'epoch' | 'parked' | 'denied' | 'ttl' | 'limit';
+  readonly why: (typeof rejectReasons)[number];
   readonly promisedCounter: number;
   readonly maxEpoch: Epoch;
   readonly remainMs: number;
@@ -149,7 +150,7 @@ export interface Learn {
   readonly owner: Owner;
   readonly epoch: Epoch;
   readonly remainMs: number;
-  readonly state: 'active' | 'parked' | 'released';
+  readonly state: (typeof learnStates)[number];
 }
 
 /**
@@ -190,16 +191,7 @@ export interface Handover {
   readonly kind: 'handover';
   readonly env: string;
   readonly name: LeaseName;
-  readonly step:
-    | 'ask'
-    | 'prepare'
-    | 'ready'
-    | 'stopped'
-    | 'settled'
-    | 'go'
-    | 'done'
-    | 'abort'
-    | 'here';
+  readonly step: (typeof steps)[number];
   /** Identifies the handover. The initiator generates it as 12 random hex digits. */
   readonly id: string;
   readonly epoch: Epoch;

@@ -7,9 +7,9 @@ import type { ContinuityParts } from '../../../daemon/guard/memory/continuity.ts
 import { Effects } from '../../../daemon/guard/effects.ts';
 import type { EffectParts } from '../../../daemon/guard/effects.ts';
 import { LeaseTable } from '../../../daemon/guard/lease-table.ts';
-import type { Core } from '../../../daemon/guard/event-loop.ts';
 import { desiredOf, leaseOf } from '../../unit/lease/bench-world.ts';
 import { cgroupRoots, quietLog, scratch, type Scratch } from './scratch-gates.ts';
+import type { GuardCore } from '../../../daemon/lease/core.ts';
 
 const desired = desiredOf();
 const gate = `trellis-x-${desired.cluster8}-0-${desired.self.slice(0, 6)}`;
@@ -51,7 +51,7 @@ describe.each(cgroupRoots())('a restarted guard on cgroup $version at $root', ({
         profile: 'fast',
         onLoss,
       };
-      const core = { status: () => ({ leases: [lease] }) } as unknown as Core;
+      const core = { status: () => ({ leases: [lease] }) } as unknown as GuardCore;
       await world.gates.thaw(gate);
       const continuity = new Continuity(parts as unknown as ContinuityParts);
       await continuity.resumeGates(core, desired, effects);

@@ -21,7 +21,6 @@ const anyHosts = fc.uniqueArray(fc.nat(30), { minLength: 1, maxLength: 12 }).cha
       fc
         .record({
           deadForMs: fc.constantFrom(null, null, null, 1_000, voterReplaceMs, voterReplaceMs * 9),
-          uptimeMs: fc.constantFrom(0, 7_200_000, 200_000_000),
           location: fc.constantFrom('', 'east', 'west', 'north'),
           isWitness: fc.boolean(),
           isNever: fc.constantFrom(false, false, false, true),
@@ -256,11 +255,6 @@ describe('voter selection by number of hosts', () => {
     expect(choose([...east, west].slice(1), [hostOf(1)])).toContain(west.host);
     const chosen = choose([east[0], east[1], west, north].filter((one) => one !== undefined));
     expect(chosen).toEqual([0, 8, 9].map(hostOf));
-  });
-
-  test('hosts with a long uptime are preferred to recently started ones', () => {
-    const hosts = [member(0), member(1), member(2), member(3, { uptimeMs: 9e8 })];
-    expect(choose(hosts)).toContain(hostOf(3));
   });
 
   test('the current voters stay if no eligible host is left', () => {

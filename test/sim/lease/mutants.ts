@@ -424,7 +424,7 @@ export const mutants: readonly Mutant[] = [
     file: core,
     edits: [
       {
-        find: 'raiseFloors: (floors, rest) => this.#acceptor.raiseFloors(floors, rest),',
+        find: 'raiseFloors: (floors, rest) => this.#acceptor.leases.raiseFloors(floors, rest),',
         replace: 'raiseFloors: () => {},',
       },
     ],

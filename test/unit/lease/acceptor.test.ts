@@ -35,7 +35,6 @@ class VoterFixture {
 
   make(): Acceptor {
     return new Acceptor({
-      self: c,
       isEligible: (_name, host) => this.eligible.includes(host),
       lockDelayMs: () => this.lockDelayMs,
       isListed: (name) => name === db,
@@ -112,7 +111,7 @@ class VoterFixture {
 
   reboot(): void {
     this.acceptor = this.make();
-    this.acceptor.restore(this.durable);
+    this.acceptor.leases.restore(this.durable);
   }
 }
 

@@ -88,7 +88,10 @@ export class ChainHost {
   }
 
   begin(): void {
-    this.run((now) => this.chain.start(now));
+    this.run((now) => {
+      this.chain.start(now);
+      return this.isFounder ? this.chain.found(now) : [];
+    });
   }
 
   #make(): Chain {
@@ -98,7 +101,6 @@ export class ChainHost {
       env: worldEnv,
       durable: this.durable,
       random: seededRandom((this.id.codePointAt(0) ?? 0) * 1_000 + this.#runs + this.world.seed),
-      isFounder: this.isFounder,
       ports: {
         floors: () => ({ floors: [...this.epochs.values()], rest: this.rest }),
         raiseFloors: (floors, rest) => this.raise(floors, rest),
@@ -107,7 +109,6 @@ export class ChainHost {
         adopted: (adoption) => {
           this.adoptions.push(adoption);
           this.sinceMs = this.world.nowMs;
-          return [];
         },
       },
     });

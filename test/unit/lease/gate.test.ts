@@ -162,9 +162,9 @@ describe('when a lease expires', () => {
     expect(bench.settle('closed', 1, 0)).toEqual([]);
     bench.nowMs += 1;
     expect(bench.settle('closed', 1, 0)).toEqual(['panic']);
-    expect(bench.gate.isSafe(bench.nowMs)).toBe(false);
+    expect(bench.gate.isVacant).toBe(false);
     bench.answer('empty');
-    expect(bench.gate.isSafe(bench.nowMs)).toBe(true);
+    expect(bench.gate.isVacant).toBe(true);
   });
 
   test('with onLoss: freeze, a freeze gets extra time after a stall, but not when it started on time', () => {

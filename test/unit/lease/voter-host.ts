@@ -6,7 +6,6 @@ export function voterHost(host: HostId, changes: Partial<VoterHost> = {}): Voter
   return {
     host,
     deadForMs: null,
-    uptimeMs: 0,
     location: '',
     isWitness: false,
     heldCount: 0,
