@@ -60,8 +60,8 @@ secrets: { password: { external: true } }`;
     on,
     until: 'written',
   });
-  await guide.through('trellis plan');
   await guide.type('trellis secret put password password');
+  await guide.through('trellis plan');
   await guide.type('docker stack rm shop', { on });
   await guide.type('docker ps -q | wc -l', { on, until: '0' });
   guide.values['node2'] = on.ip;
