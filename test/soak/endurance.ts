@@ -73,7 +73,10 @@ async function runEvent(
   const victim = deployment.hosts[schedule.victim(kind, primary)]!;
   const isPlanned = kind === 'rollout' || kind === 'upgrade';
   deployment.entry = random.pick(production.filter((index) => index !== victim.index));
-  const roles = `the primary is h${primary + 1}; new connections use h${deployment.entry + 1}`;
+  // A session through the victim would wait for the client's own timeout, which is no pause of the database.
+  deployment.bank.reconnect();
+  await load.waitForWrites(20);
+  const roles = `the primary is h${primary + 1}; the writer uses h${deployment.entry + 1}`;
   say(`${kind}${isPlanned ? '' : ` on ${victim.name}`}; ${roles}`);
   const startMs = Date.now();
   await inject(plan, deployment, load, kind, victim);

@@ -107,6 +107,11 @@ export class BankProject implements DatabaseProject {
       INSERT INTO pgbench_history (delta) TABLE total`);
   }
 
+  /** Ends the writer's session, so that its next write uses the current address. */
+  reconnect(): void {
+    this.#session?.psql.kill();
+  }
+
   disconnect(): void {
     this.#session?.psql.kill();
     this.#pgbench?.kill();
