@@ -151,7 +151,7 @@ export class Roster {
     if (this.#records.size >= this.#recordsMax + removalsReserve) return false;
     if (record.kind !== 'session') return record.kind === 'removal';
     const key = `session/${sessionIdOf(record.sessionKey, this.#crypto)}`;
-    const waiting = this.#parked.values().filter(({ wait }) => wait === key);
+    const waiting = [...this.#parked.values()].filter(({ wait }) => wait === key);
     return waiting.some(({ signed }) => openAs('removal', signed) !== null);
   }
 

@@ -136,9 +136,6 @@ test('a plan reports service downtime, unless it comes from an older daemon', as
   const summary = '1 is recreated; db is down for at least 2 s, no other downtime';
   const reported = { ...answer, summary, interrupts: [] };
   expect((await cli(['plan'], { 'plan/show': () => reported })).stdout).toContain(summary);
-  const flags = ['--set', 'a.b=c', '--init-on', 'h2', '--empty'];
-  const chosen = await cli(['plan', '-f', file, ...flags], { 'plan/show': () => answer });
-  expect(chosen.stdout.replaceAll("'", '')).toContain(`${flags.join(' ')}\``);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
@@ -348,6 +345,9 @@ test('apply and diff report objects that belong to another file, and how many ch
   const answer = { id: 'abc', steps: [step], warnings: [], unplaceable: [] };
   const plan = await cli(['plan', '-f', file, '--prune'], { 'plan/show': () => answer });
   expect(plan.stdout).toContain(`Run \`trellis apply -f '${file}' --prune\` to apply this plan.`);
+  const flags = ['--set', 'a.b=c', '--init-on', 'h2', '--empty'];
+  const chosen = await cli(['plan', '-f', file, ...flags], { 'plan/show': () => answer });
+  expect(chosen.stdout.replaceAll("'", '')).toContain(`${flags.join(' ')}\``);
   expect((await cli(['plan'], { 'plan/show': () => answer })).stdout).toContain('plan apply abc');
 });
 
