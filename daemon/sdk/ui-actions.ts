@@ -23,7 +23,6 @@ export {
   FormDialog,
   optional,
   RequestForm,
-  Select,
   SelectField,
   showOnce,
   Switch,

@@ -24,7 +24,7 @@ const batchFilesMax = 125;
 /** The assumed duration in seconds of a file that has never run in this clone, by the first of these folders that contains it. */
 const assumedSeconds = {
   'e2e/quick': 130,
-  e2e: 200,
+  e2e: 300,
   model: 60,
   page: 40,
   conformance: 30,
