@@ -20,7 +20,7 @@ let entry = 0;
 const primary = async () => (await cluster.holders('storage bank'))[0]!.index;
 
 beforeAll(async () => {
-  const bundle = await bundleCommit(releasedCommits().at(-1)!, dir, '0.2.0');
+  const bundle = await bundleCommit(releasedCommits().at(-1)!, dir);
   const { file } = await buildBundle(dir, version, addOtherRuntime);
   cluster = await SystemdCluster.install({ hosts: 3, bundle });
   await cluster.waitVoters(3);

@@ -1,7 +1,7 @@
 /** A cluster in which each host runs the bundle that its `trellis` symlink points to. For tests with several releases. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { globSync, mkdtempSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { TestCluster } from './cluster.ts';
@@ -43,10 +43,10 @@ export function layOutCommit(commit: string, dir: string, version: string): Prom
   return buildCommit(commit, `layOut('${dir}', '${version}')`);
 }
 
-/** Like `layOutCommit`, but writes an archive, and returns its path. */
-export async function bundleCommit(commit: string, dir: string, version: string): Promise<string> {
-  await buildCommit(commit, `buildBundle('${dir}', '${version}')`);
-  return `${dir}/trellis-${version}-linux-${process.arch}.tar.gz`;
+/** Like `layOutCommit`, but writes an archive with the commit's own version, and returns its path. */
+export async function bundleCommit(commit: string, dir: string): Promise<string> {
+  await buildCommit(commit, `buildBundle('${dir}')`);
+  return globSync(`${dir}/*.tar.gz`)[0]!;
 }
 
 async function buildCommit(commit: string, call: string): Promise<void> {
