@@ -5,7 +5,7 @@
  */
 import { balancerTopic } from '../schema/balancer-fact.ts';
 import { attemptsMax, type OrderAttempt } from '../schema/certificates-fact.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import type { EnvView, HostView } from '../../../crdt/model.ts';
 import { certificateName, isOrdered } from '../schema/certificate-id.ts';
 import { isAddressName, isWildcard } from '../../../crdt/addresses/site-name.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
@@ -258,6 +258,8 @@ export class Orders {
   ): Promise<string | null> {
     const { node, withLease } = this.#parts;
     const options = { title: 'job certificates', signal, waitMs: readyMsMax };
+    // If the settings are corrected during the order, its failure must not delay the next one.
+    const view = node.envView();
     let isBegun = false;
     try {
       await withLease(jobLeaseOf(node.env, 'certificates'), options, (hold) => {
@@ -275,7 +277,7 @@ export class Orders {
       const reason = `${reasonOf(error)}${seen === null || !isVerdict ? '' : ` (${seen})`}`;
       const notBeforeMs = error instanceof OrderError ? error.notBeforeMs : null;
       const state = isBegun ? (notBeforeMs === null ? 'failed' : 'limited') : 'blocked';
-      this.#recordAttempt(status, { state, reason }, notBeforeMs ?? 0);
+      this.#recordAttempt(status, { state, reason }, notBeforeMs ?? 0, view);
       return reason;
     }
   }
@@ -328,6 +330,7 @@ export class Orders {
     { id, best, last }: CertificateStatus,
     outcome: Pick<OrderAttempt, 'state' | 'reason'>,
     notBeforeMs = 0,
+    view: EnvView = this.#parts.node.envView(),
   ): void {
     const { clock, node } = this.#parts;
     const atMs = clock.wallMs();
@@ -345,7 +348,7 @@ export class Orders {
       notBeforeMs > atMs
         ? Math.min(notBeforeMs, atMs + retryAfterMsMax)
         : atMs + Math.round(pauseMs);
-    const [origin, terms] = [originOf(this.#settings), termsOf(node.envView())];
+    const [origin, terms] = [originOf(view.siteSettings ?? {}), termsOf(view)];
     const about = { id, after: best?.print ?? '', origin, terms };
     this.#attempts.set(id, { ...about, ...outcome, failures, sinceMs, atMs, nextMs });
     this.#saveAttempts();

@@ -97,8 +97,10 @@ export function siteAdded(
     site.state === 'serving'
       ? `responding on ${listed(site.balancers)}`
       : `${site.reason}; ${more}`;
+  // A wildcard is validated with a TXT record, and does not need its A record.
+  const lacksRecord = !site.name.startsWith('*') && names.some(({ isRight }) => !isRight);
   const secured =
-    certificate?.state === 'waiting' && names.some(({ isRight }) => !isRight)
+    certificate?.state === 'waiting' && lacksRecord
       ? `waiting for the DNS record, which is checked every minute; ${more}`
       : certificate === null
         ? ''

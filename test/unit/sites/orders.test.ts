@@ -35,9 +35,11 @@ let [authority, node, dir, nowMs, hasMajority] = [
 let store: CertificateStore;
 let orders: Orders;
 let credential: Credential | null = null;
+let onOrder: (() => void) | null = null;
 
 const withLease: WithLease = (name, _options, work) => {
   if (!hasMajority) throw new ClusterError('NO_QUORUM', { env: 'prod', reason: 'two are off' });
+  onOrder?.();
   return work({ name, epoch: 1, signal: new AbortController().signal, assertHeld() {} });
 };
 
@@ -245,4 +247,16 @@ test('renews over HTTP behind a proxy while the DNS secret is unusable', async (
   node.envView = () => view;
   credential = { name: 'dns', version: '1', text: 'OTHER_TOKEN=x', isNeeded: true };
   expect(await after(lifeMs - dayMs)).toBe(2);
+});
+
+test('orders again at once if the settings have changed during a failed attempt', async () => {
+  const siteSettings = { acmeDirectory: authority.directory, acmeEmail: 'ops@example.com' };
+  const corrected = { ...node.envView(), siteSettings };
+  onOrder = () => {
+    onOrder = null;
+    node.envView = () => corrected;
+    throw new Error('the previous settings were wrong');
+  };
+  await after(0);
+  expect(await after(0)).toBe(1);
 });
