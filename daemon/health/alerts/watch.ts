@@ -163,10 +163,12 @@ export class AlertWatch {
         ? reportersOf(node, one.subject)[0] === node.self.host
         : isReporter(snapshot, one);
     if (!isOwn) return;
+    const isSuperseded = one.kind === 'all-failed' && snapshot.status?.hasQuorum === false;
+    const outcome = isSuperseded ? 'superseded by the loss of quorum' : 'resolved';
     node.emit({
       kind: `alert.${one.kind}`,
       severity: what === 'raised' ? one.severity : 'info',
-      text: what === 'raised' ? one.text : `resolved: ${one.text}`,
+      text: what === 'raised' ? one.text : `${outcome}: ${one.text}`,
       details: { id: one.id, state: what },
     });
   }

@@ -443,6 +443,22 @@ describe('alert watcher', () => {
     expect(found({ status: null, work })).toEqual(['host-fault:guard on h1']);
   });
 
+  test('does not call a lease without a holder resolved when the quorum is lost', () => {
+    leases.lease(lease, {
+      title: 'service db',
+      candidates: [id('h1')],
+      mayAcquire: false,
+      why: 'exit 1',
+    });
+    const watching = watch();
+    watching.look();
+    nowMs += 5_000;
+    watching.look();
+    leases.unreachableVoters.add(id('h2')).add(id('h3'));
+    watching.look();
+    expect(node.eventList.map(({ text }) => text.split(' ')[0])).toEqual(['no', 'superseded']);
+  });
+
   test('emits the event on only one host when several see the same problem', () => {
     leases.unreachableVoters.add(id('h2')).add(id('h3'));
     const first = watch();
