@@ -215,7 +215,8 @@ async function diff(context: OperationContext, given: Selection, max: number): P
   const hosts: CheckDiff['hosts'][number][] = [];
   for (const one of changed) hosts.push(await compare(one));
   const unchecked = select(context, given)
-    .results.filter(({ result }) => result.state !== 'ok' && result.current === result.accepted)
+    .results.filter(({ result }) => result.current === result.accepted)
+    .filter(({ result }) => result.state !== 'ok' || result.failures > 0)
     .map(({ host }) => host.name);
   return { id, hosts, unchecked };
 }
