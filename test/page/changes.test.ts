@@ -87,6 +87,7 @@ test('keeps the previous version after an automatic rollback', async () => {
 test('moves a service off a drained host without waiting for its maintenance window', async () => {
   const page = await at('hosts/h4');
   const drained = page.getByRole('region', { name: 'Drained' });
+  await drained.getByRole('heading', { name: 'Partly drained' }).waitFor();
   await drained.getByText('until it reboots').waitFor();
   await rowOf(drained, 'ledger-0')
     .getByText(/\w+ 02:00 UTC/)

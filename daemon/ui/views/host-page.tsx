@@ -126,10 +126,11 @@ function Note({ name, note }: { readonly name: string; readonly note: HostNote }
 function Drained({ name, drain }: { readonly name: string; readonly drain: LiveDrain }) {
   const { since, endsWithBoot, left } = drain;
   const isHeld = left.some(({ code }) => code === 'window');
+  const settledTitle = left.length > 0 ? 'Partly drained' : 'Drained';
   return (
     <Card
       id="drained"
-      title={left.some(({ stays }) => !stays) ? 'Draining' : 'Drained'}
+      title={left.some(({ stays }) => !stays) ? 'Draining' : settledTitle}
       class="about"
     >
       <p>
