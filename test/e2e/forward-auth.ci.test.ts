@@ -117,7 +117,7 @@ describe('a container on another host', { timeout: 120_000 }, () => {
     await expect(run('trellis cp large app:/none/')).rejects.toThrow('has no /none/');
     await expect(run('trellis cp into app:/www/large')).rejects.toThrow('the transfer failed');
     await expect(run('trellis cp large app:/dev/shm')).rejects.toThrow('is in memory');
-    await run('trellis exec app -- ln -s /dev/shm /cache');
+    await run('ln -s /dev/shm cache; trellis cp cache app:/');
     for (const path of ['/cache', '/cache/new'])
       await expect(run(`trellis cp large app:${path}`)).rejects.toThrow('is in memory');
     await run('cmp large one');
