@@ -97,6 +97,13 @@ export class PageWorld {
     const founded = await createPageCluster(name, 'anna', options.startWallMs);
     const world = new PageWorld(founded, options);
     world.pass(2_000);
+    // Lightweight hosts store no facts of others, so a full node may need many rounds to meet one that does.
+    const isUnheard = () =>
+      world
+        .host(0)
+        .node.hosts()
+        .some(({ level }) => level === undefined);
+    for (let round = 0; round < 60 && isUnheard(); round++) world.pass(10_000);
     // A new cluster starts at the highest feature level that its release supports.
     const { envs = ['prod'] } = options;
     for (const host of new Set(envs.map((env) => envs.indexOf(env))))
