@@ -12,6 +12,7 @@ test('a new haproxy stays with a busy daemon, and leaves it once it has stopped'
   const daemon = (name: string) => createHttpsServer(keys, (_, response) => response.end(name));
   const busy = daemon('h1');
   const slowHandshakes = createServer({ pauseOnConnect: true }, (socket) => {
+    // This delay is the fault under test: it exceeds the connect timeout of other sites.
     setTimeout(() => busy.emit('connection', socket), 2_500);
   });
   await listen(slowHandshakes, 1, port);
