@@ -219,7 +219,8 @@ export class RealCluster implements Cluster {
     // The host lost power meanwhile.
     if (!lines.includes('complete')) return this.#lastDisks.get(host) ?? last;
     const hidden = lines.includes('unmounted') ? last.writes : [];
-    return { isMember: lines.includes('member'), writes: [...lines, ...hidden] };
+    const writes = lines.filter((line) => !['member', 'unmounted', 'complete', ''].includes(line));
+    return { isMember: lines.includes('member'), writes: [...writes, ...hidden] };
   }
 
   crashes(): readonly string[] {
