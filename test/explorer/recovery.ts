@@ -71,6 +71,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     // An operator who must choose between copies knows where the service ran last.
     const isChoice = output.includes('`--init-on HOST`');
     const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
+    if (output.includes('choose one with --role')) chosen.push(`${line} --role ${role}`);
     const offered = [...chosen, ...suggestedCommands(output, host.name)];
     // The explorer cannot move files, so in the end it accepts those that are there.
     const givesUp = isLastResort && offered.length === 0 && output.includes('--empty');
