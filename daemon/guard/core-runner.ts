@@ -106,9 +106,10 @@ export class CoreRunner {
 
   async #start(desired: GuardDesired): Promise<void> {
     const { clocks, continuity, durable, effects, fencing, log, table } = this.#parts;
-    await fencing.ensureTried(desired);
+    // The freezer test must finish before any exclusive workload is allowed to run.
+    await fencing.gateHealth.ensure(desired);
     const kept = continuity.read(desired);
-    if (kept !== null) table.restoreAcquired(kept.acquired);
+    for (const lease of kept?.acquired ?? []) table.addAcquired(lease);
     if (kept === null) await continuity.closeLeftovers(desired);
     const now = clocks.now();
     const start: CoreStart = {

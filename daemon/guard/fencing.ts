@@ -6,7 +6,7 @@
 import { join } from 'node:path';
 import { hex } from '../../crdt/ids.ts';
 import { reasonOf } from '../errors.ts';
-import type { GuardDesired, GuardNotice, GuardReply, GuardTimer } from '../lease/guard-api.ts';
+import type { GuardDesired, GuardNotice, GuardReply } from '../lease/guard-api.ts';
 import { guardRunFiles } from '../lease/guard-start.ts';
 import type { LeaseName } from '../lease/model.ts';
 import type { Log, Random } from '../ports.ts';
@@ -44,8 +44,8 @@ export class Fencing {
   traffic: TrafficGate | null = null;
   #reportedTrafficFault: string | null = null;
   readonly #parts: FencingParts;
-  readonly #watchdog: Watchdog | null;
-  readonly #gateHealth: GateHealth;
+  readonly watchdog: Watchdog | null;
+  readonly gateHealth: GateHealth;
 
   constructor(parts: FencingParts) {
     this.#parts = parts;
@@ -60,25 +60,15 @@ export class Fencing {
       log,
     });
     const markPath = join(runDir, 'watchdog');
-    this.#watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
-    this.#gateHealth = new GateHealth({ gates, runDir, bootId, log });
-  }
-
-  /** The reason why exclusive workloads cannot be fenced on this host, or null if they can. */
-  get fault(): string | null {
-    return this.#gateHealth.fault;
-  }
-
-  /** Returns the state of the hardware watchdog, or null if no lease needs it. */
-  timer(): GuardTimer | null {
-    return this.#watchdog?.status() ?? null;
+    this.watchdog = path === null ? null : new Watchdog({ path, markPath, log, openUntilMs });
+    this.gateHealth = new GateHealth({ gates, runDir, bootId, log });
   }
 
   counters(): Record<string, number> {
     return {
-      ...this.#gateHealth.times(),
+      ...this.gateHealth.times(),
       trafficFault: (this.traffic?.fault ?? null) === null ? 0 : 1,
-      watchdogPets: this.#watchdog?.pets ?? 0,
+      watchdogPets: this.watchdog?.pets ?? 0,
     };
   }
 
@@ -89,7 +79,7 @@ export class Fencing {
   prepare(desired: GuardDesired, core: GuardCore | null): void {
     const { table } = this.#parts;
     for (const { gate } of table.all()) if (gate !== null) this.prepareGate(gate);
-    this.#watchdog?.setLeases(desired.leases);
+    this.watchdog?.setLeases(desired.leases);
     if (core !== null) this.filterTraffic(desired, core);
   }
 
@@ -144,21 +134,13 @@ export class Fencing {
    */
   mask(desired: GuardDesired): GuardDesired {
     const { sysrqPath } = this.#parts.settings;
-    return maskUnavailableFences(this.#gateHealth.mask(desired), this.#watchdog, sysrqPath);
-  }
-
-  /**
-   * Tests that this host can freeze a cgroup, unless the test has already passed since boot. Must finish before any
-   * exclusive workload is allowed to run.
-   */
-  ensureTried(desired: GuardDesired): Promise<void> {
-    return this.#gateHealth.ensure(desired);
+    return maskUnavailableFences(this.gateHealth.mask(desired), this.watchdog, sysrqPath);
   }
 
   /** Tests now, at a client's request, that this host can freeze, thaw and kill processes in a cgroup. */
   async test(desired: GuardDesired | null): Promise<GuardReply> {
-    await this.#gateHealth.run(desired);
-    const reason = this.#gateHealth.fault;
+    await this.gateHealth.run(desired);
+    const reason = this.gateHealth.fault;
     const host = desired?.self ?? '';
     return reason === null
       ? { isOk: true }
@@ -170,19 +152,19 @@ export class Fencing {
    * true if either result changed, which may change the leases that this host can acquire.
    */
   async again(desired: GuardDesired | null): Promise<boolean> {
-    const hasWatchdogChanged = this.#watchdog?.again() === true;
+    const hasWatchdogChanged = this.watchdog?.again() === true;
     const { monoMs } = this.#parts.clocks.now();
-    return (await this.#gateHealth.again(desired, monoMs)) || hasWatchdogChanged;
+    return (await this.gateHealth.again(desired, monoMs)) || hasWatchdogChanged;
   }
 
   /** Feeds the hardware watchdog. This is cheap and should be called often. */
   pet(): void {
-    this.#watchdog?.pet(this.#parts.clocks.now().authorityMs);
+    this.watchdog?.pet(this.#parts.clocks.now().authorityMs);
   }
 
   /** Returns a warning if the watchdog will reset the host after this guard exits, or null otherwise. */
   warningAtEnd(): GuardNotice | null {
-    const remainsMs = this.#watchdog?.remainsMs ?? null;
+    const remainsMs = this.watchdog?.remainsMs ?? null;
     if (remainsMs === null) return null;
     const text = `the hardware watchdog on this host cannot be disarmed: it will reset the host unless the guard process restarts within ${remainsMs / 1_000} s`;
     return { kind: 'event', event: 'guard.reset-ahead', severity: 'warn', name: null, text };
@@ -194,7 +176,7 @@ export class Fencing {
    */
   close(): void {
     this.deadman.close();
-    this.#watchdog?.close();
+    this.watchdog?.close();
     this.traffic?.close();
   }
 }

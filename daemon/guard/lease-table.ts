@@ -28,7 +28,7 @@ export class LeaseTable {
     for (const [name, entry] of before) if (!this.#wanted.has(name)) this.#retire(entry);
   }
 
-  addAcquired(lease: LeaseDesired): void {
+  addAcquired(lease: LeaseEntry): void {
     this.#acquired.set(lease.name, entryOf(lease));
   }
 
@@ -64,14 +64,6 @@ export class LeaseTable {
     return [...this.#acquired.values()];
   }
 
-  /**
-   * After a restart of the guard process, restores the leases that clients had acquired directly. Those clients are no
-   * longer connected.
-   */
-  restoreAcquired(entries: readonly LeaseEntry[]): void {
-    for (const entry of entries) this.#acquired.set(entry.name, entry);
-  }
-
   #retire(entry: LeaseEntry): void {
     if (this.get(entry.name) !== null && !this.#removed.has(entry.name)) return;
     this.#removed.set(entry.name, entry);
@@ -102,7 +94,7 @@ export function isGateName(text: unknown): text is string {
   return typeof text === 'string' && /^[a-z0-9][a-z0-9-]{0,79}$/.test(text);
 }
 
-function entryOf(lease: LeaseDesired): LeaseEntry {
+function entryOf(lease: LeaseEntry): LeaseEntry {
   const { name, traffic, fence, fenceCommand, onLoss, profile } = lease;
   const gate = isGateName(lease.gate) ? lease.gate : null;
   return { name, gate, traffic, fence, fenceCommand, onLoss, profile };

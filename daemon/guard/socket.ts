@@ -8,6 +8,7 @@ import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import type { Log } from '../ports.ts';
 import { isLineId } from './validation.ts';
 import { LineSplitter } from './lines.ts';
+import { jsonOrNull } from '../../crdt/json.ts';
 
 /** Maximum length of a line. A desired state with 4096 leases takes 3 MB. */
 const lineBytesMax = 8 << 20;
@@ -191,15 +192,10 @@ interface UnknownLine {
  * protocol violation.
  */
 function parseLine(text: string): ToGuard | UnknownLine | null {
-  try {
-    const value = JSON.parse(text) as unknown;
-    if (typeof value !== 'object' || value === null || !('kind' in value)) return null;
-    const { kind, id } = value as { readonly kind: unknown; readonly id?: unknown };
-    if (typeof kind !== 'string') return null;
-    if (!kinds.has(kind)) return { unknown: kind, id: isLineId(id) ? (id as number) : null };
-    return requestKinds.has(kind) && !isLineId(id) ? null : (value as ToGuard);
-  } catch {
-    // The line is not JSON, so the caller disconnects the client.
-    return null;
-  }
+  const value = jsonOrNull(text);
+  if (typeof value !== 'object' || value === null || !('kind' in value)) return null;
+  const { kind, id } = value as { readonly kind: unknown; readonly id?: unknown };
+  if (typeof kind !== 'string') return null;
+  if (!kinds.has(kind)) return { unknown: kind, id: isLineId(id) ? (id as number) : null };
+  return requestKinds.has(kind) && !isLineId(id) ? null : (value as ToGuard);
 }

@@ -31,23 +31,88 @@ const timeoutFactorMax = 100;
 /** An upper bound for durations, longer than any realistic wait. */
 const durationMsMax = 1e12;
 
+/** The check of each field, which throws `Malformed`. */
+type FieldChecks = Readonly<Record<string, (value: unknown) => unknown>>;
+
+const anyText = (value: unknown): string => text(value, textCharsMax);
+const word = (value: unknown): string => text(value, 64);
+const texts = (value: unknown) => list(value, leaseLimits.leasesMax, anyText);
+/** Validates a list of hosts, which may be as long as the list of peers. */
+const hostList = (value: unknown) => list(value, peersMax, hostId);
+
+const desiredFields: FieldChecks = {
+  self: hostId,
+  env: envName,
+  clusterId: anyText,
+  cluster8: (value) => hex(value, 8),
+  peers: (value) => list(value, peersMax, checkPeer),
+  leases: (value) => listOf(value).forEach(checkLease),
+  chosen: (value) => nullOr(value, chosenConfig),
+  votersWanted: (value) => nullOr(value, hostList),
+  failingProbes: texts,
+  timeoutFactor: (value) => integer(value ?? 1, 1, timeoutFactorMax),
+  isFounder: readBoolean,
+  isFrozen: readBoolean,
+  isWitness: readBoolean,
+};
+
+const leaseFields: FieldChecks = {
+  title: anyText,
+  why: anyText,
+  wish: (value) => anyText(value ?? ''),
+  profile: checkProfile,
+  // Accept unknown words, which may come from a newer release. They have no effect here.
+  onLoss: word,
+  fence: word,
+  onDaemonDown: word,
+  candidates: hostList,
+  forceable: (value) => hostList(value ?? []),
+  traffic: texts,
+  fenceCommand: texts,
+  lockDelayMs: duration,
+  stopGraceMs: (value) => duration(value ?? 0),
+  copyLagMsMax: (value) => duration(value ?? 0),
+  mayAcquire: readBoolean,
+  isFrozen: readBoolean,
+};
+
+/** The fields that identify the guard's request in the daemon's response. */
+const request: FieldChecks = { name: anyText, id: anyText };
+
+const commandFields: Readonly<Record<GuardCommand['kind'], FieldChecks>> = {
+  switch: { name: anyText, reason: anyText, to: (value) => nullOr(value, hostId) },
+  release: { name: anyText, reason: anyText },
+  pause: { name: anyText },
+  resume: { name: anyText },
+  acquire: { lease: checkLease, waitMs: duration, epochMin: (value = 0) => counter(value) },
+  park: { name: (value) => nullOr(value, anyText) },
+  unpark: { name: (value) => nullOr(value, anyText) },
+  'force-active': { name: anyText, of: (value) => nullOr(value ?? null, hostId) },
+  'force-voters': { voters: hostList, assertDead: hostList },
+  prepared: { ...request, isReady: readBoolean, why: anyText },
+  stopped: {
+    ...request,
+    isStopped: readBoolean,
+    why: anyText,
+    copies: (value) => hostList(value ?? []),
+  },
+  'confirm-copies': {
+    name: anyText,
+    epoch: counter,
+    copies: (value) => list(value, peersMax, checkConfirmedCopy),
+  },
+  settled: { ...request, isSettled: readBoolean, why: anyText },
+  'start-failed': { name: anyText, epoch: counter, why: anyText },
+  'daemon-stopping': {},
+  exit: { isForced: readBoolean },
+};
+
 /** Validates a desired state. Returns the problem, or null if it is valid. */
 export function validateDesired(desired: unknown): string | null {
   return validationError(() => {
     const all = fields(desired);
     if (all['v'] !== 1) throw new Malformed(`unsupported version ${String(all['v'])}`);
-    at('self', () => hostId(all['self']));
-    at('env', () => envName(all['env']));
-    at('clusterId', () => text(all['clusterId'], textCharsMax));
-    at('cluster8', () => hex(all['cluster8'], 8));
-    at('peers', () => list(all['peers'], peersMax, checkPeer));
-    at('leases', () => listOf(all['leases']).forEach(checkLease));
-    at('chosen', () => nullOr(all['chosen'], chosenConfig));
-    at('votersWanted', () => nullOr(all['votersWanted'], hostList));
-    at('failingProbes', () => texts(all['failingProbes']));
-    at('timeoutFactor', () => integer(all['timeoutFactor'] ?? 1, 1, timeoutFactorMax));
-    for (const flag of ['isFounder', 'isFrozen', 'isWitness'])
-      at(flag, () => readBoolean(all[flag]));
+    checkFields(all, desiredFields);
   });
 }
 
@@ -57,79 +122,13 @@ export function validateCommand(command: unknown): string | null {
     const all = fields(command);
     const kind = typeof all['kind'] === 'string' ? all['kind'] : '';
     if (!Object.hasOwn(commandFields, kind)) throw new Malformed(`unknown command ${kind}`);
-    const check = commandFields[kind as GuardCommand['kind']];
-    at(kind, () => check(all));
+    at(kind, () => checkFields(all, commandFields[kind as GuardCommand['kind']]));
   });
 }
 
-function checkName({ name }: Fields): void {
-  at('name', () => text(name, textCharsMax));
+function checkFields(all: Fields, checks: FieldChecks): void {
+  for (const [field, check] of Object.entries(checks)) at(field, () => check(all[field]));
 }
-
-function checkReason(all: Fields): void {
-  checkName(all);
-  at('reason', () => text(all['reason'], textCharsMax));
-}
-
-/**
- * Creates a validator for the daemon's answer to a request from the guard process. The answer has a lease name, the
- * request's id, a reason and a boolean field whose name is given by `flag`.
- */
-const checkAnswer =
-  (flag: string) =>
-  (all: Fields): void => {
-    checkName(all);
-    at('id', () => text(all['id'], textCharsMax));
-    at(flag, () => readBoolean(all[flag]));
-    at('why', () => text(all['why'], textCharsMax));
-  };
-
-function checkNameOrAll({ name }: Fields): void {
-  at('name', () => nullOr(name, (value) => text(value, textCharsMax)));
-}
-
-const commandFields: Readonly<Record<GuardCommand['kind'], (all: Fields) => void>> = {
-  switch: (all) => {
-    checkReason(all);
-    at('to', () => nullOr(all['to'], hostId));
-  },
-  release: checkReason,
-  pause: checkName,
-  resume: checkName,
-  acquire: (all) => {
-    at('lease', () => checkLease(all['lease']));
-    at('waitMs', () => duration(all['waitMs']));
-    if (all['epochMin'] !== undefined) at('epochMin', () => counter(all['epochMin']));
-  },
-  park: checkNameOrAll,
-  unpark: checkNameOrAll,
-  'force-active': (all) => {
-    checkName(all);
-    at('of', () => nullOr(all['of'] ?? null, hostId));
-  },
-  'force-voters': (all) => {
-    at('voters', () => hostList(all['voters']));
-    at('assertDead', () => hostList(all['assertDead']));
-  },
-  prepared: checkAnswer('isReady'),
-  stopped: (all) => {
-    checkAnswer('isStopped')(all);
-    at('copies', () => hostList(all['copies'] ?? []));
-  },
-  'confirm-copies': (all) => {
-    checkName(all);
-    at('epoch', () => counter(all['epoch']));
-    at('copies', () => list(all['copies'], peersMax, checkConfirmedCopy));
-  },
-  settled: checkAnswer('isSettled'),
-  'start-failed': (all) => {
-    checkName(all);
-    at('epoch', () => counter(all['epoch']));
-    at('why', () => text(all['why'], textCharsMax));
-  },
-  'daemon-stopping': () => undefined,
-  exit: (all) => at('isForced', () => readBoolean(all['isForced'])),
-};
 
 function checkConfirmedCopy(value: unknown): void {
   const copy = fields(value);
@@ -142,7 +141,7 @@ function checkPeer(value: unknown): void {
   hostId(peer['host']);
   text(peer['name'], textCharsMax);
   hex(peer['node'], 64);
-  list(peer['addresses'], addressesMax, (address) => text(address, textCharsMax));
+  list(peer['addresses'], addressesMax, anyText);
 }
 
 function checkLease(value: unknown): void {
@@ -152,27 +151,9 @@ function checkLease(value: unknown): void {
     const { gate } = lease;
     if (gate !== null && !isGateName(gate))
       throw new Malformed(`${JSON.stringify(gate)} is not a valid name for a lease's cgroup`);
-    at('title', () => text(lease['title'], textCharsMax));
-    at('why', () => text(lease['why'], textCharsMax));
-    at('wish', () => text(lease['wish'] ?? '', textCharsMax));
-    at('profile', () => checkProfile(lease['profile']));
-    // Accept unknown values, which may come from a newer release. They have no effect here.
-    for (const word of ['onLoss', 'fence', 'onDaemonDown']) at(word, () => text(lease[word], 64));
-    at('candidates', () => hostList(lease['candidates']));
-    at('forceable', () => hostList(lease['forceable'] ?? []));
-    at('traffic', () => texts(lease['traffic']));
-    at('fenceCommand', () => texts(lease['fenceCommand']));
-    at('lockDelayMs', () => duration(lease['lockDelayMs']));
-    at('stopGraceMs', () => duration(lease['stopGraceMs'] ?? 0));
-    at('copyLagMsMax', () => duration(lease['copyLagMsMax'] ?? 0));
-    for (const flag of ['mayAcquire', 'isFrozen']) at(flag, () => readBoolean(lease[flag]));
+    checkFields(lease, leaseFields);
   });
 }
-
-/** Validates a list of hosts, which may be as long as the list of peers. */
-const hostList = (value: unknown) => list(value, peersMax, hostId);
-const texts = (value: unknown) =>
-  list(value, leaseLimits.leasesMax, (item) => text(item, textCharsMax));
 
 function duration(value: unknown): number {
   if (typeof value !== 'number' || !(value >= 0 && value <= durationMsMax))

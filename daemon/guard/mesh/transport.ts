@@ -6,7 +6,8 @@
  * Delivery is best effort: frames that cannot be sent soon are dropped, oldest first. An unauthenticated peer is
  * rejected after at most one certificate of 1 KiB has been parsed.
  */
-import { createServer, connect, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
+import { createServer, connect, type Server, type Socket, type AddressInfo } from 'node:net';
 import { addressGroup } from '../../address-group.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeaseCertificate } from '../../lease/wire/certificate.ts';
@@ -109,18 +110,12 @@ export class Transport {
   }
 
   /** Starts listening and resolves with the port. Rejects if the address is in use. */
-  listen(address: string, port: number): Promise<number> {
-    return new Promise((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen({ host: address, port, backlog: 128 }, () => {
-        this.#server.off('error', reject);
-        this.#server.on('error', (error) =>
-          this.#options.log.error('guard.listen-failed', { error: reasonOf(error) }),
-        );
-        const bound = this.#server.address();
-        resolve(typeof bound === 'object' && bound !== null ? bound.port : port);
-      });
-    });
+  async listen(address: string, port: number): Promise<number> {
+    await once(this.#server.listen({ host: address, port, backlog: 128 }), 'listening');
+    this.#server.on('error', (error) =>
+      this.#options.log.error('guard.listen-failed', { error: reasonOf(error) }),
+    );
+    return (this.#server.address() as AddressInfo).port;
   }
 
   /** Sets the peers, which must not include this host, and disconnects all others. */
