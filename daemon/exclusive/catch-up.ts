@@ -22,7 +22,8 @@ export function hasWorkingQuorum(status: GuardStatus | null): boolean {
 export class CatchUp {
   /** The time at which this host last gained contact with a majority of voters, or null if it has no such contact now. */
   #sinceMs: number | null = null;
-  #hasHeard = false;
+  /** Whether, at the last poll, this host had had enough time to receive the updates that it missed while offline. */
+  hasHeard = false;
 
   /**
    * Returns whether this host has been in contact with a majority of voters long enough to receive the updates that it
@@ -30,18 +31,13 @@ export class CatchUp {
    */
   look(hasQuorum: boolean, nowMs: number): boolean {
     this.#sinceMs = hasQuorum ? (this.#sinceMs ?? nowMs) : null;
-    this.#hasHeard = this.#sinceMs !== null && nowMs >= this.#sinceMs + catchUpMs;
-    return this.#hasHeard;
-  }
-
-  /** Whether, at the last poll, this host had had enough time to receive the updates that it missed while offline. */
-  get hasHeard(): boolean {
-    return this.#hasHeard;
+    this.hasHeard = this.#sinceMs !== null && nowMs >= this.#sinceMs + catchUpMs;
+    return this.hasHeard;
   }
 
   /** Whether this host has a quorum but is still waiting for the catch-up delay to pass. */
   get isWaiting(): boolean {
-    return this.#sinceMs !== null && !this.#hasHeard;
+    return this.#sinceMs !== null && !this.hasHeard;
   }
 }
 

@@ -12,7 +12,6 @@ import type { Clock } from '../ports.ts';
 import { guardDesired, evaluateLeases } from './desired.ts';
 import type { LeaseDesiredInput, LeaseEvaluation } from './desired.ts';
 import { FirstPlacement } from './first-placement.ts';
-import type { Founding } from './founding.ts';
 import { CatchUp, hasWorkingQuorum, leasesAwaitingCatchUp } from './catch-up.ts';
 import { gatherLeaseInput, rivalsOf } from './input.ts';
 import type { LeaseLink } from './link.ts';
@@ -32,7 +31,7 @@ export interface DesiredStateBuilderParts {
   readonly clock: Clock;
   readonly link: Pick<LeaseLink, 'status' | 'push'>;
   readonly workload: Pick<LeaseWorkload, 'isNearlyReady' | 'storageProblem' | 'unpreparedReason'>;
-  readonly founding: Founding;
+  readonly isFounded: () => boolean;
   readonly starts: StartWatch;
   readonly probes: Pick<LeaseProbes, 'failing'>;
   readonly storageEpochs: StorageEpochs;
@@ -130,10 +129,10 @@ export class DesiredStateBuilder {
   }
 
   #input(): LeaseDesiredInput {
-    const { member, link, founding, starts, workload, probes, storageEpochs } = this.#parts;
+    const { member, link, isFounded, starts, workload, probes, storageEpochs } = this.#parts;
     return gatherLeaseInput(member.node, {
       status: link.status(),
-      isFounded: founding.isFounded,
+      isFounded: isFounded(),
       votersWanted: this.#votersWanted(),
       engine: member.ownFact.published?.engine ?? 'absent',
       startFailures: starts.refusals(),
@@ -180,21 +179,13 @@ export class DesiredStateBuilder {
     const { node } = this.#parts.member;
     const nowMs = this.#parts.clock.monotonicMs();
     const deferredToOthers = this.#deferredToOthers(outlooks);
-    const rival = rivalsOf(node);
-    const plan = node.committedPlan()?.pointerHash;
-    const owners = new Map(node.hosts().map((host) => [host.id, host.node]));
     return {
       nowMs,
       deferredToOthers,
       self: node.self.host,
       subjects: outlooks.map(({ subject }) => subject),
       holders: holdersOf(leaseFactsOf(node)),
-      rival: (id) => {
-        const [found, owner] = [rival(id), owners.get(id)];
-        if (found === null || owner === undefined) return null;
-        const fact = node.fact(hostTopic, owner)?.value;
-        return { ...found, isOnPlan: fact?.plan === plan };
-      },
+      rival: rivalsOf(node),
     };
   }
 

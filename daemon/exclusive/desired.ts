@@ -279,7 +279,7 @@ function plannerLease(input: LeaseDesiredInput): LeaseDesired {
 
 const leavingReason = 'it is leaving the cluster';
 
-function bareLease(name: LeaseName, title: string): LeaseDesired {
+export function bareLease(name: LeaseName, title: string): LeaseDesired {
   const { profile, onLoss, fence, fenceCommand, lockDelayMs, onDaemonDown } = leaseDefaults;
   return {
     name,

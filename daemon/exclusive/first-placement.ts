@@ -5,12 +5,13 @@
  * failover must not wait for a particular host.
  */
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
-import type { InstanceFact, InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
 import type { Placement } from '../../crdt/plan.ts';
 import type { LeaseEvaluation } from './desired.ts';
 import type { LeaseStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
 import { reportedInstances } from '../plan/reported.ts';
+import type { Rival } from './standbys.ts';
 
 export interface FirstPlacementInput {
   readonly self: HostId;
@@ -25,9 +26,7 @@ export interface FirstPlacementInput {
    * Returns a host's name and the container status that it published, or null if the host is down or cannot fence
    * workloads.
    */
-  readonly rival: (
-    host: HostId,
-  ) => { readonly name: string; readonly docker: InstancesFact | undefined } | null;
+  readonly rival: (host: HostId) => Omit<Rival, 'isOnPlan'> | null;
 }
 
 /**

@@ -16,6 +16,8 @@ import { leaseLimits, type Epoch, type LeaseName, type ProfileName } from '../le
 import { profiles } from '../lease/profiles.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { bareLease } from './desired.ts';
+import { settledOrAborted } from '../net/timeout-signal.ts';
 
 export interface Hold {
   readonly name: LeaseName;
@@ -135,21 +137,15 @@ export class LeaseHolds {
     dueMs: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const late = Promise.withResolvers<never>();
+    const pending = Promise.withResolvers<void>();
     const { clock } = this.#options;
     const timer = clock.setTimer(Math.max(0, dueMs - clock.monotonicMs()), () =>
-      late.reject(
+      pending.reject(
         new ClusterError('LEASE_BUSY', { name, reason: 'another task in this daemon holds it' }),
       ),
     );
-    const onAbort = (): void => late.reject(signal.reason as Error);
-    signal.addEventListener('abort', onAbort, { once: true });
-    try {
-      await Promise.race([before, late.promise]);
-    } finally {
-      timer.cancel();
-      signal.removeEventListener('abort', onAbort);
-    }
+    void before.then(pending.resolve);
+    await settledOrAborted(pending, signal).finally(() => timer.cancel());
   }
 
   async #acquire(
@@ -381,20 +377,6 @@ export function leaseByCommand(options: {
 }): LeaseDesired {
   const { name, title, profile, self, hosts, gate = null } = options;
   const others = hosts.filter((host) => host !== self);
-  return {
-    name,
-    title,
-    profile,
-    onLoss: 'stop',
-    candidates: [self, ...others].slice(0, leaseLimits.candidatesMax),
-    mayAcquire: true,
-    why: '',
-    isFrozen: false,
-    gate,
-    traffic: [],
-    fence: 'none',
-    fenceCommand: [],
-    lockDelayMs: 0,
-    onDaemonDown: 'stay',
-  };
+  const candidates = [self, ...others].slice(0, leaseLimits.candidatesMax);
+  return { ...bareLease(name, title), profile, candidates, mayAcquire: true, gate };
 }

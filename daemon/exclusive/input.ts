@@ -12,7 +12,6 @@ import { replicasOf } from './files.ts';
 import { storageFactsOf } from './storage-facts.ts';
 import type { GuardStatus } from '../lease/guard-api.ts';
 import type { LeaseName } from '../lease/model.ts';
-import type { FirstPlacementInput } from './first-placement.ts';
 import type { LeaseDesiredInput } from './desired.ts';
 import type { HostLeaseFact } from './facts.ts';
 import type { TrellisNode } from '../node.ts';
@@ -26,6 +25,7 @@ import { dialAddresses, natAddresses } from '../member/peer-addresses.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { instancesTopic, type InstancesFact } from '../../crdt/facts/instances-fact.ts';
 import type { Topic } from '../../crdt/facts/topic.ts';
+import type { Rival } from './standbys.ts';
 
 type PassedThrough =
   | 'votersWanted'
@@ -116,13 +116,15 @@ function hasPlan(node: TrellisNode, host: HostView): boolean {
  * Returns a function that looks up another host, and returns null unless the host's published status shows that it
  * could start a workload now.
  */
-export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
+export function rivalsOf(node: TrellisNode): (host: HostId) => Rival | null {
+  const plan = node.committedPlan()?.pointerHash;
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const facts = new Map(leaseFactsOf(node).map(({ host, fact }) => [host, fact]));
   return (id) => {
     const host = hosts.get(id);
     if (host?.liveness !== 'alive' || facts.get(id)?.gateFault !== null) return null;
-    return { name: host.name, docker: node.fact(instancesTopic, host.node)?.value };
+    const isOnPlan = node.fact(hostTopic, host.node)?.value.plan === plan;
+    return { name: host.name, docker: node.fact(instancesTopic, host.node)?.value, isOnPlan };
   };
 }
 
@@ -130,10 +132,7 @@ export function rivalsOf(node: TrellisNode): FirstPlacementInput['rival'] {
  * Whether another host reports a failed container for the lease. Also true if `rival` is null, which means that the
  * host cannot start any containers.
  */
-export function failsWith(
-  lease: LeaseName,
-  rival: ReturnType<FirstPlacementInput['rival']>,
-): boolean {
+export function failsWith(lease: LeaseName, rival: Omit<Rival, 'isOnPlan'> | null): boolean {
   const ofLease = reportedInstances(rival?.docker).filter((one) => one.lease === lease);
   return rival === null || ofLease.some(({ state }) => state === 'failed');
 }

@@ -23,7 +23,6 @@ import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { plannerLeaseOf, type Grants, type Holder } from '../plan/leases/leases.ts';
 import type { PlanningLeases } from '../plan/leases/planning-leases.ts';
 import type { Clock, KeyPair, Log, Random, Timer } from '../ports.ts';
-import { Founding } from './founding.ts';
 import { GrantCache } from './grants.ts';
 import { isGuardOfServiceManager, removeGates } from './guard-process.ts';
 import { DesiredStateBuilder } from './desired-state-builder.ts';
@@ -39,13 +38,14 @@ import { LocalLeaseFact } from './local-fact.ts';
 import { LeaseProbes, diskProgress } from './probes.ts';
 import { StartWatch } from './start-failures.ts';
 import { StorageEpochs } from './storage-epochs.ts';
-import { LeaseWorkload, type StorageControl } from './workload.ts';
+import { LeaseWorkload, type DriverOf } from './workload.ts';
 import { envMembers } from './members.ts';
 import { InviteVoters } from '../trust/invite-uses.ts';
 import { hostNames, withHostNames } from '../host-names.ts';
 import { leaseFactsByOwner, leaseFactsOf, onlineLeaseFacts } from './reported-leases.ts';
 import { rootVolumeFile } from '../paths.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { writeFileDurablySync } from '../store/durable.ts';
 
 export interface GuardOptions {
   /** The guard's listen address, as 'ADDRESS:PORT'. Port 0 selects a free port. */
@@ -86,7 +86,12 @@ export class Leases implements PlanningLeases {
   readonly #options: LeasesOptions;
   readonly #start: GuardStart;
   readonly #probes: LeaseProbes;
-  readonly #founding: Founding;
+  /**
+   * Marks that the first set of voters has been created. The file is outside the guard process's directory, so that this
+   * host does not create a second initial set if that directory is lost.
+   */
+  readonly #foundedFile: string;
+  #isFounded: boolean;
   readonly #ownFact: LocalLeaseFact;
   readonly #starts: StartWatch;
   readonly #desiredState: DesiredStateBuilder;
@@ -147,7 +152,8 @@ export class Leases implements PlanningLeases {
       later: (leases) => this.#desiredState.later(leases),
     });
     this.#probes = this.#makeProbes();
-    this.#founding = new Founding(stateDir, log);
+    this.#foundedFile = join(stateDir, 'lease-founded');
+    this.#isFounded = existsSync(this.#foundedFile);
     this.#ownFact = new LocalLeaseFact({ member, link, clock });
     this.#starts = new StartWatch({ member, clock, log });
     this.#moves = new MoveCommands({ link, clock, log });
@@ -156,7 +162,7 @@ export class Leases implements PlanningLeases {
       clock,
       link,
       workload: this.workload,
-      founding: this.#founding,
+      isFounded: () => this.#isFounded,
       starts: this.#starts,
       probes: this.#probes,
       storageEpochs: new StorageEpochs({
@@ -211,12 +217,9 @@ export class Leases implements PlanningLeases {
   }
 
   #makeProbes(): LeaseProbes {
-    const { member, stateDir, runDir, clock, log } = this.#options;
+    const { member, stateDir } = this.#options;
     return new LeaseProbes({
-      stateDir,
-      runDir,
-      clock,
-      log,
+      ...this.#options,
       engine: () => member.ownFact.published?.engine ?? 'absent',
       isNeeded: () => this.workload.startable().size > 0,
       isDiskless: existsSync(rootVolumeFile),
@@ -252,7 +255,7 @@ export class Leases implements PlanningLeases {
    */
   attach(parts: {
     readonly control: ExclusiveControl | null;
-    readonly storage: StorageControl | null;
+    readonly storage: DriverOf | null;
     readonly runtime: ContainerRuntime | null;
     requestReconcile(): void;
   }): void {
@@ -345,9 +348,21 @@ export class Leases implements PlanningLeases {
 
   #onStatus(): void {
     this.#ownFact.look();
-    this.#founding.look(this.link.status());
+    this.#markFounded();
     this.workload.gatesChanged();
     this.#gatesChanged();
+  }
+
+  #markFounded(): void {
+    if (this.link.status()?.chosen == null || this.#isFounded) return;
+    this.#isFounded = true;
+    try {
+      writeFileDurablySync(this.#foundedFile, Buffer.from('1\n'));
+    } catch (error) {
+      // A failed write is tolerable: the guard process stores the voter configuration too, so the marker file is needed
+      // only if the guard's directory is lost.
+      this.#options.log.warn('lease.not-marked', { error: String(error) });
+    }
   }
 
   /**
@@ -451,7 +466,7 @@ export class Leases implements PlanningLeases {
     removeGates(clusterId.slice(0, 8), self.host, log);
     const { stateDir, runDir } = this.#start;
     for (const path of [stateDir, runDir]) rmSync(path, { recursive: true, force: true });
-    this.#founding.forget();
+    rmSync(this.#foundedFile, { force: true });
   }
 
   /**

@@ -34,6 +34,7 @@ import { isOpenHere } from '../plan/leases/holders.ts';
 import type { Clock, Log, Timer } from '../ports.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { settledOrAborted } from '../net/timeout-signal.ts';
 
 export interface LeaseLinkOptions {
   readonly start: GuardStart;
@@ -72,15 +73,10 @@ const moveLimitMs = stopGraceMsMax + 900_000;
 const lineBytesMax = 32 << 20;
 const commandsMax = 1_024;
 
-interface Waiting {
-  readonly settle: (answer: GuardReply | GuardStatus) => void;
-  readonly fail: (error: unknown) => void;
-}
-
 export class LeaseLink implements LeaseApi {
   readonly #options: LeaseLinkOptions;
   readonly #listeners = new Set<() => void>();
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new Map<number, PromiseWithResolvers<GuardReply | GuardStatus>>();
   #socket: Socket | null = null;
   /** The connected guard's details, or null until it has sent `hello`. */
   #guard: { pid: number; version: string; leasePort: number } | null = null;
@@ -315,7 +311,7 @@ export class LeaseLink implements LeaseApi {
     this.#gates = gatesOf(this.#parked);
     const waiting = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (const { fail } of waiting) fail(this.#unreachable());
+    for (const { reject } of waiting) reject(this.#unreachable());
     if (wasThere) {
       if (!this.#isStopped) this.#options.log.warn('guard.lost', { reason });
       this.#changed();
@@ -337,7 +333,7 @@ export class LeaseLink implements LeaseApi {
     if (message.id === null) return;
     const waiting = this.#waiting.get(message.id);
     this.#waiting.delete(message.id);
-    waiting?.settle(message.kind === 'status' ? message.status : message.reply);
+    waiting?.resolve(message.kind === 'status' ? message.status : message.reply);
   }
 
   #onHello({ v, version, pid, leasePort }: FromGuard & { kind: 'hello' }): void {
@@ -423,20 +419,17 @@ export class LeaseLink implements LeaseApi {
     const id = this.#nextId++;
     // Send the latest desired state first, so that the guard's reply is based on it.
     this.#flush();
-    const { promise, resolve, reject } = Promise.withResolvers<Answer>();
-    this.#waiting.set(id, { settle: (answer) => resolve(answer as Answer), fail: reject });
+    const pending = Promise.withResolvers<GuardReply | GuardStatus>();
+    this.#waiting.set(id, pending);
     const timer = this.#options.clock.setTimer(limitMs, () =>
-      reject(this.#unreachable(`no response within ${limitMs} ms`)),
+      pending.reject(this.#unreachable(`no response within ${limitMs} ms`)),
     );
-    const onAbort = (): void => reject(signal.reason as Error);
-    signal.addEventListener('abort', onAbort, { once: true });
     this.#write(make(id));
     try {
-      return await promise;
+      return (await settledOrAborted(pending, signal)) as Answer;
     } finally {
       this.#waiting.delete(id);
       timer.cancel();
-      signal.removeEventListener('abort', onAbort);
     }
   }
 

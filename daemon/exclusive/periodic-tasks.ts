@@ -229,7 +229,8 @@ export class JobScheduler {
 
   async #held(entry: Entry, tick: number, hold: Hold): Promise<void> {
     const { id, everyMs } = entry.job;
-    const before = newestRun(id, knownRuns(this.#options.node));
+    const runs = knownRuns(this.#options.node).filter((run) => run.id === id);
+    const [before] = runs.toSorted((a, b) => b.tick - a.tick);
     // The latest run started is either this one or a later one, which a host whose clock is ahead may have started.
     const begun = Math.max(tick, Math.floor((hold.epoch - 1) / epochsPerTick));
     this.#begun(entry, begun);
@@ -239,7 +240,7 @@ export class JobScheduler {
     }
     this.#record({ id, tick, epoch: hold.epoch, state: 'started' });
     this.#options.log.info('job.begun', { id, tick, epoch: hold.epoch });
-    if (before !== null && before.tick < tick) this.#reportSkipped(before, tick);
+    if (before !== undefined && before.tick < tick) this.#reportSkipped(before, tick);
     // Abort a run that is still going when the next one is due.
     const limit = new AbortController();
     const timer = this.#options.clock.setTimer(everyMs, () =>
@@ -302,13 +303,6 @@ export function jobLeaseOf(env: string, id: string): LeaseName {
 
 function hostOrderKey(id: string, host: HostId): number {
   return hash32(`${id}/${host}`);
-}
-
-function newestRun(id: string, known: readonly KnownRun[]): KnownRun | null {
-  let newest: KnownRun | null = null;
-  for (const run of known)
-    if (run.id === id && (newest === null || run.tick > newest.tick)) newest = run;
-  return newest;
 }
 
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {

@@ -29,15 +29,11 @@ export class PrimaryWait {
   /** The time at which the wait started, or null while there is no quorum. */
   #sinceMs: number | null = null;
   readonly #claimed = new Set<LeaseName>();
-  #isWaiting = false;
-
   /**
    * Whether this host is still waiting for another host to take a storage lease. The wait can time out, so `refusals`
    * must be called again later.
    */
-  get isWaiting(): boolean {
-    return this.#isWaiting;
-  }
+  isWaiting = false;
 
   /**
    * Returns the leases that this host must not acquire yet, each with the reason. `hasHeard` means that the host has
@@ -59,7 +55,7 @@ export class PrimaryWait {
         const why = this.#claimed.has(lease) ? null : reasonToWait(outlook, input, waitedMs);
         if (why !== null) found.set(lease, why);
       }
-    this.#isWaiting = found.size > 0;
+    this.isWaiting = found.size > 0;
     return found;
   }
 }

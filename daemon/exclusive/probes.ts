@@ -8,8 +8,9 @@ import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Clock, Log } from '../ports.ts';
 import { isNotFound } from '../store/durable.ts';
-import { readFileSync, statSync } from 'node:fs';
+import { statSync } from 'node:fs';
 import { Timers } from '../../plugins/timers.ts';
+import { readTextOrEmpty } from '../../plugins/shared/system-calls.ts';
 
 const probeEveryMs = 1_000;
 /** The disk counts as failing if the probe's write is pending and no other I/O completes for this long. */
@@ -164,14 +165,10 @@ export function diskProgress(directory: string): () => number | null {
   const file = statFileOf(directory);
   return () => {
     if (file === null) return null;
-    try {
-      const fields = readFileSync(file, 'latin1').trim().split(/\s+/).map(Number);
-      const sum = finishedFields.reduce((total, field) => total + (fields[field] ?? Number.NaN), 0);
-      return Number.isFinite(sum) ? sum : null;
-    } catch {
-      // The statistics file may be inaccessible if the daemon runs in a container.
-      return null;
-    }
+    // The statistics file may be inaccessible if the daemon runs in a container.
+    const fields = readTextOrEmpty(file).trim().split(/\s+/).map(Number);
+    const sum = finishedFields.reduce((total, field) => total + (fields[field] ?? Number.NaN), 0);
+    return Number.isFinite(sum) ? sum : null;
   };
 }
 

@@ -107,7 +107,8 @@ export class StartWatch {
   readonly #clock: Clock;
   readonly #log: Log;
   readonly #failures = new StartFailures();
-  #failing: ReadonlyMap<LeaseName, string> = new Map();
+  /** The leases whose workload currently fails to start on this host, with the reason. */
+  failing: ReadonlyMap<LeaseName, string> = new Map();
 
   constructor(parts: { readonly member: LocalMember; readonly clock: Clock; readonly log: Log }) {
     this.#member = parts.member;
@@ -123,14 +124,9 @@ export class StartWatch {
     return !this.#failures.isEmpty;
   }
 
-  /** The leases whose workload currently fails to start on this host, with the reason. */
-  get failing(): ReadonlyMap<LeaseName, string> {
-    return this.#failing;
-  }
-
   look(outcome: ReconcileOutcome): void {
     const failures = startFailuresIn(outcome);
-    this.#failing = new Map([...failures].map(([lease, { why }]) => [lease, why]));
+    this.failing = new Map([...failures].map(([lease, { why }]) => [lease, why]));
     for (const [lease, failure] of failures) this.#failed(lease, failure);
   }
 

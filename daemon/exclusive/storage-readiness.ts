@@ -4,11 +4,9 @@
  * disks that are mounted late. For the others, the storage is checked when the lease is acquired.
  */
 import type { DesiredInstance, DesiredStorage, DesiredView } from '../../plugins/api.ts';
-import type { LeasedStorage, StorageDriver, VolumeDriver } from '../../plugins/storage-api.ts';
-import type { StorageControl } from './workload.ts';
-import type { LeaseName } from '../lease/model.ts';
+import type { StorageDriver, VolumeDriver } from '../../plugins/storage-api.ts';
+import type { DriverOf } from './workload.ts';
 import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
-import type { HostId, ObjectId } from '../../crdt/ids.ts';
 
 /**
  * Adjusts the desired instances to the state of their storage. `storage` is null if the plugin is disabled, which
@@ -59,30 +57,6 @@ function storageOf(
 }
 
 /** `directories` is null until the storage plugin has started. A volume must be mounted for its services even then. */
-export function storageControl(
-  directories: StorageDriver | null,
-  volumes: VolumeDriver,
-): StorageControl {
-  const driverOf = (lease: LeaseName): LeasedStorage =>
-    volumes.has(storageIdOf(lease)) ? volumes : directories!;
-  return {
-    lacksDriver: (lease) => directories === null && !volumes.has(storageIdOf(lease)),
-    activate: (lease, epoch) => driverOf(lease).activate(storageIdOf(lease), epoch),
-    lacksCurrentStandby: (lease) => directories?.lacksCurrentStandby(storageIdOf(lease)) === true,
-    flush: async (lease) => (await directories?.flush(storageIdOf(lease))) ?? [],
-    ended: (lease, isFlushed) => driverOf(lease).ended(storageIdOf(lease), isFlushed),
-    problemOf: (lease) => driverOf(lease).problemOf(storageIdOf(lease)),
-    behindOf: (lease) => {
-      const { isFit, why } = driverOf(lease).fitness(storageIdOf(lease));
-      return isFit ? null : why;
-    },
-    settle: async (lease, from) => {
-      const { isFit, why } = await driverOf(lease).settle(storageIdOf(lease), from as HostId);
-      if (!isFit) throw new Error(why);
-    },
-  };
-}
-
-function storageIdOf(lease: LeaseName): ObjectId {
-  return lease.slice(lease.lastIndexOf('/') + 1) as ObjectId;
+export function storageControl(directories: StorageDriver | null, volumes: VolumeDriver): DriverOf {
+  return (id) => (volumes.has(id) ? volumes : directories);
 }

@@ -4,7 +4,7 @@
  * their cgroup or keep it thawed.
  */
 import { stopGraceMsMax } from '../../crdt/durations.ts';
-import type { HostId } from '../../crdt/ids.ts';
+import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import type { ExclusiveControl } from '../../plugins/docker/exclusive/exclusive.ts';
 import type { LeaseApi } from './api.ts';
 import type { HeldGate } from './link.ts';
@@ -13,29 +13,14 @@ import { isServiceOrStorageLease, type Epoch, type LeaseName } from '../lease/mo
 import type { Clock, Log } from '../ports.ts';
 import type { Reason } from '../../crdt/reason.ts';
 import { Timers } from '../../plugins/timers.ts';
+import type { LeasedStorage, StorageDriver } from '../../plugins/storage-api.ts';
 
-/** The storage operations needed to acquire and give up a lease. The storage plugin implements them. */
-export interface StorageControl {
-  /** If true, no other method may be called for the lease. */
-  lacksDriver?(lease: LeaseName): boolean;
-  /** Promotes the local replica to primary once the lease is held. Called before any container is started under it. */
-  activate(lease: LeaseName, epoch: Epoch, signal: AbortSignal): Promise<void>;
-  /** Fetches the final changes after the holder's workload has stopped. Rejects with the reason if it cannot. */
-  settle(lease: LeaseName, from: string, signal: AbortSignal): Promise<void>;
-  /** Whether the storage has standbys, but none that could get the last writes now. */
-  lacksCurrentStandby?(lease: LeaseName): boolean;
-  /** Returns the standbys that got the last writes of a workload that has stopped. Rejects if none of them did. */
-  flush?(lease: LeaseName): Promise<readonly HostId[]>;
-  /**
-   * Called when the lease is no longer held and nothing runs under it. `isFlushed` is true if nothing has run since
-   * `flush` either.
-   */
-  ended(lease: LeaseName, isFlushed: boolean): void;
-  /** Returns the reason why no workload can start on the storage on this host, or null if one can. */
-  problemOf(lease: LeaseName): string | null;
-  /** Returns the reason why the local replica is not ready to take over from the current holder, or null if it is. */
-  behindOf(lease: LeaseName): string | null;
-}
+/** The driver of a storage. Only a replicated directory has standbys that need its last writes. */
+export type StorageControl = LeasedStorage &
+  Partial<Pick<StorageDriver, 'lacksCurrentStandby' | 'flush'>>;
+
+/** Finds the driver of a storage. Returns null if its plugin is not running. */
+export type DriverOf = (storage: ObjectId) => StorageControl | null;
 
 export interface LeaseWorkloadOptions {
   readonly self: string;
@@ -67,7 +52,7 @@ const preparePollMs = 50;
 export class LeaseWorkload {
   readonly #options: LeaseWorkloadOptions;
   #control: ExclusiveControl | null = null;
-  #storage: StorageControl | null = null;
+  #driverOf: DriverOf | null = null;
   /** The leases whose containers are being stopped for a handover, even before the guard's status shows it. */
   readonly #stopping = new Set<LeaseName>();
   /**
@@ -90,9 +75,9 @@ export class LeaseWorkload {
   }
 
   /** Connects the plugins once they are running. */
-  attach(control: ExclusiveControl | null, storage: StorageControl | null): void {
+  attach(control: ExclusiveControl | null, driverOf: DriverOf | null): void {
     this.#control = control;
-    this.#storage = storage;
+    this.#driverOf = driverOf;
     this.#attached.resolve();
     control?.askLater((leases) => this.#options.later(leases));
     this.gatesChanged();
@@ -123,7 +108,7 @@ export class LeaseWorkload {
     for (const lease of this.#activated.keys())
       if (!gates.has(lease)) {
         this.#activated.delete(lease);
-        this.#storageOf(lease)?.ended(lease, this.#flushed.delete(lease));
+        this.#storageOf(lease)?.ended(storageIdOf(lease), this.#flushed.delete(lease));
       }
     const open = this.#open();
     for (const lease of this.#flushed) if (open.get(lease)?.mayStart) this.#flushed.delete(lease);
@@ -153,9 +138,9 @@ export class LeaseWorkload {
    * failed start and its backoff, so that the lease is acquired as soon as, for example, a missing directory appears.
    */
   storageProblem(lease: LeaseName): string | null {
-    if (lease.startsWith('storage/') && this.#storage?.lacksDriver?.(lease) === true)
+    if (lease.startsWith('storage/') && this.#driverOf?.(storageIdOf(lease)) === null)
       return 'the storage plugin is not running';
-    return this.#storageOf(lease)?.problemOf(lease) ?? null;
+    return this.#storageOf(lease)?.problemOf(storageIdOf(lease)) ?? null;
   }
 
   /** Gracefully restarts all containers under a lease that this host holds. */
@@ -253,9 +238,7 @@ export class LeaseWorkload {
   }
 
   #storageOf(lease: LeaseName): StorageControl | null {
-    return lease.startsWith('storage/') && !this.#storage?.lacksDriver?.(lease)
-      ? this.#storage
-      : null;
+    return lease.startsWith('storage/') ? (this.#driverOf?.(storageIdOf(lease)) ?? null) : null;
   }
 
   #activate(lease: LeaseName, epoch: Epoch): void {
@@ -264,7 +247,7 @@ export class LeaseWorkload {
     if (this.#activated.get(lease) === epoch || this.#activating.get(lease) === epoch) return;
     this.#activating.set(lease, epoch);
     storage
-      .activate(lease, epoch, this.#ending.signal)
+      .activate(storageIdOf(lease), epoch)
       .then(
         () => {
           if (this.#options.gates().get(lease)?.epoch !== epoch) return;
@@ -290,7 +273,10 @@ export class LeaseWorkload {
     this.#options.requestReconcile();
     // Also check that the local replica is up to date, because the current lease holder stops its workload as soon as
     // this host reports that it is ready.
-    const behind = () => this.#storageOf(name)?.behindOf(name) ?? null;
+    const behind = (): string | null => {
+      const fitness = this.#storageOf(name)?.fitness(storageIdOf(name));
+      return fitness?.isFit === false ? fitness.why : null;
+    };
     const why = await this.#untilReady(() => this.unpreparedReason(name)?.text ?? behind());
     this.#sendCommand({ kind: 'prepared', name, id, isReady: why === '', why });
   }
@@ -313,12 +299,12 @@ export class LeaseWorkload {
     if (hasContainers && this.#control === null) await this.#attached.promise;
     // A release has no successor that would fetch the last writes.
     const storage = to === this.#options.self ? this.#storageOf(name) : null;
-    if (storage?.lacksCurrentStandby?.(name) === true)
+    if (storage?.lacksCurrentStandby?.(storageIdOf(name)) === true)
       return await this.#cancelRelease(name, 'no standby is online and in sync');
     const why = hasContainers ? await this.#stopContainers(name) : '';
     let copies: readonly HostId[] = [];
     try {
-      copies = (await storage?.flush?.(name)) ?? [];
+      copies = (await storage?.flush?.(storageIdOf(name))) ?? [];
     } catch (error) {
       return await this.#cancelRelease(name, reasonOf(error));
     }
@@ -360,10 +346,11 @@ export class LeaseWorkload {
     }
   }
 
-  async #settle(name: LeaseName, id: string, from: string): Promise<void> {
+  async #settle(name: LeaseName, id: string, from: HostId): Promise<void> {
     let why = '';
     try {
-      await this.#storageOf(name)?.settle(name, from, this.#ending.signal);
+      const fitness = await this.#storageOf(name)?.settle(storageIdOf(name), from);
+      if (fitness?.isFit === false) throw new Error(fitness.why);
     } catch (error) {
       why = reasonOf(error);
     }
@@ -382,6 +369,10 @@ export class LeaseWorkload {
       (error: unknown) => log.debug('guard.not-told', { command: kind, error: reasonOf(error) }),
     );
   }
+}
+
+function storageIdOf(lease: LeaseName): ObjectId {
+  return lease.slice(lease.lastIndexOf('/') + 1) as ObjectId;
 }
 
 function reasonOf(error: unknown): string {

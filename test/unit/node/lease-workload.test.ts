@@ -1,7 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HeldGate } from '../../../daemon/exclusive/link.ts';
-import { LeaseWorkload, type StorageControl } from '../../../daemon/exclusive/workload.ts';
+import {
+  LeaseWorkload,
+  type StorageControl,
+  type DriverOf,
+} from '../../../daemon/exclusive/workload.ts';
 import { storageControl } from '../../../daemon/exclusive/storage-readiness.ts';
 import type { Clock } from '../../../daemon/ports.ts';
 import { eventually } from '../../await.ts';
@@ -11,7 +15,18 @@ const log = { debug: quiet, info: quiet, warn: quiet, error: quiet } as never;
 const host = '1'.repeat(32) as HostId;
 const lease = 'storage/prod/abcdefabcdefabcd';
 
-function rig(storage: Partial<StorageControl>) {
+const driver =
+  (storage: Partial<StorageControl>): DriverOf =>
+  () => ({
+    activate: () => Promise.resolve(),
+    settle: () => Promise.resolve({ isFit: true, why: '' }),
+    ended: quiet,
+    problemOf: () => null,
+    fitness: () => ({ isFit: true, why: '' }),
+    ...storage,
+  });
+
+function rig(storage: Partial<StorageControl>, driverOf = driver(storage)) {
   const gates = new Map<string, HeldGate>([[lease, { epoch: 3, mayStart: true }]]);
   const commands: unknown[] = [];
   let nowMs = 0;
@@ -35,14 +50,7 @@ function rig(storage: Partial<StorageControl>) {
     requestReconcile: quiet,
     later: () => new Map(),
   });
-  workload.attach(null, {
-    activate: () => Promise.resolve(),
-    settle: () => Promise.resolve(),
-    ended: quiet,
-    problemOf: () => null,
-    behindOf: () => null,
-    ...storage,
-  });
+  workload.attach(null, driverOf);
   return { workload, gates, told: commands };
 }
 
@@ -63,8 +71,8 @@ test('the lease of storage without a service also counts as held once its files 
 test('a volume is mounted before its services start, even if the storage plugin starts late', () => {
   const control = (isVolume: boolean) =>
     storageControl(null, { has: () => isVolume, activate: () => new Promise(quiet) } as never);
-  expect(rig(control(true)).workload.startable().size).toBe(0);
-  expect(rig(control(false)).workload.startable().size).toBe(1);
+  expect(rig({}, control(true)).workload.startable().size).toBe(0);
+  expect(rig({}, control(false)).workload.startable().size).toBe(1);
 });
 
 test('services stay stopped after failed work on their storage, until it is active again', async () => {
@@ -72,7 +80,7 @@ test('services stay stopped after failed work on their storage, until it is acti
   const { workload } = rig({});
   await nextTick();
   const control = { setGates: quiet, askLater: quiet, startNow: quiet, stopAll: quiet };
-  workload.attach(control as never, { activate: () => mounted.promise } as never);
+  workload.attach(control as never, driver({ activate: () => mounted.promise }));
   await expect(
     workload.whileStopped(lease, () => Promise.reject(new Error('unmounted'))),
   ).rejects.toThrow('unmounted');
@@ -100,13 +108,10 @@ test('a lease is not ready while its storage directory is missing, and becomes r
     startNow: quiet,
     unpreparedReason: () => null,
   };
-  workload.attach({ ...control, isReadyButForFaults: () => true } as never, {
-    activate: () => Promise.resolve(),
-    settle: () => Promise.resolve(),
-    ended: quiet,
-    problemOf: () => problem,
-    behindOf: () => null,
-  });
+  workload.attach(
+    { ...control, isReadyButForFaults: () => true } as never,
+    driver({ problemOf: () => problem }),
+  );
   expect(workload.unpreparedReason(lease)?.text).toBe('path /srv/db is gone');
   expect(workload.isNearlyReady(lease, false)).toBe(false);
   problem = null;
@@ -123,13 +128,11 @@ describe('a host that is asked to take over a lease', () => {
   };
   const prepared = async (behindOf: () => string | null): Promise<unknown> => {
     const { workload, told: commands } = rig({});
-    workload.attach(control as never, {
-      activate: () => Promise.resolve(),
-      settle: () => Promise.resolve(),
-      ended: quiet,
-      problemOf: () => null,
-      behindOf,
-    });
+    const fitness = () => {
+      const why = behindOf();
+      return { isFit: why === null, why: why ?? '' };
+    };
+    workload.attach(control as never, driver({ fitness }));
     workload.onNotice({ kind: 'prepare', name: lease, id: 'a', from: host });
     return await eventually(() => commands[0], { withinMs: 5_000 });
   };
@@ -186,7 +189,7 @@ test('the storage plugin is notified when nothing runs under its lease anymore',
   expect(ended).toEqual([]);
   gates.clear();
   workload.gatesChanged();
-  expect(ended).toEqual([lease]);
+  expect(ended).toEqual(['abcdefabcdefabcd']);
 });
 
 test.each([
@@ -199,9 +202,9 @@ test.each([
   const storage = {
     activate: () => Promise.resolve(),
     flush: () => Promise.resolve([host]),
-    ended: (_name: string, isFlushed: boolean) => void ended.push(isFlushed),
+    ended: (_name: string, isFlushed = false) => void ended.push(isFlushed),
   };
-  workload.attach(control as never, storage as never);
+  workload.attach(control as never, driver(storage));
   await nextTick();
   workload.onNotice({ kind: 'stop', name: lease, id: 'a', to: 'h1' as never });
   await nextTick();
@@ -240,7 +243,7 @@ describe('the release of replicated storage', () => {
     const stopAll = (): Promise<void> => (stops++, stop());
     workload.attach(
       { startNow: quiet, setGates: quiet, askLater: quiet, stopAll } as never,
-      { activate: () => Promise.resolve(), ...storage } as never,
+      driver(storage),
     );
     workload.onNotice({ kind: 'stop', name: lease, id: 'a', to: 'h1' as HostId });
     await nextTick();
