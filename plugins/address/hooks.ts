@@ -2,8 +2,7 @@
 import { invalid } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import { addressRows, holderProblem } from './status.ts';
-import { addressConflicts, waitForHolders } from './verify.ts';
+import { addressRows, holderProblem, addressConflicts, waitForHolders } from './status.ts';
 
 export default defineHooks({
   checks: [

@@ -10,8 +10,7 @@ import { assertRole, editAndPlan, newRolePuts, objectIds } from '../../daemon/sd
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import commands from './commands.ts';
-import { addressRows } from './status.ts';
-import { addressConflicts, waitForHolders } from './verify.ts';
+import { addressRows, addressConflicts, waitForHolders } from './status.ts';
 
 export const addressOperations: readonly Operation[] = [
   handle(commands['address ls'], (context, given) => addressRows(nodeOf(context, given))),

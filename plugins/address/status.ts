@@ -1,9 +1,14 @@
-/** Reads from the hosts' published status who holds each address. */
+/** Reads from the hosts' published status who holds each address, and whether an address is free. */
 import { listed } from '../../crdt/listed.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
-import { addressTopic, unreported } from './schema/status.ts';
+import { addressTopic, unreported, addressesMax } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
+import type { Role } from '../../crdt/objects.ts';
+import { nodeOf } from '../../daemon/operations/member-access.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { until } from '../../daemon/sdk/operations.ts';
+import { hostTopic } from '../../crdt/facts/host-fact.ts';
 
 export function addressRows(node: NodeApi): readonly FloatingAddressRow[] {
   const inputs = node.committedPlan()?.inputs;
@@ -48,4 +53,48 @@ export function holderProblem({ role, address, hosts }: FloatingAddressRow): Sym
         : 'run `trellis address ls` to see why',
     ...(silent && { cause: { kind: 'host', name: silent.name } }),
   };
+}
+
+/** Lists the roles whose address belongs to a host or to an earlier role, or exceeds the limit. */
+export function addressConflicts(
+  node: NodeApi,
+  roles: readonly Pick<Role, 'name' | 'address'>[],
+): readonly { readonly role: string; readonly reason: string }[] {
+  const floating = roles.filter(({ address }) => address !== undefined);
+  if (floating.length === 0) return [];
+  const owners = new Map<string | null | undefined, string>();
+  for (const host of node.allHosts().filter(({ liveness }) => liveness !== 'left')) {
+    const more = node.fact(hostTopic, host.node)?.value.addresses ?? [];
+    for (const address of [host.address, ...more]) owners.set(address, `host ${host.name}`);
+  }
+  return floating.flatMap(({ name: role, address }, index) => {
+    const owner = owners.get(address);
+    if (owner !== undefined)
+      return { role, reason: `${address} is already an address of ${owner}` };
+    owners.set(address, `role ${role}`);
+    if (index < addressesMax) return [];
+    return { role, reason: `at most ${addressesMax} roles can have an address` };
+  });
+}
+
+/** Waits until exactly one host holds the address of each of these roles. Throws TIMED_OUT. */
+export async function waitForHolders(
+  context: OperationContext,
+  roles: readonly Pick<Role, 'name'>[],
+  timeoutMs: number,
+): Promise<void> {
+  const names = roles.map(({ name }) => name);
+  const pending = () =>
+    addressRows(nodeOf(context)).find(
+      (row) => names.includes(row.role) && row.hosts.length > 0 && holderProblem(row) !== null,
+    );
+  if (pending() === undefined) return;
+  await until(context, {
+    timeoutMs,
+    check: () => (pending() === undefined ? true : null),
+    timedOut: () => ({
+      what: `assigning ${pending()?.address ?? 'the address'} to a host`,
+      todo: 'the change was saved; run `trellis address ls` to check its progress',
+    }),
+  });
 }

@@ -6,7 +6,6 @@ import type { ReplicationMethod, StorageFactRow } from '../../../crdt/facts/stor
 import type { DesiredStorage } from '../../api.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
-import { snapshotId } from './btrfs/snapshots.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { pathProblem } from './btrfs/support.ts';
 import { toRsync, toSnapshots, type Conversion } from './conversion.ts';
@@ -52,25 +51,12 @@ export class Methods {
     this.#problem = isOpen ? (hostProblem() ?? (await pathProblem(layout.path))) : null;
   }
 
-  row(): Pick<
-    StorageFactRow,
-    'method' | 'snapshotProblem' | 'snapshotsFillingDisk' | 'updateSnapshots'
-  > {
+  row(): Partial<StorageFactRow> {
     const { method } = this.current;
+    if (this.current instanceof SnapshotReplicator) return { method, ...this.current.row() };
     const fallback = this.#parts.status.state.role === 'active' ? this.#fallback : null;
-    const snapshotProblem = method === 'rsync' ? (this.#problem ?? fallback) : null;
-    const snapshots = this.current instanceof SnapshotReplicator ? this.current : null;
-    const filling = snapshots?.fillingDisk ?? [];
-    const updateSnapshots = (snapshots?.beforeUpdates ?? []).map((one) => ({
-      id: snapshotId(one),
-      label: one.label,
-    }));
-    return {
-      method,
-      ...(snapshotProblem !== null && { snapshotProblem }),
-      ...(filling.length > 0 && { snapshotsFillingDisk: filling }),
-      ...(updateSnapshots.length > 0 && { updateSnapshots }),
-    };
+    const snapshotProblem = this.#problem ?? fallback;
+    return { method, ...(snapshotProblem !== null && { snapshotProblem }) };
   }
 
   /**

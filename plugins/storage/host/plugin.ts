@@ -277,7 +277,8 @@ class Storage implements RunningStorage {
       if (this.#managed.has(id)) continue;
       this.#endedMs.delete(id);
       try {
-        await this.#paths.rest(id, endedMs);
+        const place = this.#paths.registry.former.find((one) => one.id === id);
+        if (place !== undefined) await new Layout(place.path, id).rest(endedMs);
       } catch (error) {
         // This failure loses no data. If the storage is recreated later, other hosts just keep their old replicas in
         // quarantine instead of deleting them.

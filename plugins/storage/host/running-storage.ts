@@ -10,6 +10,7 @@ import type { ListedSnapshot } from './btrfs/replicator.ts';
 import type { Snapshot } from './btrfs/snapshots.ts';
 import type { VerifyOptions, VerifyOutcome } from './verify/verifier.ts';
 import { storageDriver, type StorageDriver } from '../../storage-api.ts';
+import type { StorageMoveAnswer } from '../operations/storage-answers.ts';
 
 export const storageKey = storageDriver as PluginKey<RunningStorage>;
 
@@ -21,11 +22,7 @@ export interface MoveOptions {
 }
 
 /** The resolved directories of a move, and the name of the quarantined previous files. */
-export interface MovedFiles {
-  readonly from: string;
-  readonly to: string;
-  readonly aside?: string;
-}
+export type MovedFiles = Pick<StorageMoveAnswer, 'from' | 'to' | 'aside'>;
 
 export interface RunningStorage extends RunningPlugin, StorageDriver {
   /**

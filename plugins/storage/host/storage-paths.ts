@@ -264,12 +264,6 @@ export class StoragePaths {
     return { ...this.#rows.get(id), ...(diskProblem !== null && { diskProblem }) };
   }
 
-  /** Records the wall-clock time at which the last service stopped using a storage that this host no longer has. */
-  async rest(id: string, endedMs: number): Promise<void> {
-    const place = this.registry.former.find((one) => one.id === id);
-    if (place !== undefined) await new Layout(place.path, id).rest(endedMs);
-  }
-
   /**
    * Records that a storage's path is missing or unusable, so that a directory created there later is not mistaken for
    * the primary's data. Never rejects.

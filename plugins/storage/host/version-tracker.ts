@@ -45,7 +45,8 @@ export function noteVersion(times: VersionTimes, version: number, atMs: number):
 export class VersionTracker {
   #epoch: number;
   #version: number;
-  #bytes = 0;
+  /** The size of the newest primary's data, as last reported. */
+  bytes = 0;
   /** The versions that the current primary has reported. */
   #heard: VersionTimes = [];
   /** The latest time at which the current primary was known to be up, so that services could have written to it. */
@@ -63,11 +64,6 @@ export class VersionTracker {
   constructor(state: StorageState) {
     this.#epoch = Math.max(state.knownEpoch, state.epoch);
     this.#version = state.knownEpoch >= state.epoch ? state.knownVersion : state.version;
-  }
-
-  /** The size of the newest primary's data, as last reported. */
-  get bytes(): number {
-    return this.#bytes;
   }
 
   get newest(): StorageVersion {
@@ -95,7 +91,7 @@ export class VersionTracker {
       this.#isLost = row.isLost === true;
       this.primary = { host, epoch: row.epoch, method: row.method ?? 'rsync' };
       this.#recordReport(row, nowMs - ageMs);
-      if (Number.isFinite(row.bytes)) this.#bytes = row.bytes;
+      if (Number.isFinite(row.bytes)) this.bytes = row.bytes;
       if (row.from !== undefined)
         this.#origin = {
           epoch: row.epoch,

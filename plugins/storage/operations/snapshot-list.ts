@@ -3,7 +3,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { ListedSnapshot } from '../host/btrfs/replicator.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
-import { ClusterError, refuse } from '../../../daemon/errors.ts';
+import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
 import {
   askHosts,
   callOf,
@@ -77,9 +77,7 @@ export function findSnapshot(
   const moment = nowMs === undefined ? null : parseTime(wanted, nowMs);
   // Labels and IDs never contain a colon, so this must be a malformed time.
   if (moment === null && nowMs !== undefined && wanted.includes(':'))
-    throw new ClusterError('INVALID', {
-      reason: `${wanted} is not a valid time; write it as 14:02, 2026-12-20T14:02Z or 3h`,
-    });
+    throw invalid(`${wanted} is not a valid time; write it as 14:02, 2026-12-20T14:02Z or 3h`);
   if (moment === null)
     throw new ClusterError('NOT_FOUND', { kind: 'snapshot', name: wanted, list });
   const before = snapshots.findLast(({ at }) => Date.parse(at) <= Date.parse(moment));

@@ -6,14 +6,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import {
-  callOf,
-  handle,
-  runOn,
-  selfHost,
-  until,
-  type HostTools,
-} from '../../../daemon/sdk/operations.ts';
+import { callOf, handle, runOn, selfHost, type HostTools } from '../../../daemon/sdk/operations.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import {
@@ -66,18 +59,14 @@ async function waitForStandbys(
   storage: Storage,
   to: ReplicationMethod,
 ): Promise<void> {
-  const dueMs = context.clock.monotonicMs() + standbysMsMax;
   const behind = (): readonly string[] =>
     reportsOn(node, storage).flatMap(({ host, row }) => {
       if (host.liveness !== 'alive' || row === undefined) return [];
       if (row.reason !== null) return `${host.name}: ${row.reason}`;
       return (row.method ?? 'rsync') === to ? [] : `${host.name} has not switched to ${to} yet`;
     });
-  await until(context, {
-    timeoutMs: undefined,
-    check: () => behind().length === 0 || context.clock.monotonicMs() >= dueMs || null,
-    timedOut: () => ({ what: 'waiting for the standbys', todo: 'check `trellis storage ls`' }),
-  });
+  const polling = { everyMs: 100, timeoutMs: standbysMsMax, signal: context.signal };
+  await context.timers.poll(polling, () => behind().length === 0);
   for (const problem of behind()) context.progress(`warning: ${problem}`);
 }
 

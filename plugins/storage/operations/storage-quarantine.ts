@@ -19,14 +19,11 @@ import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 type Given = StorageParams<'storage restore'>;
 
 export function quarantineOperations(tools: HostTools): readonly Operation[] {
-  return [
-    handle(commands['storage restore'], (context, given) =>
-      runAction(context, tools, given, 'restore'),
+  return (['restore', 'discard'] as const).map((action) =>
+    handle(commands[`storage ${action}`], (context, given) =>
+      runAction(context, tools, given, action),
     ),
-    handle(commands['storage discard'], (context, given) =>
-      runAction(context, tools, given, 'discard'),
-    ),
-  ];
+  );
 }
 
 async function restore(tools: HostTools, { storage, name }: ReportedQuarantine): Promise<void> {

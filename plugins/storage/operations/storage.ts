@@ -11,7 +11,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { beginLeaf } from '../../../crdt/kinds/storage.ts';
 import { storagePathProblem } from '../../../crdt/storage-path.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findStorage, storageFactOf, storageFilesOf } from '../../../daemon/sdk/storage.ts';
 import { removeObject } from '../../../daemon/sdk/apply.ts';
@@ -52,8 +52,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
       privilege: ({ path }) => (needsAdmin(path) ? `list the system directory ${path}` : null),
       run: async (context, { path }) => {
         const problem = storagePathProblem(path);
-        if (problem !== null)
-          throw new ClusterError('INVALID', { reason: `path ${path} ${problem}` });
+        if (problem !== null) throw invalid(`path ${path} ${problem}`);
         const { storage, allowedPaths = [] } = nodeOf(context).envView();
         const isOpen =
           storage.values().some((one) => one.path === path) || isAllowedPath(path, allowedPaths);

@@ -20,6 +20,7 @@ import { SnapshotStandby } from './standby.ts';
 import type { Subvolumes } from './subvolumes.ts';
 import { copyVerified, prepareImport } from './import.ts';
 import { orNull } from '../../../shared/system-calls.ts';
+import type { StorageFactRow } from '../../../../crdt/facts/storage-fact.ts';
 
 export interface ListedSnapshot extends Snapshot {
   readonly reason: KeepReason;
@@ -189,9 +190,14 @@ export class SnapshotReplicator implements Replicator {
     );
   }
 
-  /** The IDs of the snapshots that only an operator may delete, oldest first, if the disk is nearly full. */
-  get fillingDisk(): readonly string[] {
-    return this.#history.fillingDisk.map(snapshotId);
+  /** Returns the fields of the published status that describe snapshots. */
+  row(): Pick<StorageFactRow, 'snapshotsFillingDisk' | 'updateSnapshots'> {
+    const filling = this.#history.fillingDisk.map(snapshotId);
+    const updates = this.beforeUpdates.map((one) => ({ id: snapshotId(one), label: one.label }));
+    return {
+      ...(filling.length > 0 && { snapshotsFillingDisk: filling }),
+      ...(updates.length > 0 && { updateSnapshots: updates }),
+    };
   }
 
   get beforeUpdates(): readonly Snapshot[] {

@@ -20,6 +20,7 @@ import { workDirectory } from '../files.ts';
 import { deleteSubvolumes } from '../btrfs/commands.ts';
 import { CopyError, copyFailed } from '../copy-error.ts';
 import { writeManifest, type ScriptResult } from './manifest.ts';
+import type { VerifiedReplica } from '../../operations/storage-answers.ts';
 
 const hourMs = 3_600_000;
 const firstDelayMs = 24 * hourMs;
@@ -54,15 +55,7 @@ export interface VerifyOptions {
   readonly onProgress: (text: string) => void;
 }
 
-export interface VerifyOutcome {
-  /** `repaired` means that the replica differed, and that its replacement was compared too. */
-  readonly result: 'identical' | 'repaired' | 'differs';
-  /** See `Comparison.skipped`. */
-  readonly skipped: number;
-  readonly difference?: Verification['difference'];
-  /** Why a replica that differs was not repaired. */
-  readonly reason?: string;
-}
+export type VerifyOutcome = Omit<VerifiedReplica, 'storage' | 'host'>;
 
 export class Verifier {
   readonly #parts: StorageParts;
