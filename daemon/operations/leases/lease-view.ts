@@ -118,6 +118,12 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
   const received = own?.holder ?? null;
   const { node, status, hosts } = world;
   const isDead = (host: HostId): boolean => hosts.get(host)?.liveness === 'dead';
+  // A host may end a park and die before it has published that.
+  const isUnparked = (epoch: number): boolean =>
+    status?.hasQuorum === true &&
+    own !== null &&
+    own.epoch >= epoch &&
+    received?.state !== 'parked';
   if (received !== null && isHolderCurrent(received, { status, self: node.self.host, isDead })) {
     const { host } = received.owner;
     const remainMs =
@@ -128,11 +134,14 @@ export function holderOf(world: LeaseWorld, name: LeaseName): Holder | null {
     const { epoch = own?.epoch ?? 0, state = received.state } = reported ?? {};
     // If this host, as a voter, knows that the lease is parked (reserved without renewal), trust that over the holder's
     // published status, which arrives later or never.
-    claims.push({ host, state: received.state === 'parked' ? 'parked' : state, epoch, remainMs });
+    const isOutdated =
+      received.state === 'parked' || (state === 'parked' && isDead(host) && isUnparked(epoch));
+    claims.push({ host, state: isOutdated ? received.state : state, epoch, remainMs });
   }
   for (const { host, epoch, state } of world.claims.get(name) ?? []) {
     const isGone = host.liveness === 'dead' || host.liveness === 'left';
-    if (!isGone || state === 'parked') claims.push({ host: host.id, state, epoch, remainMs: null });
+    if (!isGone || (state === 'parked' && !isUnparked(epoch)))
+      claims.push({ host: host.id, state, epoch, remainMs: null });
   }
   return claims.toSorted((a, b) => b.epoch - a.epoch)[0] ?? null;
 }

@@ -175,3 +175,20 @@ storage:
   await runOperation(all, 'service/ps', given, { node, leases, onProgress });
   expect(reported.join()).toContain(why);
 });
+
+test("a dead host's report of a parked lease counts only until the guard knows better", async () => {
+  const name = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
+  const owner = { host: node.host('h2').id, session: 's' };
+  const row = async () => (await run<LeaseRow[]>('lease/ls')).find((one) => one.name === name);
+  leases.setFact('h2', { held: [{ name, epoch: 3, state: 'parked' }] });
+  node.host('h2').liveness = 'dead';
+  const known = leases.lease(name, { epoch: 0, holder: null });
+  expect(await row()).toMatchObject({ holder: 'h2', state: 'parked' });
+  known.epoch = 3;
+  known.holder = { owner, state: 'parked', remainMs: 0 };
+  expect(await row()).toMatchObject({ holder: 'h2', state: 'parked' });
+  known.holder = { owner, state: 'active', remainMs: 900 };
+  expect(await row()).toMatchObject({ holder: 'h2', state: 'active' });
+  known.holder = null;
+  expect(await row()).toMatchObject({ holder: null });
+});
