@@ -31,6 +31,8 @@ import { restoredAtPointer, restoredHostPointer } from './schema.ts';
 
 /** Well below the size limit of one edit. */
 const editCharsMax = 512 << 10;
+/** Records of the old cluster's hosts and disks. System versions stay, so that their numbers are not used again. */
+const hardwareSettings = /^\/(pools|volumes|metal\/(machine|rescue|window))\//;
 
 export async function openBackup(request: RestoreRequest, control: Control): Promise<InitRequest> {
   const { file, recovery } = request;
@@ -162,8 +164,10 @@ export async function restoreConfiguration(
   return [];
 }
 
-/** Makes a storage wait for its data unless it is on a shared file system, and unfreezes leases. */
+/** Drops hardware records, unfreezes leases, and makes a storage wait for its data unless it is on a shared file system. */
 function withoutHostState(puts: readonly LeafPut[]): readonly LeafPut[] {
+  if (puts[0]?.object === 'settings')
+    return puts.filter(({ pointer }) => !hardwareSettings.test(pointer));
   const fields = new Map(puts.map(({ pointer, value }) => [pointer, value]));
   const kept = puts.filter(({ pointer }) => pointer !== '/begin' && pointer !== '/lease/frozen');
   if (fields.get('/kind') !== 'storage' || fields.get('/isShared') === true) return kept;
