@@ -10,7 +10,7 @@ import { isHeld } from '../../crdt/held-hosts.ts';
 import { hex, type Hash } from '../../crdt/ids.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
 import { envDoc } from '../../daemon/operations/member-access.ts';
@@ -40,9 +40,16 @@ const localSettings = [
 ];
 const imageSettings = ['/images', '/exposed'];
 
+export interface BackupOptions {
+  readonly file: string;
+  readonly images: boolean;
+  /** Set if the backup displaces earlier ones, which may have the last copy of a lost secret. */
+  readonly isRotated?: true;
+}
+
 export async function createBackup(
   context: HostContext,
-  { file, images }: { readonly file: string; readonly images: boolean },
+  { file, images, isRotated }: BackupOptions,
   signal: AbortSignal,
 ): Promise<BackupAnswer> {
   const { member, blobs, clock } = context;
@@ -51,6 +58,11 @@ export async function createBackup(
   // Everything is read before the first `await`, so that the backup shows one moment.
   const view = node.envView();
   const { values, lost } = vault.exportValues();
+  if (isRotated && lost.length > 0)
+    refuse(
+      `no vault host has the value of ${firstOf(lost)}, so the earlier backups are not replaced`,
+      `run \`trellis secret put ${lost[0]}\`, or remove the secret`,
+    );
   const readers = vault.readers();
   const state: Omit<Contents, 'blobs'> = {
     cluster: node.clusterName,

@@ -27,7 +27,7 @@ export default definePlugin({
             `${warningMark}the backup includes saved changes that are not deployed; \`trellis plan\` shows them`,
           );
         context.progress('writing and verifying the backup');
-        return tools.plugin(clusterBackupsKey).create(given.file, given.images, context.signal);
+        return tools.plugin(clusterBackupsKey).create(given, context.signal);
       },
     }),
     handle(commands['backup copies'], (context, given) =>

@@ -14,6 +14,7 @@ import { backupsKey } from '../backups/service.ts';
 import { vaultKey } from '../secrets/service.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { BackupAnswer } from './answers.ts';
+import type { BackupOptions } from './create.ts';
 import { dayMs, externalTargets, factSchema, factsOf, isDaily } from './status.ts';
 import { latestAttempt, ownCopies, repositoryPrefix, clusterBackupTopic } from './status.ts';
 import type { Attempt, BackupFact } from './status.ts';
@@ -80,9 +81,9 @@ export class ClusterBackups {
     this.#stopListening?.();
   }
 
-  async create(file: string, images: boolean, signal: AbortSignal): Promise<BackupAnswer> {
+  async create(options: BackupOptions, signal: AbortSignal): Promise<BackupAnswer> {
     const { createBackup } = await import('./create.ts');
-    return await createBackup(this.#context, { file, images }, signal);
+    return await createBackup(this.#context, options, signal);
   }
 
   /** Writes today's copy and delivers it to `targets`. Never rejects: the result has the failures. */
@@ -127,7 +128,7 @@ export class ClusterBackups {
           .filter((name) => name.startsWith(prefix) && name.endsWith(suffix))
           .map((name) => join(this.#dir, name));
       for (const leftover of filesOf('.partial')) rmSync(leftover);
-      await this.create(file, false, signal);
+      await this.create({ file, images: false, isRotated: true }, signal);
       const others = filesOf('.backup').filter((one) => one !== file);
       const files = [file, ...others.toSorted().toReversed()];
       for (const old of files.splice(copiesMax)) rmSync(old);

@@ -89,3 +89,18 @@ test('the output of a failed backup.command goes only to a private file', async 
   const file = attempts.at(-1)!.failure!.reason.split(' ').at(-1)!;
   expect([readFileSync(file, 'utf8'), statSync(file).mode & 0o777]).toEqual(['hunter2\n', 0o600]);
 });
+
+test('a backup that would lack a lost secret fails, and replaces no earlier one', async () => {
+  const stateDir = mkdtempSync(`${tmpdir()}/trellis-daily-`);
+  onTestFinished(() => rmSync(stateDir, { recursive: true }));
+  const vault = { exportValues: () => ({ values: [], lost: ['shop.password'] }) };
+  const member = { node: new FakeNode(['h1']) };
+  const context = { member, store: { stateDir }, clock: systemClock, timers, find: () => vault };
+  const backups = new ClusterBackups(context as unknown as HostContext);
+  expect(await backups.run(['repository offsite'])).toMatchObject({
+    files: [],
+    attempts: [
+      { target: 'host', failure: { reason: expect.stringContaining('secret put shop.password') } },
+    ],
+  });
+});
