@@ -94,7 +94,7 @@ test('back-up-and-restore', async ({ task }) => {
   onTestFinished(() => targets.destroy());
   await targets.connect(cluster.bed);
   await importImage(h1, postgresImage, 'postgres:15');
-  const sql = (text: string, until: string) =>
+  const sql = (text: string, until: string | RegExp) =>
     guide.type(`trellis exec shop-db -- psql -U shop -Atc '${text}' | cat`, { until });
   const file = `services:
   db:
@@ -123,8 +123,9 @@ volumes: { data: }`;
   await guide.through('restic restore');
   expect(h1.readFile('/root/shop/shop/volumes/data/PG_VERSION')).toBe('15\n');
   await guide.through('pg_dump');
-  await sql('DROP TABLE orders', 'DROP TABLE');
+  await sql('INSERT INTO orders VALUES (1)', 'INSERT');
   await guide.through('storage snapshot');
+  await sql('SELECT count(*) FROM orders', /^1$/m);
   await sql('DROP TABLE orders', 'DROP TABLE');
   await guide.through('storage rollback');
   await sql('TABLE orders', '4711');
