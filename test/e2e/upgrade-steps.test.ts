@@ -17,6 +17,7 @@ let bank: BankProject;
 let load: WriteLoad;
 let entry = 0;
 
+const versions = async () => (await cluster.hosts(0)).map((host) => host.version);
 const primary = async () => (await cluster.holders('storage bank'))[0]!.index;
 
 beforeAll(async () => {
@@ -40,7 +41,7 @@ afterAll(async () => {
 });
 
 test(
-  'the database keeps running, loses no row, and still fails over',
+  'the database keeps running, also through a rollback, loses no row, and still fails over',
   { timeout: 900_000 },
   async () => {
     const steps = new GuideShell('../../../CHANGELOG', cluster.host(0));
@@ -50,14 +51,14 @@ test(
         .mustExec("trellis exec bank-db -- psql -U bank -Atc 'SELECT pg_postmaster_start_time()'");
     steps.values['--all'] = '--all --observe 10s';
     await steps.through('--redundancy', { until: /./ });
-    const [started, beforeMs] = [await startTime(), Date.now()];
+    const [started, oldVersions, beforeMs] = [await startTime(), await versions(), Date.now()];
 
     await steps.through('upgrade status');
-    expect((await cluster.hosts(0)).map((host) => host.version)).toEqual([
-      version,
-      version,
-      version,
-    ]);
+    expect(await versions()).toEqual([version, version, version]);
+    await steps.type('trellis upgrade rollback');
+    expect(await versions()).toEqual(oldVersions);
+    await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
+    expect(await versions()).toEqual([version, version, version]);
     await steps.through('trellis plan');
     await load.waitForWrites(20);
     console.log(`longest pause of writes: ${load.longestGapMs(beforeMs)} ms`);
