@@ -36,7 +36,7 @@ export interface StorageDriver {
   /** Whether this host is the primary of a storage that has standbys, none of which is online and in sync. */
   lacksCurrentStandby(id: ObjectId): boolean;
   /**
-   * Waits for the replicas to get the last writes after the services have stopped, and returns the standbys that have
+   * Waits for the replicas to get the writes so far, and returns the standbys that have
    * them. Rejects if the storage has standbys and none does.
    */
   flush(id: ObjectId): Promise<readonly HostId[]>;

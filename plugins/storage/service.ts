@@ -26,6 +26,7 @@ import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
 
 export type { StorageView } from './host/backup-view.ts';
+export { replicateReplaced } from './operations/restarts.ts';
 export type { KeptData } from './host/replicator.ts';
 
 export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData'>> =

@@ -9,7 +9,7 @@ interface Restore {
   /** The operator consents to losing the writes from this time on. */
   readonly lostFromMs: number;
   /** To be called after the command has succeeded. */
-  check(): Promise<void>;
+  check(output: string): Promise<void>;
 }
 
 /** A backup of a live directory can include the writes that are made while it runs. */
@@ -27,11 +27,13 @@ export async function planRestore(run: Run, host: string, line: string): Promise
   return {
     line: line.includes('--from ') ? line : `${line} --from ${id}`,
     lostFromMs: since(Date.parse(data?.at ?? at))[0]?.atMs ?? run.cluster.nowMs(),
-    check: async () => {
+    check: async (output) => {
       await client.probe(false);
       const kept = later.find((write) => client.lastReply?.writes.includes(write.id));
       if (client.isServed && kept !== undefined)
         throw new Violation('Restore', `${kept.id} is newer than backup ${id}, but is still there`);
+      if (!output.includes('have the previous data') && run.background.size === 0)
+        client.writes.undone = later.map((write) => write.id);
     },
   };
 }

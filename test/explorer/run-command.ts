@@ -116,7 +116,7 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
       if (!isServed || removed !== undefined || !host.isMember) writes.keepOnly(onDisks);
 
   await run.wait(effectMs);
-  if (result.code === 0) await restore?.check();
+  if (result.code === 0) await restore?.check(outputOf(result));
   const isOnlyCause = run.unsettledUntilMs === settledUntilMs && run.background.size === 0;
   const surprised = steady.find(
     (client) =>

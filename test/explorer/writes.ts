@@ -30,6 +30,8 @@ export class Writes {
   /** The acknowledged writes, without those whose loss was covered. */
   #acknowledged: Write[] = [];
   #records: LossRecord[] = [];
+  /** The writes that a restore has removed. Only an operator may bring them back. */
+  undone: readonly string[] = [];
   /** The number of acknowledged writes, and of those that were lost under a loss record. */
   readonly counts = { acknowledged: 0, lost: 0 };
 
@@ -50,6 +52,7 @@ export class Writes {
   consent(fromMs = Number.NEGATIVE_INFINITY): (endMs: number | null) => void {
     const open = { fromMs, untilMs: Number.POSITIVE_INFINITY };
     this.#records.push(open);
+    this.undone = [];
     return (endMs) => {
       if (endMs === null) this.#records = this.#records.filter((record) => record !== open);
       else open.untilMs = endMs;
@@ -60,6 +63,12 @@ export class Writes {
   checkReply({ host, writes }: Reply, sentMs: number): void {
     const missing = this.#missingFrom(writes).filter(({ atMs }) => atMs < sentMs);
     this.#excuse(missing, `the service on ${host} runs without`);
+    const returned = this.undone.find((id) => writes.includes(id));
+    if (returned !== undefined)
+      throw new Violation(
+        'Restore',
+        `${returned} was removed by a restore, but is back on ${host}`,
+      );
     // The service has resumed, so a later loss needs a record of its own.
     this.#records = this.#records.filter(
       (record) => sentMs <= record.untilMs && (record.host ?? host) === host,

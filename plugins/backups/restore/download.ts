@@ -8,7 +8,7 @@ import { reportStep, type HostTools, type ParamsOf } from '../../../daemon/sdk/o
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { formatBytes } from '../../shared/sizes.ts';
-import { storageDataKey, type KeptData } from '../../storage/service.ts';
+import { replicateReplaced, storageDataKey, type KeptData } from '../../storage/service.ts';
 import { list, restoreTo } from '../restic/actions.ts';
 import { backupsKey } from '../service.ts';
 import { agentKey } from '../tasks/agent.ts';
@@ -67,6 +67,7 @@ export async function download(
     const text = `restored backup ${given.id} to ${storage.name}`;
     node.emit({ kind: 'storage.restored', severity: 'info', text });
     await tools.plugin(agentKey).confirm(storage, { isCopy });
+    await replicateReplaced(context, tools, storage);
     return kept;
   } catch (error) {
     if (error instanceof ClusterError) throw error;

@@ -531,7 +531,7 @@ export class ManagedStorage {
     return this.#hasPrimaryData && lacksCurrentStandby(this.#parts);
   }
 
-  /** On a primary whose services have stopped: gives the last writes a version, and returns the standbys that get it. */
+  /** On a primary: gives the last writes a version, and returns the standbys that get it. */
   async flush(): Promise<readonly HostId[]> {
     if (!this.#hasPrimaryData) return [];
     await this.#alone(() => this.#replicator.poll(true));

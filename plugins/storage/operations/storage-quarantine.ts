@@ -8,6 +8,8 @@ import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';
+import { findStorage } from '../../../daemon/sdk/storage.ts';
+import { replicateReplaced } from './restarts.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import commands from '../commands.ts';
@@ -71,6 +73,7 @@ async function runAction(
     );
   const text = `${isRestore ? 'restored' : 'deleted'} ${formatQuarantined(quarantined)}`;
   node.emit({ kind: isRestore ? 'storage.restored' : 'storage.discarded', severity: 'info', text });
+  if (isRestore) await replicateReplaced(context, tools, findStorage(node, given.name));
   return answer;
 }
 

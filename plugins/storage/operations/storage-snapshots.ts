@@ -27,7 +27,7 @@ import {
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
-import { withRestart } from './restarts.ts';
+import { replicateReplaced, withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import commands from '../commands.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';
@@ -192,6 +192,7 @@ async function rollBack(
   );
   const text = `rolled ${name} back to ${describe(snapshot)}`;
   node.emit({ kind: 'storage.restored', severity: 'info', text });
+  await replicateReplaced(context, tools, storage);
   return { ...answer, undo: snapshotId(before) };
 }
 

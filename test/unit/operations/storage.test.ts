@@ -33,6 +33,7 @@ const plugin = {
     return isThere;
   },
   restoreAside: async (id: string, name: string) => void asked.push(`restore ${id} ${name}`),
+  flush: async () => void asked.push('flush'),
 };
 const tools = { plugin: () => plugin } as unknown as HostTools;
 const all = [
