@@ -1,4 +1,5 @@
 /** Declares channels, which receive notifications about findings. */
+import { formatDuration } from '../../crdt/durations.ts';
 import { join, type FileErrors, type FileNode } from '../../crdt/file/file-tree.ts';
 import { keysIn, reporterFor } from '../../crdt/file/locate.ts';
 import { secretNameError } from '../../crdt/files/secrets.ts';
@@ -42,9 +43,10 @@ export function combinationError({ type, to, from }: Partial<ChannelSpec>): stri
 
 /** Every field decides who hears of a problem, so only an admin may change it. */
 function field(title: string, about: string, example: string) {
-  const privilege = (value: unknown) => [
-    { what: 'sends findings out of the cluster', item: `${title} ${String(value)}` },
-  ];
+  const privilege = (value: unknown) => {
+    const text = typeof value === 'number' ? formatDuration(value) : String(value);
+    return [{ what: 'sends findings out of the cluster', item: `${title} ${text}` }];
+  };
   return { title, about, example, promotion: 'stays', change: 'nothing', privilege } as const;
 }
 

@@ -71,6 +71,13 @@ test('only an admin can add a channel', async () => {
   await expect(apply(channel)).resolves.toBeDefined();
 });
 
+test("a message about a channel's privileges shows durations with their units", async () => {
+  world.addOperator('eva', [{ right: 'operator', env: 'prod' }]);
+  const channel = 'type: ntfy, secret: channel-phone, role: web';
+  await apply(channel);
+  await expect(apply(`${channel}, after: 30m`, { operator: 'eva' })).rejects.toThrow('delay 30m');
+});
+
 test('a held host does not receive the URL', async () => {
   const names = () =>
     secretsFor(world.host(0).node, world.host(1).node.self.host).map(({ name }) => name);
