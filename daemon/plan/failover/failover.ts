@@ -99,6 +99,7 @@ export class Failover {
   /** Hosts that have been seen alive since this process started. */
   readonly #seenAlive = new Set<HostId>();
   readonly #machines = new LostMachines();
+  #lastPlacements: readonly Placement[] = [];
   #firstMs: number | null = null;
   /** When other hosts were seen to disappear, oldest first. */
   #vanished: { host: HostId; atMs: number }[] = [];
@@ -353,7 +354,8 @@ export class Failover {
 
   /** Discards the failover state of instances that are no longer in the plan. */
   #forget(input: FailoverInput): void {
-    if (this.#slots.size <= input.placements.length) return;
+    if (input.placements === this.#lastPlacements) return;
+    this.#lastPlacements = input.placements;
     const known = new Set(input.placements.map(keyOf));
     for (const key of this.#slots.keys()) if (!known.has(key)) this.#slots.delete(key);
   }
