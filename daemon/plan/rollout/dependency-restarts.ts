@@ -26,7 +26,8 @@ export function withDependencyRevisions(
       if (dependency === undefined) return [];
       return revisionOf(complete(dependency), imageOf(dependency, images), sha256);
     });
-    const result = { ...service, dependencyRevisions: revisions.join() };
+    const marks = spreadCount(service) === 0 ? revisions : [spreadCount(service), ...revisions];
+    const result = { ...service, dependencyRevisions: marks.join() };
     completed.set(service.name, result);
     return result;
   };
@@ -52,7 +53,12 @@ export function withSpreadDependencies(
       return sharesHost(was, earlier) && !sharesHost(service, dependency);
     });
     const { dependencyRevisions: mark } = was;
-    if (isSpreadNow) return { ...service, dependencyRevisions: `${(Number(mark) || 0) + 1}` };
+    if (isSpreadNow) return { ...service, dependencyRevisions: `${spreadCount(was) + 1}` };
     return mark === undefined ? service : { ...service, dependencyRevisions: mark };
   });
+}
+
+/** The count comes before any revisions, which are longer. */
+function spreadCount({ dependencyRevisions = '' }: Service): number {
+  return Number(/^\d{1,9}\b/.exec(dependencyRevisions)?.[0] ?? 0);
 }

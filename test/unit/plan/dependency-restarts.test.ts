@@ -61,3 +61,16 @@ test('a dependent restarts each time that its dependency leaves their host, and 
   });
   expect(marks).toEqual([undefined, '1', '1', '1', '2']);
 });
+
+test('a dependent that restarts with another service also restarts when its dependency leaves their host', () => {
+  const networks = { 'shop.default': ['api'] };
+  const proxy = serviceOf(1, { follows: 'shop', waitFor: { s0: 'started' }, restartWith: ['s2'] });
+  let committed: ReturnType<typeof planned> = [];
+  const revisions = [true, true, false, false, true, false].map((isTied) => {
+    const api = serviceOf(0, { networks, ...(isTied && { follows: 'shop' }) });
+    const marked = withSpreadDependencies([api, proxy, serviceOf(2, {})], committed);
+    committed = withDependencyRevisions(marked, [], sha256);
+    return revisionOf(committed[1]!, null, sha256);
+  });
+  expect(revisions.map((one) => revisions.indexOf(one))).toEqual([0, 0, 2, 2, 2, 5]);
+});
