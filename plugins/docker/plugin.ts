@@ -24,9 +24,7 @@ import { Gates } from './exclusive/gates.ts';
 import { removeLeftoverHelpers } from './containers/helper-containers.ts';
 import { HostsFiles } from './network/hosts-files.ts';
 import { namesFile } from './images/image-names.ts';
-import { compareWithClusterImage } from './images/cluster-images.ts';
-import { lookUpInRegistry, registryAccess } from './images/image-metadata.ts';
-import { imagesOf } from './images/images.ts';
+import { imagesOf, imageFunctions } from './images/images.ts';
 
 import { newestLines, outputLines } from './logs/instance-output.ts';
 import { LastExits } from './status/last-exits.ts';
@@ -53,6 +51,7 @@ import { logFilesOf, type ContainerLogFiles } from './logs/log-files.ts';
 import { maskLines, maskPieces } from './logs/masking.ts';
 import type { PortForwarding } from '../routes-api.ts';
 import { transfer } from './logs/transfers.ts';
+import { definedFields } from '../shared/defined.ts';
 
 export interface RunningDocker extends RunningPlugin {
   /** Gives the daemon access to logs, exec, images and the engine's state. */
@@ -185,6 +184,7 @@ async function open(
   const network = new Network(base);
   const stores = {
     ...base,
+    network,
     images: imagesOf({ ...base, registry, repository }),
     volumes: new Volumes(base),
     hosts: new HostsFiles(context),
@@ -201,7 +201,6 @@ async function open(
   });
   const shared: BaseParts = {
     ...stores,
-    network,
     gates,
     lastExits,
     onChange,
@@ -351,7 +350,7 @@ function linesOf(
 }
 
 function runtimeOf(parts: Parts): ContainerRuntime {
-  const { engine, context, images, observer, volumes, history, isClosed } = parts;
+  const { engine, observer, volumes, history, isClosed } = parts;
   return {
     logs: (containerId, options) => {
       const output = logs(engine, containerId, options, isClosed(containerId));
@@ -363,9 +362,8 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       const { signal } = span;
       const read = async function* (tail: number | undefined): AsyncGenerator<ReadLine> {
         if (containerId === '') return;
-        const options = tail === undefined ? { signal } : { signal, tail };
         try {
-          yield* linesOf(parts, containerId, options);
+          yield* linesOf(parts, containerId, { signal, ...definedFields({ tail }) });
         } catch (error) {
           // The container was just removed and recreated. Its log lines were saved before the removal, and are read
           // from there.
@@ -387,19 +385,7 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       const todo = 'use the host that holds the lease, which `trellis lease ls` shows';
       throw new PluginError('CONFLICT', { reason, todo }, `${containerId}: ${reason}`);
     },
-    pushImage: (reference, options) => images.pushes.push(reference, options),
-    localImageId: async (reference) =>
-      (await images.names.isGiven(reference)) ? null : await images.local.idOf(reference),
-    atRegistry: (...given) => lookUpInRegistry(parts, ...given),
-    registryAccess: (reference) => registryAccess(parts, reference),
-    imagePlatform: (reference) => images.local.platform(reference),
-    runningImages: () => images.local.running(),
-    imagePorts: async (reference) => (await images.local.hints(reference))?.ports ?? [],
-    imageHints: (reference) => images.local.hints(reference),
-    imageHealth: (reference) => images.local.hasHealthCheck(reference),
-    imageSinceMs: (held) => images.local.sinceMs(held),
-    compareImage: (reference, held) =>
-      compareWithClusterImage({ engine, context, local: images.local }, reference, held),
+    ...imageFunctions(parts),
     volumes: () => volumes.details(),
     removeVolume: async (name) => {
       await volumes.remove(name);
@@ -408,7 +394,8 @@ function runtimeOf(parts: Parts): ContainerRuntime {
     othersVolumes: () => othersVolumes(engine),
     engine: async () => {
       const state = await engine.ping();
-      const { product, version, reason, endpoint } = engine;
+      const { product, reason, endpoint } = engine;
+      const version = product && { version: product.version, apiVersion: product.apiVersion };
       if (state !== 'ok') return { state, endpoint, ...version, reason };
       const info = await engine.describe();
       const faults = product === null ? [] : findEngineProblems(product, info);

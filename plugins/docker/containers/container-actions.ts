@@ -9,7 +9,7 @@ import { isLeftoverTaskError } from '../engine/errors.ts';
 import type { Exclusive } from '../exclusive/exclusive.ts';
 import type { InPlaceReplacement } from '../rollout/in-place.ts';
 import { joinedIds, listedId } from './joined-containers.ts';
-import { namesOwner } from '../network/instance-hosts.ts';
+import { namesOwner } from '../network/hosts-files.ts';
 import type { Replacement } from '../rollout/replacement.ts';
 import { cgroupParentOf, createOptions } from './spec.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';

@@ -109,27 +109,20 @@ export function fromListEntry(
   };
 }
 
-interface Endpoint {
-  readonly IPAMConfig?: { readonly IPv4Address?: string } | null;
-  readonly IPAddress?: string;
-}
-
 /**
  * Finds a container's IP address on `network`, the Trellis bridge network. A container without external access is not
  * on that network, so its address on its project's network is used instead.
  */
 function networkStateOf(
-  info: Pick<ContainerInfo, 'NetworkSettings'> & {
-    HostConfig?: { NetworkMode?: string | undefined };
-  },
+  info: ContainerInfo | ContainerInspectInfo,
   network: string,
 ): Pick<ContainerState, 'address' | 'joins' | 'isOnHostNetwork'> {
   const mode = info.HostConfig?.NetworkMode ?? '';
-  const networks = info.NetworkSettings.Networks as Readonly<Record<string, Endpoint>>;
   const name = mode.startsWith(`${network}-`) ? mode : network;
-  const endpoint = networks[name];
+  const endpoint = info.NetworkSettings.Networks[name];
+  const { IPv4Address } = (endpoint?.IPAMConfig ?? {}) as { IPv4Address?: string };
   return {
-    address: endpoint?.IPAMConfig?.IPv4Address || endpoint?.IPAddress || null,
+    address: IPv4Address || endpoint?.IPAddress || null,
     joins: /^container:(.+)$/.exec(mode)?.[1] ?? null,
     isOnHostNetwork: mode === 'host',
   };
@@ -217,7 +210,7 @@ export function summarizeOutput(answer: string): string {
 const summaryCharsMax = 200;
 
 /** Parses an engine timestamp. The engine uses the year 1 for "never", which becomes 0. */
-function timeOf(text: string): number {
+export function timeOf(text: string): number {
   const ms = Date.parse(text);
   return Number.isFinite(ms) && ms > 0 ? ms : 0;
 }

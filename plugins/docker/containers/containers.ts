@@ -11,7 +11,16 @@ import {
 } from '../rollout/pre-rollout.ts';
 import { ContainerActions } from './container-actions.ts';
 import { unpublishedPorts, toFailure, obstacleFailures } from './container-failures.ts';
-import { type Action, type GateState, type Observed, type Wanted, diff, isActive } from './diff.ts';
+import {
+  type Action,
+  type GateState,
+  type Observed,
+  type Wanted,
+  diff,
+  isActive,
+  containerNameIn,
+  containerNamed,
+} from './diff.ts';
 import { IncomingInstances } from '../rollout/incoming-instances.ts';
 import { Departures } from '../rollout/departures.ts';
 import { Drift } from './drift.ts';
@@ -34,7 +43,7 @@ import { Limiter } from '../queues.ts';
 import { queryContainers, listContainers, nameOf } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
 import type { ReconcilerParts } from './reconciler-parts.ts';
-import { dependencyWait } from './start-order.ts';
+import { dependencyWait, secretWait } from './start-order.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 
 const hostsWritesMax = 8;
@@ -141,21 +150,17 @@ export class Containers {
     return pending.length === 0 ? outcome : { ...outcome, pending };
   }
 
-  /** Waits for an aborted reconcile, which may still be creating the network and then containers. */
-  async #waitForAbortedWork(): Promise<void> {
-    await this.#last;
-    await Promise.all([...this.#tasks.busy()].map((one) => this.#tasks.whenFree(one)));
-  }
-
   /** Removes all containers managed by Trellis. Rejects if one cannot be removed. */
   async purge(signal: AbortSignal): Promise<void> {
     const { self, timers } = this.#parts.context;
-    await Promise.race([this.#waitForAbortedWork(), timers.pause(lateWorkMsMax, signal)]);
+    // An aborted reconcile may still be creating the network and then containers.
+    const idle = () => Promise.all([...this.#tasks.busy()].map((one) => this.#tasks.whenFree(one)));
+    await Promise.race([this.#last.then(idle), timers.pause(lateWorkMsMax, signal)]);
     const ours = (await listContainers(this.#parts.engine)).filter(
       ({ labels }) => isOurs(labels, self) || isPreRolloutContainer(labels, self),
     );
     const results = await Promise.allSettled(
-      ours.map((container) => this.#parts.lifecycle.remove(container, null, signal)),
+      ours.map((container) => this.#parts.lifecycle.remove(container, null, { signal })),
     );
     for (const result of results) if (result.status === 'rejected') throw result.reason;
     await this.#parts.resources.files.purge();
@@ -250,14 +255,11 @@ export class Containers {
 
   /** Waits for all hosts files, and reports failed writes that the container's own task has not already reported. */
   async #finishHosts(hosts: ReadonlyMap<string, Promise<void>>, batch: Batch): Promise<void> {
-    for (const [instance, written] of hosts) {
-      try {
-        await written;
-      } catch (error) {
+    for (const [instance, written] of hosts)
+      await written.catch((error: unknown) => {
         if (!batch.failures.some(({ item }) => item === instance))
           batch.failures.push(toFailure(this.#parts, instance, error));
-      }
-    }
+      });
   }
 
   /** Compares the desired and actual containers, reports what cannot be done now, and returns the remaining actions. */
@@ -330,8 +332,7 @@ export class Containers {
         continue;
       }
       const isFreeing = action.kind === 'remove' || action.kind === 'stop';
-      const name =
-        action.kind === 'remove' ? nameOf(action.container) : action.wanted.instance.containerName;
+      const name = containerNameIn(action);
       // Leave the extra containers of a replacement in progress to that replacement.
       if (name !== servingNameOf(name) && isBusy(servingNameOf(name))) continue;
       // A task that was running when the containers were listed has finished since, so the list is stale for this
@@ -366,13 +367,11 @@ export class Containers {
 
   #reportWaiting(instance: DesiredInstance): void {
     if (this.#tasks.isBusy(instance.containerName)) return;
-    const isRefused = this.#parts.trials.isRefused(instance);
-    const refusal = isRefused ? this.#parts.trials.refusalOf(instance.instance) : null;
-    const reason =
-      refusal === null
-        ? 'is waiting for its rollout step'
-        : `the new container did not become ready: ${refusal.reason}`;
-    this.tracker.wait(instance.instance, { code: 'rollout', text: reason });
+    const { trials } = this.#parts;
+    const text = trials.isRefused(instance)
+      ? `the new container did not become ready: ${trials.refusalOf(instance.instance)?.reason}`
+      : 'is waiting for its rollout step';
+    this.tracker.wait(instance.instance, { code: 'rollout', text });
   }
 
   #wanted(pass: Pass): Wanted[] {
@@ -382,10 +381,7 @@ export class Containers {
     return view.instances.map((instance): Wanted => {
       const shared = joined.get(instance.instance);
       const hasRefused = this.#parts.trials.refusalOf(instance.instance) !== null;
-      const isOwn = ({ names }: Observed): boolean => names.includes(instance.containerName);
-      const isBroken =
-        hasRefused &&
-        containers.some((one) => isOwn(one) && this.#parts.trials.isOfRefused(one.labels));
+      const own = hasRefused ? containerNamed(containers, instance.containerName) : null;
       const gate = this.#gateOf(instance, pass);
       const isToWait = shared !== undefined && shared.awaits !== null && gate !== 'closed';
       return {
@@ -394,7 +390,7 @@ export class Containers {
         ...shared,
         gate: isToWait ? 'resting' : gate,
         isRefused: hasRefused && this.#parts.trials.isRefused(instance),
-        isBroken,
+        isBroken: own !== null && this.#parts.trials.isOfRefused(own.labels),
         hasDrifted: drifted.has(instance),
       };
     });
@@ -419,11 +415,7 @@ export class Containers {
       return false;
     const { instance } = action.wanted;
     const missing = this.#parts.resources.files.missingSecrets(instance);
-    if (missing.length > 0)
-      this.tracker.wait(instance.instance, {
-        code: 'secret',
-        text: `is waiting for secrets: ${missing.join(', ')}`,
-      });
+    if (missing.length > 0) this.tracker.wait(instance.instance, secretWait(missing));
     return missing.length > 0;
   }
 
@@ -435,7 +427,7 @@ export class Containers {
     const isPlain = instance.waitFor === undefined && instance.whenEnded === undefined;
     if (instance.exclusive === undefined && isPlain) return 'open';
     const name = instance.containerName;
-    const container = containers.find(({ names }) => names.includes(name)) ?? null;
+    const container = containerNamed(containers, name);
     if (instance.exclusive === undefined) {
       const isOver = this.#parts.startOrder.isOverHere(instance, container, view);
       const isWaiting = this.#parts.startOrder.waitsFor(instance, container, view) !== null;

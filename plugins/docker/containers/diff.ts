@@ -82,26 +82,18 @@ export interface Wanted {
 export type GateState = 'closed' | 'resting' | 'open';
 
 export type Action =
-  | { readonly kind: 'create'; readonly wanted: Wanted }
-  | {
-      readonly kind: 'recreate';
-      readonly wanted: Wanted;
-      readonly container: Observed;
-      readonly reason: string;
-    }
-  /** Start a new container alongside the old one, and stop the old one once the new one is ready. */
-  | { readonly kind: 'replace'; readonly wanted: Wanted; readonly container: Observed }
-  | { readonly kind: 'start'; readonly wanted: Wanted; readonly container: Observed }
-  | { readonly kind: 'repair'; readonly wanted: Wanted; readonly container: Observed }
-  | { readonly kind: 'unpause'; readonly wanted: Wanted; readonly container: Observed }
-  | { readonly kind: 'stop'; readonly wanted: Wanted; readonly container: Observed }
-  | {
-      readonly kind: 'remove';
-      readonly container: Observed;
-      readonly reason: 'not desired' | 'duplicate';
-    };
+  | Changing
+  | { readonly kind: 'remove'; readonly container: Observed; readonly reason: Surplus };
 
-export type Changing = Exclude<Action, { readonly kind: 'remove' }>;
+type Surplus = 'not desired' | 'duplicate';
+
+export type Changing = { readonly wanted: Wanted } & (
+  | { readonly kind: 'create' }
+  | { readonly kind: 'recreate'; readonly container: Observed; readonly reason: string }
+  /** Start a new container alongside the old one, and stop the old one once the new one is ready. */
+  | { readonly kind: 'replace'; readonly container: Observed }
+  | { readonly kind: 'start' | 'repair' | 'unpause' | 'stop'; readonly container: Observed }
+);
 
 export interface Foreign {
   readonly wanted: Wanted;
@@ -192,13 +184,7 @@ export function diff(input: DiffInput): Difference {
   return {
     ...found,
     actions: all.filter((action) => !isPostponed(action)),
-    postponed: all
-      .filter(isPostponed)
-      .map((action) =>
-        action.kind === 'remove'
-          ? (action.container.names[0] ?? action.container.id)
-          : action.wanted.instance.containerName,
-      ),
+    postponed: all.filter(isPostponed).map(containerNameIn),
     unnamed,
     leaving: old,
   };
@@ -330,7 +316,7 @@ function classifyUnclaimed(
   container: Observed,
   { self, keep, isClosed }: Required<Pick<DiffInput, 'self' | 'keep' | 'isClosed'>>,
   wantedInstances: ReadonlySet<string>,
-): 'not desired' | 'duplicate' | 'stray' | null {
+): Surplus | 'stray' | null {
   if (!isOurs(container.labels, self) || container.state === 'removing') return null;
   const lease = container.labels[label.lease];
   if (lease !== undefined && isActive(container) && isClosed(lease)) return null;
@@ -354,11 +340,16 @@ function decide(
   { isClosed, all }: { isClosed: (lease: string) => boolean; all: readonly Wanted[] },
 ): Changing | 'wait' | null {
   if (container.state === 'removing') return null;
-  if (isActive(container) && isBehindClosedGate(wanted, container, isClosed)) return null;
   const { replacement, isEnabled, exclusive } = wanted.instance;
+  // The container may be frozen if this host does not hold the lease that it was created under, which may differ from
+  // the one that it should now use.
+  const lease = container.labels[label.lease];
+  if (lease !== undefined && isActive(container)) {
+    const mayBeFrozen = lease === exclusive?.lease ? wanted.gate === 'closed' : isClosed(lease);
+    if (mayBeFrozen) return null;
+  }
   // A container that predates its service's lease gets no traffic, and keeps the lease holder from starting the service.
-  const isOutsideLease =
-    exclusive?.isHeldElsewhere === true && container.labels[label.lease] !== exclusive.lease;
+  const isOutsideLease = exclusive?.isHeldElsewhere === true && lease !== exclusive.lease;
   if (isOutsideLease && isActive(container)) return { kind: 'stop', wanted, container };
   // Never recreate a job's container during its run, because that would run the job twice.
   if (hasStartedRun(wanted.instance, container))
@@ -388,20 +379,6 @@ function decide(
 /** Whether the job's current run has started: it is in progress, or has finished without its result being recorded yet. */
 function hasStartedRun({ run }: DesiredInstance, { labels, state }: Observed): boolean {
   return run?.mayStart === true && state !== 'created' && labels[label.run] === String(run.number);
-}
-
-/**
- * Whether the container may be frozen because this host does not hold its lease. Checks the lease that the container
- * was created under, which may differ from the one that it should now use.
- */
-function isBehindClosedGate(
-  wanted: Wanted,
-  container: Observed,
-  isClosed: (lease: string) => boolean,
-): boolean {
-  const lease = container.labels[label.lease];
-  if (lease === undefined) return false;
-  return lease === wanted.instance.exclusive?.lease ? wanted.gate === 'closed' : isClosed(lease);
 }
 
 const changed = 'its configuration changed';
@@ -457,6 +434,15 @@ function recreateReason(wanted: Wanted, container: Observed): string | null {
  */
 export function isActive(container: Observed): boolean {
   return ['running', 'restarting', 'paused'].includes(container.state);
+}
+
+export function containerNameIn(action: Action): string {
+  if (action.kind !== 'remove') return action.wanted.instance.containerName;
+  return action.container.names[0] ?? action.container.id;
+}
+
+export function containerNamed(containers: readonly Observed[], name: string): Observed | null {
+  return containers.find(({ names }) => names.includes(name)) ?? null;
 }
 
 export function indexByName(containers: readonly Observed[]): ReadonlyMap<string, Observed> {

@@ -147,11 +147,8 @@ export async function findExposedPool(
 
 /** Recognizes engine and runtime errors about a missing path, device or GPU. Returns null for other errors. */
 export function parseMissingResource(output: string): string | null {
-  for (const pattern of missingPhrases) {
-    const path = pattern.exec(output)?.[1];
-    if (path !== undefined) return path;
-  }
-  return /could not select device driver .*gpu/.test(output) ? gpu : null;
+  const path = missingPhrases.map((pattern) => pattern.exec(output)?.[1]).find(Boolean);
+  return path ?? (/could not select device driver .*gpu/.test(output) ? gpu : null);
 }
 
 const missingPhrases = [

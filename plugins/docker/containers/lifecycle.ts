@@ -38,6 +38,8 @@ const stopsMax = 8;
 const gatedMax = 64;
 /** The time that the engine gets to kill and clean up a container after its grace period. */
 const stopExtraMs = 20_000;
+/** The engine's status for a container that was already started or already stopped. */
+const unchanged = 304;
 
 export class Lifecycle {
   readonly #parts: BaseParts;
@@ -170,7 +172,7 @@ export class Lifecycle {
       const timeoutMs = config.startTimeoutMs;
       await callContainer(engine, 'start', { id, name: instance.containerName, timeoutMs });
     } catch (error) {
-      if (isUnchanged(error)) return;
+      if (statusIn(error) === unchanged) return;
       // A container from an earlier release has a dynamic address, and may have taken this one's while it was stopped.
       if (!isRetry && isAddressTaken(error) && instance.settings?.networks !== undefined) {
         await resources.networks.readdress(instance, id);
@@ -229,29 +231,21 @@ export class Lifecycle {
   async remove(
     container: Observed,
     graceMs: number | null = null,
-    signal?: AbortSignal,
+    { signal, keepsOutputOf }: { signal?: AbortSignal; keepsOutputOf?: string } = {},
   ): Promise<void> {
-    await this.#stopIfActive(container, graceMs, signal);
-    await removeContainer(this.#parts.engine, container.id, nameOf(container));
+    const { engine, history } = this.#parts;
+    const { id, state, labels } = container;
+    const isGated = labels[label.lease] !== undefined;
+    if (state === 'paused') await callContainer(engine, 'unpause', { id });
+    if (state !== 'exited' && state !== 'created')
+      await (isGated ? this.stopGated(id, graceMs, signal) : this.stop(id, graceMs, signal));
+    if (keepsOutputOf !== undefined && state !== 'created') await history.keep(keepsOutputOf, id);
+    await removeContainer(engine, id, nameOf(container));
   }
 
   /** Like `remove`, but saves the container's last output. */
-  async retire(instance: string, old: Observed, graceMs: number | null = null): Promise<void> {
-    await this.#stopIfActive(old, graceMs);
-    if (old.state !== 'created') await this.#parts.history.keep(instance, old.id);
-    await removeContainer(this.#parts.engine, old.id, nameOf(old));
-  }
-
-  async #stopIfActive(
-    container: Observed,
-    graceMs: number | null,
-    signal?: AbortSignal,
-  ): Promise<void> {
-    const { id } = container;
-    const isGated = container.labels[label.lease] !== undefined;
-    if (container.state === 'paused') await callContainer(this.#parts.engine, 'unpause', { id });
-    if (container.state !== 'exited' && container.state !== 'created')
-      await (isGated ? this.stopGated(id, graceMs, signal) : this.stop(id, graceMs, signal));
+  retire(instance: string, old: Observed, graceMs: number | null = null): Promise<void> {
+    return this.remove(old, graceMs, { keepsOutputOf: instance });
   }
 
   /**
@@ -280,8 +274,8 @@ export class Lifecycle {
     try {
       await stop();
     } catch (error) {
-      if (isNews && isUnchanged(error)) this.#parts.lastExits.intended.remove(id);
-      if (!isMissing(error) && !isUnchanged(error)) throw error;
+      if (isNews && statusIn(error) === unchanged) this.#parts.lastExits.intended.remove(id);
+      if (!isMissing(error) && statusIn(error) !== unchanged) throw error;
     }
   }
 
@@ -306,9 +300,4 @@ export function unmanagedContainerError(container: string, id: string): PluginEr
     { container, id },
     `container ${container} already exists and is not managed by this Trellis host`,
   );
-}
-
-/** Whether the engine returned 304, meaning that the container was already started or already stopped. */
-function isUnchanged(error: unknown): boolean {
-  return statusIn(error) === 304;
 }

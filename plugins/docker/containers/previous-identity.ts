@@ -109,10 +109,8 @@ export class PreviousIdentity {
       own.map((container) => this.#places.run(() => this.#remove(container))),
     );
     const ended = own.filter((_, at) => results[at]?.status === 'fulfilled').map(nameOf);
-    for (const { Labels } of own) {
-      const maker = creatorOf(Labels);
-      if (maker !== null) this.#makers.set(maker.hostId, maker);
-    }
+    for (const maker of own.flatMap(({ Labels }) => creatorOf(Labels) ?? []))
+      this.#makers.set(maker.hostId, maker);
     if (ended.length > 0) this.#news.push(describeRemoved(ended.toSorted()));
     this.ended.push(...ended.toSorted());
     for (const result of results) if (result.status === 'rejected') throw result.reason;

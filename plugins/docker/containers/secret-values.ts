@@ -2,6 +2,7 @@
 import type { ContainerCreateOptions } from 'dockerode';
 import { replacePlaceholders } from '../../../crdt/files/secrets.ts';
 import type { DesiredInstance, PluginContext } from '../../api.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 /** Throws CONFLICT if a value is missing or is not text. */
 export function withSecretValues(
@@ -13,14 +14,9 @@ export function withSecretValues(
   const fill = (texts: readonly string[]): string[] =>
     texts.map((text) => replacePlaceholders(text, secrets, (secret) => source!.textOf(secret)));
   const { Env, Cmd, Healthcheck } = options;
-  return {
-    ...options,
-    ...(Env !== undefined && { Env: fill(Env) }),
-    ...(Cmd !== undefined && { Cmd: fill(Cmd) }),
-    ...(Healthcheck?.Test !== undefined && {
-      Healthcheck: { ...Healthcheck, Test: fill(Healthcheck.Test) },
-    }),
-  };
+  const check = Healthcheck?.Test && { ...Healthcheck, Test: fill(Healthcheck.Test) };
+  const filled = { Env: Env && fill(Env), Cmd: Cmd && fill(Cmd), Healthcheck: check };
+  return { ...options, ...definedFields(filled) };
 }
 
 /** Throws like `withSecretValues` would, so that the old container can keep running. */
@@ -28,10 +24,7 @@ export function assertSecretValues(
   instance: DesiredInstance,
   source: PluginContext['secrets'],
 ): void {
-  const Cmd = [
-    ...Object.values(instance.env),
-    ...instance.command,
-    ...(instance.health?.command ?? []),
-  ];
+  const { env, command, health } = instance;
+  const Cmd = [...Object.values(env), ...command, ...(health?.command ?? [])];
   withSecretValues({ Cmd }, instance, source);
 }

@@ -11,6 +11,7 @@ import { type NetworkPlace, networkOptions } from './namespaces.ts';
 import { hostSettings, labelsOf, settingsOptions } from './settings.ts';
 import { bindOf, published } from '../network/published.ts';
 import type { PortForwarding } from '../../routes-api.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 export interface Place extends NetworkPlace {
   readonly view: Pick<DesiredView, 'clusterId' | 'hostId' | 'env' | 'advertise'>;
@@ -93,13 +94,12 @@ function mountsOf(
   hostsFile: string,
 ): MountSettings[] {
   const ofHost = hostMounts(settings);
+  const readOnly = (source: string, target: string) => [{ source, target, isReadOnly: true }];
   const all: HostMount[] = [
     ...(ofHost.some(({ target }) => target === '/etc/hosts')
       ? []
-      : [{ source: hostsFile, target: '/etc/hosts', isReadOnly: true }]),
-    ...(exclusive === undefined
-      ? []
-      : [{ source: exclusive.leaseDir, target: leaseTarget, isReadOnly: true }]),
+      : readOnly(hostsFile, '/etc/hosts')),
+    ...(exclusive === undefined ? [] : readOnly(exclusive.leaseDir, leaseTarget)),
     ...mounts.filter((mount) => exclusive === undefined || mount.part === undefined),
     ...ofHost.filter(({ isCreated }) => isCreated !== true),
   ];
@@ -108,9 +108,7 @@ function mountsOf(
     Source: source,
     Target: target,
     ReadOnly: isReadOnly,
-    ...(propagation === undefined
-      ? {}
-      : { BindOptions: { Propagation: propagation as MountPropagation } }),
+    ...(propagation && { BindOptions: { Propagation: propagation as MountPropagation } }),
   }));
 }
 
@@ -146,17 +144,11 @@ type Limits = Partial<Record<'Memory' | 'MemorySwap' | 'NanoCpus', number>>;
 export function resourceLimits({ resources, hasVolatileSecrets }: DesiredInstance): Limits {
   // Docker can only disable swap together with a memory limit, so use one that no host reaches.
   const unlimited = hasVolatileSecrets === true ? 2 ** 50 : undefined;
-  const memoryBytes =
-    resources.memoryBytes === undefined
-      ? unlimited
-      : Math.max(memoryBytesMin, resources.memoryBytes);
-  return {
-    // Setting `MemorySwap` equal to `Memory` disables swap, so the memory limit is a hard limit.
-    ...(memoryBytes === undefined ? {} : { Memory: memoryBytes, MemorySwap: memoryBytes }),
-    ...(resources.cpu === undefined
-      ? {}
-      : { NanoCpus: Math.round(Math.max(cpuMin, resources.cpu) * 1e9) }),
-  };
+  const { memoryBytes = unlimited, cpu } = resources;
+  const Memory = memoryBytes === undefined ? undefined : Math.max(memoryBytesMin, memoryBytes);
+  const NanoCpus = cpu === undefined ? undefined : Math.round(Math.max(cpuMin, cpu) * 1e9);
+  // Setting `MemorySwap` equal to `Memory` disables swap, so the memory limit is a hard limit.
+  return definedFields({ Memory, MemorySwap: Memory, NanoCpus });
 }
 
 /**

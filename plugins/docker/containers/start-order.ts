@@ -36,6 +36,7 @@ import { z } from 'zod';
 import { defineState, StateFile } from '../../shared/state.ts';
 import type { Parsed } from '../../../crdt/shapes.ts';
 
+type Container = Pick<Observed, 'state'>;
 export type View = Pick<DesiredView, 'instances' | 'storage'>;
 
 /**
@@ -109,14 +110,13 @@ export class StartOrder {
    */
   waitsFor(
     instance: DesiredInstance,
-    container: Pick<Observed, 'state'> | null,
+    container: Container | null,
     view: View,
   ): Reason<'dependency'> | null {
     if (this.#damageOf(instance, view) !== null) return damageWait;
     if (container !== null && container.state !== 'created') return null;
     for (const [service, condition] of Object.entries(instance.waitFor ?? {})) {
-      const others = view.instances.filter((one) => one.service === service && one.isEnabled);
-      if (others.some((one) => !this.#hasReached(one, condition)))
+      if (enabledOf(service, view).some((one) => !this.#hasReached(one, condition)))
         return dependencyWait(service, condition);
     }
     const { awaited } = instance;
@@ -124,11 +124,7 @@ export class StartOrder {
   }
 
   /** Returns why an existing container is not started although this host may run it, or null if it awaits nothing. */
-  whyWaiting(
-    instance: DesiredInstance,
-    container: Pick<Observed, 'state'>,
-    view: View,
-  ): Reason<WaitCode> | null {
+  whyWaiting(instance: DesiredInstance, container: Container, view: View): Reason<WaitCode> | null {
     const { exclusive, settings, run } = instance;
     if (run?.mayStart === false) return null;
     const host = exclusive?.heldBackBy;
@@ -163,9 +159,7 @@ export class StartOrder {
     const dependents = new Set([instance]);
     for (const { waitFor = {} } of dependents)
       for (const [service, condition] of Object.entries(waitFor))
-        for (const other of view.instances.filter(
-          (one) => one.service === service && one.isEnabled,
-        )) {
+        for (const other of enabledOf(service, view)) {
           if (!isReady(other, condition)) return dependencyWait(service, condition);
           dependents.add(other);
         }
@@ -246,23 +240,15 @@ export class StartOrder {
    */
   isBeforeItsJobs(instance: DesiredInstance, view: View): boolean {
     const storage = replicatedStoragePath(instance, view);
-    const jobs = Object.entries(instance.waitFor ?? {}).filter(
-      ([, progress]) => progress === 'done',
-    );
+    const { waitFor = {} } = instance;
+    const jobs = Object.keys(waitFor).filter((name) => waitFor[name] === 'done');
     if (storage === null || jobs.length === 0) return false;
     const past = tryRead(() => readJobResults(storage)).value ?? {};
-    return view.instances.some(
-      (one) =>
-        one.isEnabled && jobs.some(([name]) => name === one.service) && !(one.instance in past),
-    );
+    return jobs.some((job) => enabledOf(job, view).some((one) => !(one.instance in past)));
   }
 
   /** Like `isOver`, for an instance without a lease: whether it has finished permanently since the host booted. */
-  isOverHere(
-    instance: DesiredInstance,
-    container: Pick<Observed, 'state'> | null,
-    view: View,
-  ): boolean {
+  isOverHere(instance: DesiredInstance, container: Container | null, view: View): boolean {
     if (this.endOf(instance, view) !== null) return true;
     if (container?.state !== 'exited') return false;
     const bootedMs = this.#context.clock.wallMs() - uptime() * 1_000;
@@ -306,6 +292,10 @@ const damageWait = {
   text: 'is waiting for a damaged file to be repaired',
 } as const;
 
+function enabledOf(service: string, { instances }: View): readonly DesiredInstance[] {
+  return instances.filter((one) => one.service === service && one.isEnabled);
+}
+
 function tryRead<T>(read: () => T): { value?: T; error: unknown } {
   try {
     return { value: read(), error: null };
@@ -317,6 +307,10 @@ function tryRead<T>(read: () => T): { value?: T; error: unknown } {
 /** Whether a job runs only once, either by its restart policy or because other services wait for it to finish. */
 function isOnce({ whenEnded, isAwaited }: DesiredInstance): boolean {
   return whenEnded === 'never' || (whenEnded !== undefined && isAwaited === true);
+}
+
+export function secretWait(missing: readonly string[]): Reason<'secret'> {
+  return { code: 'secret', text: `is waiting for secrets: ${missing.join(', ')}` };
 }
 
 export function dependencyWait(service: string, condition = 'started'): Reason<'dependency'> {

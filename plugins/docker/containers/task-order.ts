@@ -17,15 +17,10 @@ export function prematureStops(actions: readonly Action[]): ReadonlySet<Action> 
   return new Set(later.flat().map(({ action }) => action));
 }
 
-/** A task that stops or removes a container. `removed` is null if the container is only stopped. */
-interface Freeing {
-  readonly work: Promise<void>;
-  readonly removed: Observed | null;
-}
-
 export class TaskOrder {
   readonly #engine: Engine;
-  readonly #freeing: Freeing[] = [];
+  /** The tasks that stop or remove a container. */
+  readonly #freeing = new Map<Action, Promise<void>>();
   readonly #byService = new Map<string, Promise<void>[]>();
 
   constructor(engine: Engine) {
@@ -34,10 +29,8 @@ export class TaskOrder {
 
   /** Records a running task, so that other tasks can wait for it. */
   add(action: Action, work: Promise<void>): void {
-    if (action.kind === 'remove' || action.kind === 'stop') {
-      this.#freeing.push({ work, removed: action.kind === 'remove' ? action.container : null });
-      return;
-    }
+    if (action.kind === 'remove' || action.kind === 'stop')
+      return void this.#freeing.set(action, work);
     const { service, exclusive } = action.wanted.instance;
     // No task waits for an exclusive service's container, whose start can block while its cgroup is frozen.
     if (exclusive === undefined)
@@ -53,14 +46,12 @@ export class TaskOrder {
       service === instance.service ? [] : (this.#byService.get(service) ?? []),
     );
     const isFixed = instance.ports.some(({ host }) => host !== undefined);
-    return [
-      ...dependencies,
-      ...this.#freeing.flatMap(({ work, removed }) => {
-        if (removed !== null && writesToSame(instance, removed))
-          return [work.then(() => this.#assertEnded(removed))];
-        return isFixed ? [work] : [];
-      }),
-    ];
+    const freeing = [...this.#freeing].flatMap(([action, work]) => {
+      if (action.kind === 'remove' && writesToSame(instance, action.container))
+        return [work.then(() => this.#assertEnded(action.container))];
+      return isFixed ? [work] : [];
+    });
+    return [...dependencies, ...freeing];
   }
 
   /** Checks that the container has really stopped, because its removal task also resolves when it fails. */

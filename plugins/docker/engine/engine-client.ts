@@ -5,7 +5,7 @@
  * response reports the supported version, even after the engine is downgraded.
  */
 import { Agent, type IncomingMessage } from 'node:http';
-import { inspect } from 'node:util';
+import { inspect, promisify } from 'node:util';
 import Docker from 'dockerode';
 import type { EngineProblem } from '../../container-runtime.ts';
 import { isOlder } from '../../shared/packages.ts';
@@ -43,7 +43,6 @@ export class EngineClient {
 
   /** Checks that the engine responds, and switches to the newest API version that both sides support. */
   async ping(signal: AbortSignal): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<IncomingMessage>();
     const options = {
       path: '/_ping',
       method: 'GET',
@@ -52,11 +51,8 @@ export class EngineClient {
       isStream: true,
       statusCodes: { 200: true, 500: 'server error' },
     };
-    this.docker.modem.dial(options as never, (error: unknown, answer: unknown) => {
-      if (error === null) resolve(answer as IncomingMessage);
-      else reject(error as Error);
-    });
-    const answer = await promise;
+    const { modem } = this.docker;
+    const answer = (await promisify(modem.dial.bind(modem))(options as never)) as IncomingMessage;
     answer.resume();
     const { 'api-version': reported } = answer.headers;
     this.#apiVersion = typeof reported === 'string' ? olderApi(reported, newestApi) : null;

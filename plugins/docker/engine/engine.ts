@@ -66,8 +66,8 @@ export class Engine {
   /** Separate from `timers.stopped`, because a purge still calls the engine. */
   readonly #stopping = new AbortController();
   #listener: EngineListener | null = null;
-  #state: EngineState = 'absent';
-  #reason = notContacted;
+  state: EngineState = 'absent';
+  reason = notContacted;
   #version: EngineVersion | null = null;
   #info: EngineInfo | null = null;
   /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
@@ -88,30 +88,16 @@ export class Engine {
   /** Returns what masks secrets in the engine's responses, or null if this host has none. */
   readonly masker = (): Masker | null => this.#context.secrets?.masker() ?? null;
 
-  get state(): EngineState {
-    return this.#state;
-  }
-
-  get reason(): string {
-    return this.#reason;
-  }
-
   /** True if the engine has been contacted and did not respond. */
   get isAway(): boolean {
-    return this.#state !== 'ok' && this.#reason !== notContacted;
-  }
-
-  get version(): { version: string; apiVersion: string } | null {
-    if (this.#version === null) return null;
-    const { Version: version, ApiVersion: apiVersion } = this.#version;
-    return { version, apiVersion };
+    return this.state !== 'ok' && this.reason !== notContacted;
   }
 
   /** The engine's product name and version, or null until it has responded. */
-  get product(): Product | null {
+  get product(): (Product & { readonly apiVersion: string }) | null {
     if (this.#version === null) return null;
-    const { Version: version, Components: parts = [] } = this.#version;
-    return { name: parts[0]?.Name ?? '', version };
+    const { Version: version, ApiVersion: apiVersion, Components: parts = [] } = this.#version;
+    return { name: parts[0]?.Name ?? '', version, apiVersion };
   }
 
   /** Starts listening for engine events in the background. Call this only once. */
@@ -142,7 +128,7 @@ export class Engine {
       const result = await orAbort(call(limit.signal), limit.signal);
       // The signal must still be able to end a stream.
       if (!(result instanceof Stream)) limit.end();
-      if (this.#state !== 'ok') this.#setState('ok', '');
+      if (this.state !== 'ok') this.#setState('ok', '');
       return result;
     } catch (error) {
       limit.end();
@@ -184,19 +170,19 @@ export class Engine {
     const ping = async (signal: AbortSignal): Promise<void> => {
       await this.#client.ping(signal);
       // A version request makes the engine spawn two processes, so only send one if the engine may have been replaced.
-      if (this.#version === null || this.#state !== 'ok')
+      if (this.#version === null || this.state !== 'ok')
         this.#version = await this.#client.version(signal);
     };
     const timeoutMs = this.#config.pingTimeoutMs;
     // A failed call has already updated the state.
     await this.call('respond to a ping', ping, { timeoutMs }).catch(() => undefined);
-    return this.#state;
+    return this.state;
   }
 
   #setState(state: EngineState, reason: string): void {
-    const isNew = state !== this.#state;
-    this.#state = state;
-    this.#reason = reason;
+    const isNew = state !== this.state;
+    this.state = state;
+    this.reason = reason;
     if (!isNew) return;
     // Clear the cache, because the engine may come back with a different configuration.
     this.#info = null;

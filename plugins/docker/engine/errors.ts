@@ -7,7 +7,6 @@ import type { Reason, StartProblem } from '../../../crdt/reason.ts';
 interface EngineError extends Error {
   readonly statusCode?: number;
   readonly json?: { readonly message?: string };
-  readonly code?: string;
 }
 
 export function statusOf(error: unknown): number | undefined {
@@ -111,15 +110,11 @@ export function imageUnavailable(
 }
 
 /** Returns the reason that an instance reports for a failure, with only the details that other hosts act on. */
-export function failureReason({
-  code,
-  message,
-  details,
-}: Pick<ItemFailure, 'code' | 'message' | 'details'>): Reason {
-  const { problem, resource } = details ?? {};
+export function failureReason(failure: Pick<ItemFailure, 'code' | 'message' | 'details'>): Reason {
+  const { problem, resource } = failure.details ?? {};
   return {
-    code,
-    text: message,
+    code: failure.code,
+    text: failure.message,
     details: {
       ...(typeof problem === 'string' && { problem }),
       ...(typeof resource === 'string' && { resource }),

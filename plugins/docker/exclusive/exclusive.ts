@@ -11,7 +11,13 @@ import { mkdirSync } from 'node:fs';
 import type { ContainerCreateOptions } from 'dockerode';
 import { PluginError } from '../../api.ts';
 import type { DesiredInstance, DesiredView, ItemFailure } from '../../api.ts';
-import { type Action, type GateState, type Observed, isActive } from '../containers/diff.ts';
+import {
+  type Action,
+  type GateState,
+  type Observed,
+  isActive,
+  containerNamed,
+} from '../containers/diff.ts';
 import { isUnreachable, reasonOf, statusIn } from '../engine/errors.ts';
 import { gateDirOf } from './gate-processes.ts';
 import type { OpenGate } from './gates.ts';
@@ -208,7 +214,7 @@ export class Exclusive {
     const all = instancesOf(lease, view);
     const failing = all.filter((one) => this.#failureOf(one) !== null);
     return all.every((one) => {
-      const container = containers.find(({ names }) => names.includes(one.containerName)) ?? null;
+      const container = containerNamed(containers, one.containerName);
       if (!one.isEnabled || failing.includes(one) || needsOneOf(one, failing)) return true;
       return startOrder.hasEnded(one, view) || this.#isWaitingForOthers(one, container, view);
     });
@@ -253,8 +259,7 @@ export class Exclusive {
       // failed start.
       if (this.#attemptOf(instance)?.epoch !== attempt.epoch) return;
       // An unreachable engine may be a reason for another host to take over, but is not this container's failure.
-      if (isUnreachable(error)) throw error;
-      this.#recordFailedStart(instance, attempt, error);
+      if (!isUnreachable(error)) this.#recordFailedStart(instance, attempt, error);
       throw error;
     }
   }
@@ -297,16 +302,21 @@ export class Exclusive {
   #startNow(lease: string, parts: Known): void {
     const view = parts.view();
     if (view === null || this.#options.gates.stateOf(lease) !== 'open') return;
+    const runningId = ({ instance }: DesiredInstance): string | null => {
+      const container = parts.seen(instance);
+      return container?.isRunning === true ? container.id : null;
+    };
     for (const instance of instancesOf(lease, view)) {
       const seen = parts.seen(instance.instance);
       const isReady = seen !== null && !seen.isRunning && isUpToDate(instance, seen, view, parts);
       if (!isReady || !this.#isToRun(instance) || isSpent(instance, seen)) continue;
       const { startOrder, gates, tasks } = this.#options;
       if (startOrder.endOf(instance, view) !== null) continue;
-      if (!this.#isAfterOthers(instance, view, parts)) continue;
       const isFirst = gates.epochOf(lease) === 1 || startOrder.isBeforeItsJobs(instance, view);
       const isEarly = isFirst && startOrder.waitsFor(instance, seen, view) !== null;
-      if (isEarly || startOrder.awaitedToResume(instance, view) !== null) {
+      // All containers whose network or PID namespace this one shares must be running.
+      const canJoin = joinedIds(instance, view, runningId) !== null;
+      if (!canJoin || isEarly || startOrder.awaitedToResume(instance, view) !== null) {
         this.scheduleRecheck();
         continue;
       }
@@ -316,19 +326,6 @@ export class Exclusive {
       };
       void tasks.start({ container: instance.containerName, item: instance.instance, run });
     }
-  }
-
-  /**
-   * Whether all containers whose network or PID namespace this one shares are running, which it needs before it can
-   * start.
-   */
-  #isAfterOthers(instance: DesiredInstance, view: DesiredView, known: Known): boolean {
-    const running = joinedIds(instance, view, (other) => {
-      const container = known.seen(other.instance);
-      return container?.isRunning === true ? container.id : null;
-    });
-    if (running === null) this.scheduleRecheck();
-    return running !== null;
   }
 
   // ---- Internal helpers ----

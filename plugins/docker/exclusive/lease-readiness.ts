@@ -9,6 +9,7 @@ import { label } from '../labels.ts';
 import { bindMismatch } from '../network/published.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import type { Observed } from '../containers/diff.ts';
+import { secretWait } from '../containers/start-order.ts';
 
 export type SeenContainer = Pick<Observed, 'id' | 'labels' | 'state'> & { isRunning: boolean };
 
@@ -79,10 +80,7 @@ export function unpreparedReason(
     const isThere = seen !== null && isUpToDate(instance, seen, view, parts);
     const missing = seen?.isRunning === true ? [] : (parts.missingSecrets?.(instance) ?? []);
     if (missing.length > 0)
-      return {
-        code: 'secrets',
-        text: `${instance.instance} is waiting for secrets: ${missing.join(', ')}`,
-      };
+      return { code: 'secrets', text: `${instance.instance} ${secretWait(missing).text}` };
     const fault = isThere ? null : parts.faultOf(instance.instance);
     if (fault !== null)
       return { code: 'create-failed', text: `cannot create ${instance.instance}: ${fault}` };

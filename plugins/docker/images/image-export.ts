@@ -144,9 +144,7 @@ async function* rest(
   count?: (bytes: number) => void,
 ): AsyncGenerator<Uint8Array> {
   if (head.length > 0) yield head;
-  for (;;) {
-    const next = await chunks.next();
-    if (next.done === true) return;
+  for (let next = await chunks.next(); next.done !== true; next = await chunks.next()) {
     count?.(next.value.length);
     yield next.value;
   }
@@ -169,9 +167,7 @@ function findConfig(
   json: ReadonlyMap<string, Buffer>,
   { image, layers }: Pick<ExportOptions, 'image' | 'layers'>,
 ): { configBytes: Buffer; diffIds: readonly Hash[] } {
-  const list = json.get('manifest.json');
-  const raw =
-    list === undefined ? [] : (JSON.parse(list.toString('utf8')) as { Config?: unknown }[]);
+  const raw = JSON.parse(json.get('manifest.json')?.toString() ?? '[]') as { Config?: unknown }[];
   const wanted = layers.join(' ');
   for (const { Config: name } of raw) {
     const config = typeof name === 'string' ? json.get(name) : undefined;

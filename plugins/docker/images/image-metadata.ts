@@ -12,7 +12,7 @@ import type { RegistryAccess, RegistryImage } from '../../container-runtime.ts';
 import { emulatedArchitectures } from '../../shared/emulators.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { describePullError } from './pull-errors.ts';
-import { registryLogin } from './registry-access.ts';
+import { registryLogin } from './registry-credentials.ts';
 import { isLoginProblem } from '../../../crdt/reason.ts';
 import type { EngineParts } from '../engine/engine.ts';
 import { BlockList, isIPv4 } from 'node:net';

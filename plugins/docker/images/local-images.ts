@@ -6,12 +6,10 @@
  */
 import type { ImageInspectInfo } from 'dockerode';
 import type { Hash } from '../../../crdt/ids.ts';
-import { isHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { imageNameError } from '../../../crdt/containers/image-name.ts';
 import type { ImageHints, ContainerRuntime } from '../../container-runtime.ts';
 import { readImagePorts } from '../../../crdt/containers/image-ports.ts';
 import type { DockerConfig } from '../config.ts';
-import { platformIn } from './image-metadata.ts';
 import { tagImage, removeImage, splitTag, type ImageNames } from './image-names.ts';
 import { inspectImage, listImages, queryContainers } from '../engine/calls.ts';
 import { unlessMissing } from '../engine/errors.ts';
@@ -21,8 +19,6 @@ import { formatVersion } from '../state-files.ts';
 import { defineState, StateFile } from '../../shared/state.ts';
 import { recordOf } from '../../../crdt/shapes.ts';
 import type { EngineParts } from '../engine/engine.ts';
-
-type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
 /** Stands for the time since which a tag has been unused, while it is in use. */
 const inUse = Number.MAX_SAFE_INTEGER;
@@ -65,12 +61,6 @@ export class LocalImages {
       : null;
   }
 
-  /** Implements `ContainerRuntime.imagePlatform`. */
-  async platform(reference: string): Promise<string | null> {
-    const image = await this.inspect(reference);
-    return image === null ? null : platformIn(image);
-  }
-
   /** Implements `ContainerRuntime.runningImages`. */
   async running(): ReturnType<ContainerRuntime['runningImages']> {
     const found: { service: string; builtMs: number }[] = [];
@@ -94,20 +84,6 @@ export class LocalImages {
       labels: Labels ?? {},
       ...(User ? { user: User } : {}),
     };
-  }
-
-  /** Implements `ContainerRuntime.imageHealth`. */
-  async hasHealthCheck(reference: string): Promise<boolean | null> {
-    const image = await this.inspect(reference);
-    return image === null ? null : isHealthCheck(image.Config.Healthcheck?.Test);
-  }
-
-  /** Implements `ContainerRuntime.imageSinceMs`. */
-  async sinceMs({ manifest }: { readonly manifest: Hash }): Promise<number | null> {
-    const image = (await this.inspect(this.ownName(manifest))) as Tagged | null;
-    const ms = Date.parse(image?.Metadata?.LastTagTime ?? '');
-    // The engine reports the year 1 if it does not know the time.
-    return Number.isNaN(ms) || ms <= 0 ? null : ms;
   }
 
   remove(reference: string): Promise<boolean> {

@@ -8,6 +8,7 @@ import type { Hash } from '../../../crdt/ids.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 import type { Blobs } from '../../api.ts';
 import { manifestMediaType } from './registry.ts';
+import { z } from 'zod';
 
 export const manifestBytesMax = 4 << 20;
 const layersMax = 512;
@@ -22,6 +23,12 @@ export interface ImageManifest {
   /** The image's layers, base layer first. */
   readonly layers: readonly BlobRef[];
 }
+
+const digestShape = z.string().transform(hashOf).pipe(z.custom<Hash>(Boolean));
+const refShape = z
+  .object({ digest: digestShape, size: z.int().min(0) })
+  .transform(({ digest, size }): BlobRef => ({ hash: digest, sizeBytes: size }));
+const manifestShape = z.object({ config: refShape, layers: z.array(refShape).max(layersMax) });
 
 /** Encodes a manifest deterministically, so that equal images produce equal bytes. */
 export function encodeManifest(image: ImageManifest): Uint8Array {
@@ -48,11 +55,7 @@ export function encodeManifest(image: ImageManifest): Uint8Array {
  */
 export function decodeManifest(bytes: Uint8Array): ImageManifest | null {
   if (bytes.length > manifestBytesMax) return null;
-  const raw: { config?: unknown; layers?: unknown } = fieldsIn(bytes);
-  const config = toRef(raw.config);
-  if (config === null || !Array.isArray(raw.layers) || raw.layers.length > layersMax) return null;
-  const layers = raw.layers.map(toRef);
-  return layers.some((layer) => layer === null) ? null : { config, layers: layers as BlobRef[] };
+  return manifestShape.safeParse(fieldsIn(bytes)).data ?? null;
 }
 
 /**
@@ -77,9 +80,7 @@ export function referencedBlobs(blobs: Pick<Blobs, 'path'>, manifests: Iterable<
 /** Returns the diff IDs in an image configuration, base layer first, or null if the configuration is invalid. */
 export function diffIdsOf(config: Uint8Array): Hash[] | null {
   const ids = fieldsOf(fieldsIn(config)['rootfs'])['diff_ids'];
-  if (!Array.isArray(ids) || ids.length > layersMax) return null;
-  const hashes = ids.map(hashOf);
-  return hashes.some((hash) => hash === null) ? null : (hashes as Hash[]);
+  return z.array(digestShape).max(layersMax).safeParse(ids).data ?? null;
 }
 
 function fieldsIn(json: Uint8Array): Readonly<Record<string, unknown>> {
@@ -89,12 +90,4 @@ function fieldsIn(json: Uint8Array): Readonly<Record<string, unknown>> {
 export function hashOf(digest: unknown): Hash | null {
   const match = typeof digest === 'string' ? /^sha256:([0-9a-f]{64})$/.exec(digest) : null;
   return match === null ? null : (match[1] as Hash);
-}
-
-function toRef(raw: unknown): BlobRef | null {
-  const { digest, size } = (raw ?? {}) as { digest?: unknown; size?: unknown };
-  const hash = hashOf(digest);
-  return hash !== null && typeof size === 'number' && Number.isSafeInteger(size) && size >= 0
-    ? { hash, sizeBytes: size }
-    : null;
 }

@@ -6,66 +6,36 @@ import type { Credential } from '../../secrets-api.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import type { Reason, StartProblem } from '../../../crdt/reason.ts';
 
-function registry(text: string): string {
-  const [, host = ''] =
-    /\bhttps?:\/\/([^/\s"]+)/.exec(text) ?? /\blookup (\S+)/.exec(text) ?? ([] as string[]);
-  return host === '' ? 'its registry' : `registry ${host}`;
-}
-
 type PullError = Reason<StartProblem>;
 
 const noSpace: PullError = { code: 'disk-full', text: 'no space is left for it' };
 
-function notPulled(text: string): PullError {
-  return { code: 'not-pulled', text };
-}
-
-interface LoginState {
-  /** Completes the sentence 'the registry requires authentication'. */
-  readonly advice: string;
-  readonly code: StartProblem;
-}
-
 /** Known pull errors. The first match wins, because a registry's response may also contain connection details. */
-const knownErrors: readonly (readonly [RegExp, (text: string, login: LoginState) => PullError])[] =
-  [
-    [/no space left on device/i, () => noSpace],
-    [
-      /toomanyrequests|too many requests/i,
-      (text) => notPulled(`${registry(text)} is rate-limiting requests`),
-    ],
-    [
-      /no matching manifest for|no match for platform/i,
-      () => notPulled("it was not built for this host's CPU architecture"),
-    ],
-    [
-      /^(?!.*no basic auth).*(pull access denied|requested access to the resource is denied|insufficient_scope)/is,
-      (_, { advice, code }) =>
-        code !== 'needs-login'
-          ? { code, text: `it does not exist, or its registry requires authentication${advice}` }
-          : { code: 'private-or-missing', text: 'it does not exist or requires `docker login`' },
-    ],
-    [
-      /unauthorized|authentication required|no basic auth credentials/i,
-      (text, { advice, code }) => ({
-        code,
-        text: `${registry(text)} requires authentication${advice}`,
-      }),
-    ],
-    [
-      /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i,
-      () => notPulled('it does not exist in its registry'),
-    ],
-    [
-      /server gave HTTP response to HTTPS client/i,
-      (text) => notPulled(`${registry(text)} does not support HTTPS`),
-    ],
-    [/x509: /i, (text) => notPulled(`${registry(text)} has an untrusted certificate`)],
-    [
-      /dial tcp|proxyconnect|i\/o timeout|TLS handshake timeout|Client\.Timeout|deadline exceeded|connection re(fused|set)|: EOF$/i,
-      (text) => ({ code: 'unreachable', text: `${registry(text)} cannot be reached` }),
-    ],
+function knownErrors(
+  registry: string,
+  login: PullError,
+): readonly [RegExp, StartProblem, string][] {
+  const denied =
+    /^(?!.*no basic auth).*(pull access denied|requested access to the resource is denied|insufficient_scope)/is;
+  const otherPlatform = /no matching manifest for|no match for platform/i;
+  const unauthorized = /unauthorized|authentication required|no basic auth credentials/i;
+  const missing = /manifest unknown|manifest for \S+ not found|name unknown|: not found$/i;
+  const plainHttp = /server gave HTTP response to HTTPS client/i;
+  const unreachable =
+    /dial tcp|proxyconnect|i\/o timeout|TLS handshake timeout|Client\.Timeout|deadline exceeded|connection re(fused|set)|: EOF$/i;
+  return [
+    [/toomanyrequests|too many requests/i, 'not-pulled', `${registry} is rate-limiting requests`],
+    [otherPlatform, 'not-pulled', "it was not built for this host's CPU architecture"],
+    login.code === 'needs-login'
+      ? [denied, 'private-or-missing', 'it does not exist or requires `docker login`']
+      : [denied, login.code, `it does not exist, or its registry ${login.text}`],
+    [unauthorized, login.code, `${registry} ${login.text}`],
+    [missing, 'not-pulled', 'it does not exist in its registry'],
+    [plainHttp, 'not-pulled', `${registry} does not support HTTPS`],
+    [/x509: /i, 'not-pulled', `${registry} has an untrusted certificate`],
+    [unreachable, 'unreachable', `${registry} cannot be reached`],
   ];
+}
 
 /** Returns a readable message for a known pull error, or null for an unknown one. `secret` is the registry's. */
 export function describePullError(
@@ -75,8 +45,11 @@ export function describePullError(
 ): PullError | null {
   const isAwaited = secret?.text === null && secret.isNeeded;
   const code = secret === null ? 'needs-login' : isAwaited ? 'awaits-secret' : 'bad-secret';
-  const login: LoginState = { advice: loginAdvice(image, secret), code };
-  return knownErrors.find(([pattern]) => pattern.test(output))?.[1](output, login) ?? null;
+  const login: PullError = { code, text: `requires authentication${loginAdvice(image, secret)}` };
+  const [, host] = /\bhttps?:\/\/([^/\s"]+)/.exec(output) ?? /\blookup (\S+)/.exec(output) ?? [];
+  const registry = host === undefined ? 'its registry' : `registry ${host}`;
+  const found = knownErrors(registry, login).find(([pattern]) => pattern.test(output));
+  return describeDiskFull(output) ?? (found ? { code: found[1], text: found[2] } : null);
 }
 
 /** Completes the sentence 'the registry requires authentication'. */
@@ -113,11 +86,7 @@ export function toUnavailable(
   error: unknown,
   describe: (output: string) => PullError | null = () => null,
 ): PluginError {
-  if (
-    error instanceof PluginError &&
-    error.code !== 'ENGINE_REFUSED' &&
-    error.code !== 'BLOB_UNAVAILABLE'
-  )
+  if (error instanceof PluginError && !['ENGINE_REFUSED', 'BLOB_UNAVAILABLE'].includes(error.code))
     return error;
   const output = withoutOwnPort(withoutSecret(reasonOf(error)));
   const known = describe(output);

@@ -1,12 +1,16 @@
 /**
- * Reads the registry credentials that `docker login` stored for the daemon's user. The engine has no credentials of its
- * own, so they must be sent with each pull.
+ * Chooses the credentials for an image's registry: those in its secret, or else those that `docker login` stored for
+ * the daemon's user. The engine has no credentials of its own, so they must be sent with each pull.
  */
 import { readFile } from 'node:fs/promises';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
-import { dockerHub, registryOf } from '../../../crdt/containers/registries.ts';
+import { dockerHub, registryOf, parseRegistryLogin } from '../../../crdt/containers/registries.ts';
 import { programOutput } from '../../shared/start-program.ts';
+import { jsonOrNull } from '../../../crdt/json.ts';
+import type { PluginContext } from '../../api.ts';
+import type { Credential } from '../../secrets-api.ts';
+import { imageUnavailable } from '../engine/errors.ts';
 
 const helperTimeoutMs = 10_000;
 /** The key for Docker Hub in Docker's configuration files. */
@@ -38,17 +42,14 @@ export async function loginFor(
   if (config === null) return null;
   const server = serverOf(reference);
   const helper = config.credHelpers?.[server] ?? config.credsStore;
-  if (helper !== undefined) {
-    const login = await askHelper(helper, server);
-    if (login !== null) return login;
-  }
+  const login = helper === undefined ? null : await askHelper(helper, server);
+  if (login !== null) return login;
   const named = Object.entries(config.auths ?? {}).find(
     ([name]) => hostOf(name) === hostOf(server),
   );
   if (named === undefined) return null;
   const { auth = '', identitytoken } = named[1];
-  if (identitytoken !== undefined && identitytoken !== '')
-    return { serveraddress: server, identitytoken };
+  if (identitytoken) return { serveraddress: server, identitytoken };
   const text = Buffer.from(auth, 'base64').toString('utf8');
   const colon = text.indexOf(':');
   // If a credential helper stores the secret, this entry contains only the registry's name.
@@ -57,7 +58,7 @@ export async function loginFor(
   return { serveraddress: server, username: text.slice(0, colon), password };
 }
 
-export function serverOf(reference: string): string {
+function serverOf(reference: string): string {
   const registry = registryOf(reference);
   return registry === dockerHub || registry === 'index.docker.io' ? hub : registry;
 }
@@ -93,17 +94,40 @@ async function askHelper(helper: string, server: string): Promise<Login | null> 
       `${name} failed to get credentials for ${server}: ${output.trim().slice(0, 200)}`,
     );
   }
-  const { Username: username = '', Secret: password = '' } = parseCredentials(name, stdout);
+  // Do not pass on the parser's message, because it quotes the output, which may contain the password.
+  const printed = jsonOrNull(stdout) as { Username?: string; Secret?: string } | null;
+  if (printed === null)
+    throw new Error(`${name} did not print valid JSON; check it with \`docker login\``);
+  const { Username: username = '', Secret: password = '' } = printed;
   return username === '<token>'
     ? { serveraddress: server, identitytoken: password }
     : { serveraddress: server, username, password };
 }
 
-function parseCredentials(helper: string, stdout: string): { Username?: string; Secret?: string } {
-  try {
-    return JSON.parse(stdout) as { Username?: string; Secret?: string };
-  } catch {
-    // Do not pass on the parser's message, because it quotes the output, which may contain the password.
-    throw new Error(`${helper} did not print valid JSON; check it with \`docker login\``);
-  }
+/** After this wait, a pull is attempted without the secret, so that a closed vault does not block public images. */
+const waitMsMax = 10_000;
+const pollMs = 100;
+
+/** Waits a short time for a secret that this host is about to receive. */
+export async function waitForRegistrySecret(image: string, context: PluginContext): Promise<void> {
+  await context.timers.poll({ everyMs: pollMs, timeoutMs: waitMsMax }, () => {
+    const secret = context.secrets?.registryCredential(image);
+    return secret?.text !== null || !secret.isNeeded || context.timers.stopped.aborted;
+  });
+}
+
+/** Rejects with IMAGE_UNAVAILABLE if the secret is malformed, or like `loginFor`. */
+export async function registryLogin(
+  image: string,
+  secret: Credential | null,
+): Promise<Login | null> {
+  if (secret?.text == null) return await loginFor(image);
+  const login = parseRegistryLogin(secret.text);
+  if (login !== null) return { serveraddress: serverOf(image), ...login };
+  throw imageUnavailable(
+    image,
+    `its registry requires authentication, and secret ${secret.name} is not USER:PASSWORD: run \`trellis secret put ${secret.name}\``,
+    undefined,
+    { problem: 'bad-secret' },
+  );
 }

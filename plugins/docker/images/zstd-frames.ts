@@ -31,8 +31,12 @@ async function* frame(magic: Buffer, input: Input): AsyncGenerator<Uint8Array> {
   yield magic;
   const descriptor = await input.take(1);
   yield descriptor;
-  const { headerBytes, hasChecksum } = readDescriptor(descriptor.readUInt8());
-  yield await input.take(headerBytes);
+  const flags = descriptor.readUInt8();
+  const [isSingleSegment, hasChecksum] = [(flags & 0x20) !== 0, (flags & 4) !== 0];
+  const windowBytes = isSingleSegment ? 0 : 1;
+  const dictionaryBytes = [0, 1, 2, 4][flags & 3] ?? 0;
+  const sizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][flags >> 6] ?? 0;
+  yield await input.take(windowBytes + dictionaryBytes + sizeBytes);
   for (let isLast = false; !isLast;) {
     const block = await input.take(3);
     yield block;
@@ -43,18 +47,6 @@ async function* frame(magic: Buffer, input: Input): AsyncGenerator<Uint8Array> {
     yield* input.pass(isRun ? 1 : header >> 3);
   }
   if (hasChecksum) yield await input.take(4);
-}
-
-/** Parses a frame header descriptor. `headerBytes` is the length of the rest of the header. */
-function readDescriptor(descriptor: number): { headerBytes: number; hasChecksum: boolean } {
-  const isSingleSegment = (descriptor & 0x20) !== 0;
-  const windowBytes = isSingleSegment ? 0 : 1;
-  const dictionaryBytes = [0, 1, 2, 4][descriptor & 3] ?? 0;
-  const sizeBytes = [isSingleSegment ? 1 : 0, 2, 4, 8][descriptor >> 6] ?? 0;
-  return {
-    headerBytes: windowBytes + dictionaryBytes + sizeBytes,
-    hasChecksum: (descriptor & 4) !== 0,
-  };
 }
 
 /** Reads exact byte counts from a stream, regardless of its chunk boundaries. */

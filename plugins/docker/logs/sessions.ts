@@ -8,6 +8,8 @@ import { type LogPiece, separateRuns } from './output-lines.ts';
 import { cgroupsOf } from '../exclusive/gate-processes.ts';
 import type { Exec } from 'dockerode';
 import { sendSignal } from '../../shared/system-calls.ts';
+import { timeOf } from '../containers/container-state.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -73,9 +75,6 @@ export function secondsOf(timestamp: string): string {
   return `${Math.floor(Date.parse(timestamp) / 1000)}.${fraction.padEnd(9, '0')}`;
 }
 
-/** The prefix of the timestamp that the engine reports for "never". */
-const neverStarted = '0001-';
-
 export async function startedAt(engine: Engine, containerId: string): Promise<string | null> {
   const container = engine.docker.getContainer(containerId);
   const found = await unlessMissing(
@@ -83,9 +82,7 @@ export async function startedAt(engine: Engine, containerId: string): Promise<st
       container.inspect({ abortSignal }),
     ),
   );
-  return found === null || found.State.StartedAt.startsWith(neverStarted)
-    ? null
-    : found.State.StartedAt;
+  return found === null || timeOf(found.State.StartedAt) === 0 ? null : found.State.StartedAt;
 }
 
 /**
@@ -107,6 +104,7 @@ export async function exec(
   options: Parameters<ContainerRuntime['exec']>[1],
 ): Promise<ExecSession> {
   const container = engine.docker.getContainer(containerId);
+  const { env, user, workingDir } = options;
   const exec = await named(containerId, () =>
     engine.call('run a command', (signal) =>
       container.exec({
@@ -115,9 +113,7 @@ export async function exec(
         AttachStdin: true,
         AttachStdout: true,
         AttachStderr: true,
-        ...(options.env === undefined ? {} : { Env: [...options.env] }),
-        ...(options.user === undefined ? {} : { User: options.user }),
-        ...(options.workingDir === undefined ? {} : { WorkingDir: options.workingDir }),
+        ...definedFields({ Env: env?.slice(), User: user, WorkingDir: workingDir }),
         abortSignal: signal,
       }),
     ),
@@ -128,10 +124,8 @@ export async function exec(
     { signal: options.signal },
   );
   const ended = Promise.withResolvers<void>();
-  stream.once('close', () => ended.resolve());
-  stream.once('end', () => ended.resolve());
   // An engine crash ends the session. The reader of the output or the exit code gets the error.
-  stream.on('error', () => ended.resolve());
+  for (const event of ['close', 'end', 'error']) stream.on(event, () => ended.resolve());
   if (options.isTty)
     options.signal.addEventListener('abort', () => {
       // Ignore engine errors, because the caller has already disconnected.
@@ -228,12 +222,9 @@ async function* untilAborted(stream: Duplex, signal: AbortSignal): AsyncGenerato
 
 async function named<T>(containerId: string, call: () => Promise<T>): Promise<T> {
   if (!/^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/.test(containerId)) throw notFound(containerId);
-  try {
-    return await call();
-  } catch (error) {
-    if (isMissing(error)) throw notFound(containerId, error);
-    throw error;
-  }
+  return await call().catch((error: unknown) => {
+    throw isMissing(error) ? notFound(containerId, error) : error;
+  });
 }
 
 function notFound(containerId: string, cause?: unknown): PluginError {

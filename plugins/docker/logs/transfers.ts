@@ -15,6 +15,8 @@ import { waitForDrain } from './sessions.ts';
 /** The bit for a directory in the file modes of the engine's API. */
 const directoryMode = 2 ** 31;
 
+type Lstat = (path: string) => Promise<PathStat | null>;
+
 interface PathStat {
   readonly mode: number;
   /** The engine resolves it completely. Empty unless the path is a symbolic link. */
@@ -31,14 +33,16 @@ export async function transfer(
     const socket = await connectTo(engine, container, Number(target), signal);
     return kind === 'probe' ? sessionOf(socket.destroy(), []) : sessionOf(socket, socket);
   }
-  await refuseTmpfs(engine, container, posix.resolve('/', target));
+  const lstat = lstatIn(engine, container);
+  const { HostConfig } = await engine.call("list a container's mounts", () => container.inspect());
+  await refuseTmpfs(lstat, posix.resolve('/', target), Object.keys(HostConfig.Tmpfs ?? {}));
   const input = addAbortSignal(signal, new PassThrough());
-  const found = await statOf(engine, container, posix.resolve('/', target));
+  const found = await statOf(lstat, posix.resolve('/', target));
   if (/\/\.?$/.test(target) && (found?.mode ?? 0) < directoryMode) throw missing(target);
   if (kind === 'upload') {
     const isInto = (found?.mode ?? 0) >= directoryMode;
     const directory = isInto ? target : posix.dirname(target);
-    if ((await statOf(engine, container, directory)) === null) throw missing(directory);
+    if ((await statOf(lstat, directory)) === null) throw missing(directory);
     return sessionOf(input, [], () =>
       upload(container, input, directory, isInto ? null : posix.basename(target)),
     );
@@ -74,13 +78,9 @@ function sessionOf(
 }
 
 /** The engine would use the directory that the mount hides, and report success. */
-async function refuseTmpfs(engine: Engine, container: Container, path: string): Promise<void> {
-  const { HostConfig } = await engine.call("list a container's mounts", () => container.inspect());
-  const [real, ...mounts] = await Promise.all(
-    [path, ...Object.keys(HostConfig.Tmpfs ?? {})].map((one) =>
-      realPath(engine, container, posix.resolve('/', one)),
-    ),
-  );
+async function refuseTmpfs(lstat: Lstat, path: string, tmpfs: readonly string[]): Promise<void> {
+  const paths = [path, ...tmpfs].map((one) => posix.resolve('/', one));
+  const [real, ...mounts] = await Promise.all(paths.map((one) => realPath(lstat, one)));
   if (['/dev', '/proc', '/sys', ...mounts].some((one) => `${real}/`.startsWith(`${one}/`)))
     throw hostError(
       `${path} is in memory, where the engine cannot copy files`,
@@ -89,11 +89,11 @@ async function refuseTmpfs(engine: Engine, container: Container, path: string): 
 }
 
 /** Resolves the symbolic links in an absolute path, which need not exist. */
-async function realPath(engine: Engine, container: Container, path: string): Promise<string> {
+async function realPath(lstat: Lstat, path: string): Promise<string> {
   if (path === '/') return path;
-  const parent = await realPath(engine, container, posix.dirname(path));
+  const parent = await realPath(lstat, posix.dirname(path));
   const entry = posix.join(parent, posix.basename(path));
-  return (await lstatOf(engine, container, entry))?.linkTarget || entry;
+  return (await lstat(entry))?.linkTarget || entry;
 }
 
 function missing(path: string): Error {
@@ -104,32 +104,19 @@ function missing(path: string): Error {
 }
 
 /** Follows a symbolic link. Returns null if the path does not exist. */
-async function statOf(
-  engine: Engine,
-  container: Container,
-  path: string,
-): Promise<PathStat | null> {
-  const found = await lstatOf(engine, container, path);
-  return found?.linkTarget ? await lstatOf(engine, container, found.linkTarget) : found;
+async function statOf(lstat: Lstat, path: string): Promise<PathStat | null> {
+  const found = await lstat(path);
+  return found?.linkTarget ? await lstat(found.linkTarget) : found;
 }
 
-async function lstatOf(
-  engine: Engine,
-  container: Container,
-  path: string,
-): Promise<PathStat | null> {
-  const response = await unlessMissing(
-    engine.call(
-      `look up ${path}`,
-      () => container.infoArchive({ path }) as Promise<IncomingMessage>,
-    ),
-  );
-  if (response === null) return null;
-  const header = Buffer.from(
-    String(response.resume().headers['x-docker-container-path-stat']),
-    'base64',
-  );
-  return JSON.parse(header.toString()) as PathStat;
+function lstatIn(engine: Engine, container: Container): Lstat {
+  return async (path) => {
+    const ask = () => container.infoArchive({ path }) as Promise<IncomingMessage>;
+    const response = await unlessMissing(engine.call(`look up ${path}`, ask));
+    if (response === null) return null;
+    const header = String(response.resume().headers['x-docker-container-path-stat']);
+    return JSON.parse(Buffer.from(header, 'base64').toString()) as PathStat;
+  };
 }
 
 /** Unpacks an archive into a directory for the container's user. `name` replaces the name of its top entry. */
@@ -145,14 +132,11 @@ async function upload(
   const copy = async (): Promise<void> => {
     for await (const entry of entries) {
       const { type, linkname, size, mode, mtime } = entry.header;
-      const header = {
-        type,
-        size,
-        mode,
-        mtime,
+      const names = {
         name: rename(entry.header.name),
         linkname: type === 'link' ? rename(linkname!) : linkname,
       };
+      const header = { type, size, mode, mtime, ...names };
       if (type === 'file') await pipeline(entry, renamed.entry(header));
       // An existing directory keeps its owner and mode when only contents are copied into it.
       else if (header.name !== './') renamed.entry(header, '');

@@ -8,11 +8,9 @@
  */
 import type { DesiredInstance } from '../../api.ts';
 import { type Self, containerNameOf, isOurs, label } from '../labels.ts';
+import type { Observed } from '../containers/diff.ts';
 
-interface Labelled {
-  readonly names: readonly string[];
-  readonly labels: Readonly<Record<string, string>>;
-}
+type Labelled = Pick<Observed, 'names' | 'labels'>;
 
 type Role = 'serving' | 'next' | 'old';
 
@@ -113,11 +111,8 @@ export class AddressKeys {
   }
 
   /** Returns the keys of all IP addresses that an instance's containers use or are about to use. */
-  all({
-    instance: name,
-    replacement,
-    spec,
-  }: Pick<DesiredInstance, 'instance' | 'replacement' | 'spec'>): readonly string[] {
+  all(instance: Pick<DesiredInstance, 'instance' | 'replacement' | 'spec'>): readonly string[] {
+    const { instance: name, replacement, spec } = instance;
     const isNewFirst = replacement?.isNewFirst === true && replacement.mayBegin;
     const isChanged = this.#specs.has(name) && this.#specs.get(name) !== spec;
     const isBefore = replacement?.before !== undefined && this.#specs.has(name);

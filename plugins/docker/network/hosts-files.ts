@@ -4,14 +4,16 @@
  * never show a replaced file.
  */
 import { existsSync, rmSync } from 'node:fs';
-import { mkdir, open } from 'node:fs/promises';
+import { mkdir, open, readFile } from 'node:fs/promises';
+import { hostname as nameOfHost } from 'node:os';
 import { join } from 'node:path';
 import type { DesiredInstance, DesiredView, NameTarget, PluginContext } from '../../api.ts';
-import { ownHosts, type OwnHosts } from './instance-hosts.ts';
 import { hostnameOf } from '../containers/spec.ts';
 import { namesIn } from '../state-files.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import type { ServiceRoute } from '../../routes-api.ts';
+import { joinedIn, hasOwnAddress } from '../../../crdt/containers/shared-namespaces.ts';
+import type { ContainerSettings } from '../../../crdt/containers/container-settings.ts';
 
 /** How long a cached file is trusted. External changes are repaired after this time. */
 const trustMs = 30_000;
@@ -178,4 +180,56 @@ function shortNameLines(
     .filter(([name]) => !taken.has(name))
     .flatMap(([name, target]) => addressesOf(target).map((address) => `${address}\t${name}`))
     .toSorted();
+}
+
+interface OwnHosts {
+  readonly hostname: string;
+  /** The address for the hostname, or null to let the engine's DNS resolve it. */
+  readonly address: string | null;
+  /** Additional entries as address and name pairs. */
+  readonly more: readonly (readonly [string, string])[];
+}
+
+/**
+ * Returns the instance whose network namespace, and therefore hosts file, this instance uses. Usually that is the
+ * instance itself.
+ */
+export function namesOwner(
+  { instance, settings }: Pick<DesiredInstance, 'instance' | 'settings'>,
+  { instances }: Pick<DesiredView, 'instances'>,
+): string {
+  const joined = joinedIn(settings?.networkMode);
+  const other = instances.find(({ service }) => service === joined);
+  return other?.instance ?? instance;
+}
+
+/** Builds an instance's own hosts entries. `gateway` is this host's address on the container bridge. */
+async function ownHosts(
+  settings: ContainerSettings = {},
+  known: { hostname: string; address: string; gateway: string; virtualAddress: string },
+): Promise<OwnHosts> {
+  const { extraHosts = {}, networkMode } = settings;
+  const extra = Object.entries(extraHosts).map(
+    ([name, address]) => [address === 'host-gateway' ? known.gateway : address, name] as const,
+  );
+  if (networkMode === 'host') {
+    const text = await readFile('/etc/hosts', 'utf8').catch(() => '');
+    const hostname = settings.hostname ?? nameOfHost();
+    const more = [...extra, ...linesOfHost(text, known.virtualAddress)];
+    return { hostname, address: '127.0.1.1', more };
+  }
+  const { hostname, address } = known;
+  return { hostname, address: hasOwnAddress(settings) ? address : null, more: extra };
+}
+
+/**
+ * Parses the host's /etc/hosts, skipping loopback entries and service names, which every generated hosts file already
+ * has.
+ */
+function linesOfHost(text: string, virtualAddress: string): (readonly [string, string])[] {
+  return text.split('\n').flatMap((line) => {
+    const [address = '', ...names] = line.replace(/#.*/, '').trim().split(/\s+/);
+    const isOwn = address === virtualAddress || /^(127\.|::1$|f[ef]0[0-9a-f]:)/i.test(address);
+    return isOwn || names.length === 0 ? [] : [[address, names.join(' ')] as const];
+  });
 }

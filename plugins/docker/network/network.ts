@@ -156,12 +156,10 @@ export class Network {
   }
 
   #candidates(): Subnet[] {
-    const configured = this.#parts.config.subnets
-      .map(parseSubnet)
-      .filter((subnet) => subnet !== null);
-    const candidates =
-      configured.length > 0 ? configured : candidateSubnets(this.#parts.context.self.hostId);
-    const previous = this.#allocation === null ? null : parseSubnet(this.#allocation.subnet);
+    const { config, context } = this.#parts;
+    const configured = config.subnets.flatMap((text) => parseSubnet(text) ?? []);
+    const candidates = configured.length > 0 ? configured : candidateSubnets(context.self.hostId);
+    const previous = parseSubnet(this.#allocation?.subnet ?? '');
     return previous === null ? candidates : [previous, ...candidates];
   }
 

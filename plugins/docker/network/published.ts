@@ -61,8 +61,9 @@ export function bindOf(
   instance: DesiredInstance,
   { address, ...publishing }: Publishing & { address: string },
 ): string {
-  const ports = published(instance, publishing).map(formatBinding);
-  return [address, ...ports.toSorted()].join(' ');
+  const ports = published(instance, publishing);
+  const texts = ports.map(({ hostIp, hostPort, key }) => `${hostIp}:${hostPort}>${key}`);
+  return [address, ...texts.toSorted()].join(' ');
 }
 
 /**
@@ -91,20 +92,14 @@ export function bindMismatch(
  */
 export function unpublished(had: string | undefined, bind: string): string[] {
   const ports = new Set((had ?? '').split(' '));
-  return bind
-    .split(' ')
-    .slice(1)
-    .filter((port) => !ports.has(port));
+  const [, ...wanted] = bind.split(' ');
+  return wanted.filter((port) => !ports.has(port));
 }
 
 function addressOf({ reach, isPublic }: FixedPort, advertise: string): string {
   if (isHostAddress(reach)) return reach;
   if (reach === 'loopback') return '127.0.0.1';
   return isPublic ? '0.0.0.0' : advertise;
-}
-
-function formatBinding({ hostIp, hostPort, key }: PublishedPort): string {
-  return `${hostIp}:${hostPort}>${key}`;
 }
 
 function keyOf({ container, protocol }: ServicePort): string {

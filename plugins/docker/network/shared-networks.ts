@@ -197,8 +197,7 @@ export class SharedNetworks {
         () => this.#engine.docker.getNetwork(name).disconnect({ Container: found.Id }),
         { mayBlock: true },
       );
-    const isKnown = address !== undefined && address !== '';
-    await this.#connect({ ...(isKnown ? { address } : {}), ...network }, found.Id);
+    await this.#connect({ ...(address && { address }), ...network }, found.Id);
   }
 
   /**

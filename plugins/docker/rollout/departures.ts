@@ -4,7 +4,7 @@
  * Replaced containers drain in the same way, and a restarted daemon resumes with those that it finds.
  */
 import type { DesiredView } from '../../api.ts';
-import type { Observed } from '../containers/diff.ts';
+import { type Observed, containerNamed } from '../containers/diff.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { containerNameOf, label } from '../labels.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
@@ -62,24 +62,41 @@ export class Departures {
     if (isEarly === true) return;
     for (const [instance, drainMs] of wanted) {
       const name = containerNameOf(this.#parts.context.self, instance);
-      const container = containers.find(({ names }) => names.includes(name));
-      if (container !== undefined && !this.#leaving.has(instance))
-        this.#begin(instance, container, drainMs);
+      const container = containerNamed(containers, name);
+      if (container !== null && !this.#leaving.has(instance))
+        void this.#leave(instance, container, drainMs);
     }
   }
 
-  #begin(instance: string, container: Observed, drainMs: number): void {
-    const name = containerNameOf(this.#parts.context.self, instance);
+  /** Drains and removes the container. Never rejects; after a failure, the next reconcile starts over. */
+  async #leave(instance: string, container: Observed, drainMs: number): Promise<void> {
+    const { context, lifecycle, traffic } = this.#parts;
+    const name = containerNameOf(context.self, instance);
     const departure = { abort: new AbortController(), container: name, isEnding: false };
+    const signal = AbortSignal.any([departure.abort.signal, context.timers.stopped]);
+    const forget = (): void => {
+      if (this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
+    };
     this.#leaving.set(instance, departure);
     this.#parts.onChange();
-    void this.#end(instance, container, drainMs, departure).then((hasEnded) => {
+    try {
+      await traffic.isGone(container, { leastMs: drainMsMin, rulesMsMax, drainMs }, signal);
+      signal.throwIfAborted();
+      departure.isEnding = true;
+      await lifecycle.retire(instance, container).finally(() => (departure.isEnding = false));
+      context.log.info('docker.left', { instance });
       // After the container has stopped, keep reporting the instance as draining until all hosts have seen that status,
       // so that none of them sends it traffic again.
-      const isOver = !hasEnded || !this.#wanted.has(instance);
-      if (isOver && this.#leaving.get(instance) === departure) this.#leaving.delete(instance);
-      if (hasEnded) this.#parts.context.requestReconcile(`${instance} finished draining`);
-    });
+      if (!this.#wanted.has(instance)) forget();
+      context.requestReconcile(`${instance} finished draining`);
+    } catch (error) {
+      if (signal.aborted) return forget();
+      context.log.warn('docker.not-left', { instance, reason: reasonOf(error) });
+      await context.timers.pause(retryMs, signal);
+      forget();
+      const reason = `retrying the drain of ${instance}`;
+      if (!signal.aborted) context.timers.after(0, () => context.requestReconcile(reason));
+    }
   }
 
   /** Drains and removes a replaced container, unless that has begun. Never rejects; a delayed reconcile retries. */
@@ -104,32 +121,6 @@ export class Departures {
       context.timers.after(0, () => context.requestReconcile(`retrying the drain of ${name}`));
     } finally {
       this.#replaced.delete(container.id);
-    }
-  }
-
-  /** Drains and removes the container. Never rejects; after a failure, the next reconcile starts over. */
-  async #end(
-    instance: string,
-    container: Observed,
-    drainMs: number,
-    departure: Departure,
-  ): Promise<boolean> {
-    const { context, lifecycle, traffic } = this.#parts;
-    const signal = AbortSignal.any([departure.abort.signal, context.timers.stopped]);
-    try {
-      await traffic.isGone(container, { leastMs: drainMsMin, rulesMsMax, drainMs }, signal);
-      signal.throwIfAborted();
-      departure.isEnding = true;
-      await lifecycle.retire(instance, container).finally(() => (departure.isEnding = false));
-      context.log.info('docker.left', { instance });
-      return true;
-    } catch (error) {
-      if (signal.aborted) return false;
-      context.log.warn('docker.not-left', { instance, reason: reasonOf(error) });
-      await context.timers.pause(retryMs, signal);
-      const reason = `retrying the drain of ${instance}`;
-      if (!signal.aborted) context.timers.after(0, () => context.requestReconcile(reason));
-      return false;
     }
   }
 }

@@ -3,7 +3,7 @@
  * old container is drained first. The new one then takes its place, and is monitored until it is ready or has failed.
  */
 import { PluginError, type DesiredInstance, type DesiredView } from '../../api.ts';
-import type { Observed } from '../containers/diff.ts';
+import { type Observed, containerNamed } from '../containers/diff.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { label, addressIn } from '../labels.ts';
 import { runTrial } from './trial.ts';
@@ -115,8 +115,8 @@ export class InPlaceReplacement {
         this.#starting.delete(instance);
     for (const instance of instances) {
       if (!this.#parts.trials.isOn(instance) || this.#watched.has(instance.instance)) continue;
-      const own = containers.find(({ names }) => names.includes(instance.containerName));
-      if (own === undefined || own.labels[label.spec] !== instance.spec) continue;
+      const own = containerNamed(containers, instance.containerName);
+      if (own?.labels[label.spec] !== instance.spec) continue;
       if (own.state === 'created' || !this.#parts.gates.allows(instance)) continue;
       this.#watched.add(instance.instance);
       void this.#runTrial(instance, own).finally(() => this.#watched.delete(instance.instance));
@@ -130,6 +130,8 @@ export class InPlaceReplacement {
   async #runTrial(instance: DesiredInstance, own: Observed): Promise<void> {
     const { trials, tracker, lastExits, context } = this.#parts;
     const address = addressIn(own.labels);
+    // The new container receives traffic without waiting for the monitoring period to end. If it exits, the next
+    // reconcile restarts it like any other.
     const candidate = {
       instance,
       container: own.id,
@@ -140,16 +142,11 @@ export class InPlaceReplacement {
         tracker.isWanted(instance) &&
         this.#parts.gates.allows(instance) &&
         !lastExits.intended.isExpected(own.id),
-      isReady: () => true,
-      // The new container receives traffic without waiting for the monitoring period to end.
-      isAlone: () => false,
       onState: (state: 'starting' | 'watched') => {
         if (state === 'starting') this.#starting.add(instance.instance);
         else this.#starting.delete(instance.instance);
         this.#parts.onChange();
       },
-      // If the new container exits, the next reconcile restarts it like any other.
-      onOver: () => Promise.resolve(),
     };
     try {
       const outcome = await runTrial(candidate, this.#parts);

@@ -107,7 +107,9 @@ export class PreRolloutCommands {
       await discardContainer(engine, name, { mayBlock: true });
     if (found?.Config.Labels[label.before] !== key) {
       const options = commandOptions(await describe(), { name, key, command: before.command });
-      await lifecycle.create(commandInstance(instance, name), options);
+      // The command has the instance's environment, but no ports or health check.
+      const { replacement: _replacement, health: _health, ...rest } = instance;
+      await lifecycle.create({ ...rest, containerName: name, ports: [] }, options);
     }
     const { timers } = this.#parts.context;
     const what = `\`${before.command.join(' ')}\``;
@@ -138,12 +140,6 @@ function keyOf({ lease, number }: Command): string {
 
 function commandError(reason: string): PluginError {
   return new PluginError('PROGRAM_FAULT', { item: 'before', reason }, reason);
-}
-
-/** Returns a copy of the instance for running the command: the same environment, but no ports or health check. */
-function commandInstance(instance: DesiredInstance, containerName: string): DesiredInstance {
-  const { replacement: _replacement, health: _health, ...rest } = instance;
-  return { ...rest, containerName, ports: [] };
 }
 
 function commandOptions(

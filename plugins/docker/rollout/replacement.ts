@@ -7,7 +7,7 @@
  * even after a daemon restart.
  */
 import { PluginError, type DesiredInstance } from '../../api.ts';
-import type { Observed } from '../containers/diff.ts';
+import { type Observed, containerNamed } from '../containers/diff.ts';
 import { reasonOf, unlessMissing } from '../engine/errors.ts';
 import { isOurs, label, addressIn } from '../labels.ts';
 import { nextNameOf, oldNameOf, roleOf, servingNameOf } from '../network/address-keys.ts';
@@ -81,8 +81,7 @@ export class Replacement {
   }
 
   async #find({ containerName }: DesiredInstance): Promise<Observed | null> {
-    const all = await listContainers(this.#parts.engine);
-    return all.find(({ names }) => names.includes(nextNameOf(containerName))) ?? null;
+    return containerNamed(await listContainers(this.#parts.engine), nextNameOf(containerName));
   }
 
   /** Returns the new container, reusing one from before a daemon restart or creating it now. */

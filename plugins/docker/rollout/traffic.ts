@@ -32,7 +32,14 @@ export class Traffic {
   /** Resolves when the container has drained and may be stopped. Rejects if the signal aborts or an engine call fails. */
   async isGone(container: Observed, limits: Limits, signal: AbortSignal): Promise<void> {
     await this.waitUntilUnrouted(container, limits, signal);
-    await this.#waitForDisconnect(container.id, limits.drainMs, signal);
+    const { engine, context } = this.#parts;
+    const isIdle = async (): Promise<boolean> => {
+      const { Pid: pid = 0 } = (await inspectContainer(engine, container.id))?.State ?? {};
+      // A PID of 0 means that the container is not running.
+      return pid === 0 || (await hasClients(procDir, pid, container.id)) === false;
+    };
+    if (limits.drainMs !== 0)
+      await context.timers.poll({ everyMs: pollMs, timeoutMs: limits.drainMs, signal }, isIdle);
     const address = addressIn(container.labels);
     if (address !== '') await this.#parts.forwarding()?.forgetClosed(address, signal);
     signal.throwIfAborted();
@@ -52,16 +59,6 @@ export class Traffic {
       const isLed = this.#parts.forwarding()?.leadsTo(address) === true;
       freeMs = isLed ? null : (freeMs ?? clock.monotonicMs());
       return freeMs !== null && clock.monotonicMs() - freeMs >= leastMs;
-    });
-  }
-
-  async #waitForDisconnect(id: string, drainMs: number, signal: AbortSignal): Promise<void> {
-    if (drainMs === 0) return;
-    const { engine, context } = this.#parts;
-    await context.timers.poll({ everyMs: pollMs, timeoutMs: drainMs, signal }, async () => {
-      const { Pid: pid = 0 } = (await inspectContainer(engine, id))?.State ?? {};
-      // A PID of 0 means that the container is not running.
-      return pid === 0 || (await hasClients(procDir, pid, id)) === false;
     });
   }
 }

@@ -122,16 +122,16 @@ export interface Candidate {
   /** Whether the new container is still desired and should continue to be monitored. */
   isWanted(): boolean;
   /** Whether the container is eligible to receive traffic yet. */
-  isReady(): boolean;
+  isReady?(): boolean;
   /**
    * Whether no other container of the instance is running. The new one then takes over as soon as it is ready, without
    * a monitoring period.
    */
-  isAlone(): boolean;
+  isAlone?(): boolean;
   /** Called when the container becomes ready, stops being ready, or is not ready for a new reason. */
   onState(state: 'starting' | 'watched', fault: string | null): void;
   /** Called when the container has exited and the engine will not restart it. */
-  onOver(): Promise<void>;
+  onOver?(): Promise<void>;
 }
 
 /**
@@ -165,9 +165,9 @@ export async function runTrial(candidate: Candidate, parts: EngineParts): Promis
     const current = `${state} ${check.fault}`;
     if (current !== reported) candidate.onState(state, check.fault);
     reported = current;
-    const isEnough = verdict === 'serves' || (verdict === 'watched' && candidate.isAlone());
-    if (isEnough && candidate.isReady()) return { startedAt: check.startedAt };
-    if (check.isOver) await candidate.onOver();
+    const isEnough = verdict === 'serves' || (verdict === 'watched' && candidate.isAlone?.());
+    if (isEnough && candidate.isReady?.() !== false) return { startedAt: check.startedAt };
+    if (check.isOver) await candidate.onOver?.();
     await context.timers.pause(pollMs, signal);
   }
 }

@@ -64,39 +64,38 @@ function exitText(exitCode: number | null): string {
 export function parseStartFailure(said: string): StartFailure | null {
   for (const { pattern, why, text } of phrases) {
     const program = pattern.exec(said)?.groups?.['program'];
-    if (program !== undefined)
-      return { ...(why === undefined ? {} : { why }), text: text(nameOf(program)) };
+    if (program === undefined) continue;
+    const name = program === 'process' ? 'the entrypoint' : program.replaceAll(/^"|"$/g, '');
+    return { ...(why && { why }), text: text(name) };
   }
   return null;
-}
-
-function nameOf(program: string): string {
-  return program === 'process' ? 'the entrypoint' : program.replaceAll(/^"|"$/g, '');
 }
 
 /** The error format of runc before 1.1, which does not name the executable. */
 const older = String.raw`exec user (?<program>process) caused:? "?`;
 /** The error formats of runc and Docker's init process: `exec: "/x": stat /x: …`, `exec /x: …` and `exec /x failed: …`. */
 const tried = String.raw`exec:? (?<program>"[^"\n]+"|[^\s:]+)(?: failed)?: `;
-const wrongArchitecture = 'was built for a different CPU architecture or is not an executable';
+const wrongArchitecture = {
+  why: 'other-processor',
+  text: (program: string) =>
+    `exec format error: ${program} was built for a different CPU architecture or is not an executable`,
+} as const;
+
 const phrases: readonly { pattern: RegExp; why?: Why; text: (program: string) => string }[] = [
   {
     pattern: new RegExp(`(?:${tried}|${older})exec format error`, 'i'),
-    why: 'other-processor',
-    text: (program) => `exec format error: ${program} ${wrongArchitecture}`,
+    ...wrongArchitecture,
   },
   {
     // When the kernel cannot execute a file, the init process passes it to a shell, which then fails on the ELF header.
     pattern: /(?:^|\n)(?<program>[^\s:]+): (?:line )?\d+: \u007FELF/,
-    why: 'other-processor',
-    text: (program) => `exec format error: ${program} ${wrongArchitecture}`,
+    ...wrongArchitecture,
   },
   {
     // A binary for another operating system is passed to a shell, which reads it as a script and reports "not found" on
     // line 1. A real script would not fail on its first line.
     pattern: /(?:^|\n)(?<program>\/(?![^\s:]*sh:)[^\s:]+): (?:line )?1: [^\n]*not found/,
-    why: 'other-processor',
-    text: (program) => `exec format error: ${program} ${wrongArchitecture}`,
+    ...wrongArchitecture,
   },
   {
     // A shell read the file until it hit a syntax error. This may be a binary for another CPU or a broken script, so no

@@ -44,23 +44,15 @@ export class HealthTargets {
     const programs = new Map<string, Program>();
     for (const seen of this.#parts.seen.all()) {
       const beside = replacementRoleOf(seen.name);
+      // A draining container receives no new traffic.
+      if (beside === 'old' || !seen.isRunning) continue;
       const instance = desired(seen.labels[label.instance] ?? '');
       const made = this.#parts.specs.of(seen.labels);
       const address = seen.isOnHostNetwork ? loopback : this.#parts.seen.addressOf(seen);
-      if (
-        instance === undefined ||
-        // A draining container receives no new traffic.
-        beside === 'old' ||
-        !seen.isRunning ||
-        address === null ||
-        !this.#parts.gates.allows(instance)
-      )
+      if (instance === undefined || address === null || !this.#parts.gates.allows(instance))
         continue;
-      const check = made?.health;
-      const hasCheck = check !== undefined || seen.engineHealth !== 'none';
-      const { ports: own = [] } = made ?? {};
-      const isServing = beside === null;
-      const ports = isServing ? portsToServe({ ...instance, ports: own }) : [];
+      const hasCheck = made?.health !== undefined || seen.engineHealth !== 'none';
+      const ports = beside === null ? portsToServe({ ...instance, ports: made?.ports ?? [] }) : [];
       const { id: containerId, startedMs } = seen;
       if (ports.length > 0)
         programs.set(instance.instance, { containerId, startedMs, ports, hasCheck });

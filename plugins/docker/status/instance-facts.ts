@@ -18,6 +18,7 @@ import type { MountedFiles } from '../volumes/mounted-files.ts';
 import { specKeyOf } from '../volumes/reloads.ts';
 import type { BaseParts } from '../parts.ts';
 import { definedFields } from '../../shared/defined.ts';
+import { secretWait } from '../containers/start-order.ts';
 
 /** The maximum number of instances in this host's published status, which must stay below 256 KiB. */
 export const instancesMax = 300;
@@ -105,11 +106,10 @@ function withMissingSecrets(
     reasonCode === 'ENGINE_REFUSED';
   if (missing.length === 0) return isEarlyAttempt ? { ...rest, state: 'waiting' } : fact;
   const missingSecrets = missing.slice(0, secretsNamedMax);
-  const text = `is waiting for secrets: ${missingSecrets.join(', ')}`;
   return {
     ...rest,
     ...(isRunning ? lastEnd && { lastEnd } : { state: 'waiting' }),
-    ...reasonFields({ code: 'secret', text }),
+    ...reasonFields(secretWait(missingSecrets)),
     missingSecrets,
   };
 }
@@ -291,32 +291,24 @@ function portsOf(
   }));
 }
 
+const textFields = ['reason', 'engineSaid', 'healthAnswer', 'healthOutput'] as const;
+const messageFields = [...textFields, 'reasonDetails', 'lastEnd', 'refused'] as const;
+
 /** Truncates messages if there are so many that this host's published status would become too large. */
 function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
-  const countMessages = (fact: InstanceFact): number =>
-    [
-      fact.reason,
-      fact.reasonDetails,
-      fact.engineSaid,
-      fact.lastEnd,
-      fact.healthAnswer,
-      fact.healthOutput,
-      fact.refused,
-    ].filter((one) => one !== undefined).length;
-  const count = facts.reduce((sum, fact) => sum + countMessages(fact), 0);
+  const count = facts.flatMap((fact) =>
+    messageFields.filter((one) => fact[one] !== undefined),
+  ).length;
   const charsMax = Math.min(textCharsMax, Math.floor(allTextsCharsMax / Math.max(1, count)));
   const cut = (text: string): string =>
     text.length <= charsMax ? text : `${text.slice(0, charsMax - 1)}…`;
   return facts.map((fact) => ({
     ...fact,
-    ...(fact.reason === undefined ? {} : { reason: cut(fact.reason) }),
+    ...Object.fromEntries(textFields.flatMap((one) => (fact[one] ? [[one, cut(fact[one])]] : []))),
     ...(fact.reasonDetails?.['resource'] !== undefined && {
       reasonDetails: { ...fact.reasonDetails, resource: cut(fact.reasonDetails['resource']) },
     }),
-    ...(fact.engineSaid === undefined ? {} : { engineSaid: cut(fact.engineSaid) }),
     ...(fact.lastEnd && { lastEnd: { ...fact.lastEnd, text: cut(fact.lastEnd.text) } }),
     ...(fact.refused && { refused: { ...fact.refused, reason: cut(fact.refused.reason) } }),
-    ...(fact.healthAnswer === undefined ? {} : { healthAnswer: cut(fact.healthAnswer) }),
-    ...(fact.healthOutput === undefined ? {} : { healthOutput: cut(fact.healthOutput) }),
   }));
 }

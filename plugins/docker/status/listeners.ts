@@ -10,6 +10,7 @@ import type { DesiredInstance, PluginContext } from '../../api.ts';
 import { type Listener, listenersOf } from './tcp-list.ts';
 import { Limiter } from '../queues.ts';
 import type { Timers } from '../../timers.ts';
+import { listed } from '../../../crdt/listed.ts';
 
 /** How long a process without a health check may take to open its ports. After that, it probably never will. */
 export const listenMsMax = 30 * 60_000;
@@ -61,10 +62,9 @@ interface Watched {
   readonly program: Program;
   readonly sinceMs: number;
   process: Process | null;
-  /** True once checking has stopped, because the process is listening or its sockets cannot be examined. */
-  isSettled: boolean;
   hasMissed: boolean;
   fault: string | null;
+  /** Infinite once checking has stopped, because the process is listening or its sockets cannot be examined. */
   nextMs: number;
 }
 
@@ -100,7 +100,6 @@ export class Listeners {
         program,
         sinceMs: nowMs,
         process: null,
-        isSettled: false,
         hasMissed: false,
         fault: null,
         nextMs: nowMs,
@@ -118,7 +117,7 @@ export class Listeners {
   }
 
   #schedule(): void {
-    const isWaiting = [...this.#watched.values()].some(({ isSettled }) => !isSettled);
+    const isWaiting = [...this.#watched.values()].some(({ nextMs }) => nextMs < Infinity);
     if (this.#isScheduled || !isWaiting) return;
     this.#isScheduled = true;
     this.#options.timers.after(pollMs, () => {
@@ -132,9 +131,7 @@ export class Listeners {
   /** Checks all processes that are due. Never rejects. */
   async look(): Promise<void> {
     const nowMs = this.#options.clock.monotonicMs();
-    const due = [...this.#watched].filter(
-      ([, { isSettled, nextMs }]) => !isSettled && nextMs <= nowMs,
-    );
+    const due = [...this.#watched].filter(([, { nextMs }]) => nextMs <= nowMs);
     const checks = due.map(([instance, one]) =>
       this.#limiter.run(() => this.#check(instance, one)),
     );
@@ -155,7 +152,7 @@ export class Listeners {
       open === null ||
       open.some(({ port, isLocal }) => !isLocal && program.ports.includes(port))
     ) {
-      one.isSettled = true;
+      one.nextMs = Infinity;
       one.fault = null;
       if (open !== null && one.hasMissed) this.#remember(instance, forMs);
     } else {
@@ -201,6 +198,5 @@ export function describeProblem(ports: readonly number[], open: readonly Listene
 
 function portsText(all: readonly number[]): string {
   const ports = all.toSorted((a, b) => a - b).slice(0, portsNamedMax);
-  if (ports.length === 1) return `port ${ports[0]}`;
-  return `ports ${ports.slice(0, -1).join(', ')} and ${ports.at(-1)}`;
+  return `${ports.length === 1 ? 'port' : 'ports'} ${listed(ports.map(String))}`;
 }

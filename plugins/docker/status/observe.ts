@@ -59,8 +59,7 @@ export class Observer {
     this.#parts = parts;
     this.#seen = new SeenContainers(parts);
     this.#publisher = new StatusPublisher(parts.context);
-    const specs = this.#specs;
-    this.#health = new HealthTargets({ ...parts, seen: this.#seen, specs });
+    this.#health = new HealthTargets({ ...parts, seen: this.#seen, specs: this.#specs });
   }
 
   fact(): InstancesFact {
@@ -243,9 +242,11 @@ export class Observer {
     if (this.#view === null) return;
     if (this.#published === '' && !this.#isReadyToPublish()) return this.changed();
     const volumes = this.#parts.volumes.facts();
+    const { state, reason, product, dataDir } = this.#parts.engine;
+    const problem = state !== 'ok' && reason !== '' && { reason };
     this.#fact = {
-      engine: this.#engineFact(),
-      ...(this.#parts.engine.dataDir && { dataDir: this.#parts.engine.dataDir }),
+      engine: { state, ...(product && { version: product.version }), ...problem },
+      ...(dataDir && { dataDir }),
       instances: this.#instances(this.#view),
       ...(volumes === null ? {} : { volumes }),
     };
@@ -270,22 +271,12 @@ export class Observer {
     );
   }
 
-  #engineFact(): InstancesFact['engine'] {
-    const { state, reason, version } = this.#parts.engine;
-    return {
-      state,
-      ...(version === null ? {} : { version: version.version }),
-      ...(state === 'ok' || reason === '' ? {} : { reason }),
-    };
-  }
-
-  #mayRun({ exclusive }: DesiredInstance): boolean {
-    return exclusive === undefined || this.#parts.gates.stateOf(exclusive.lease) === 'open';
-  }
-
   #instances(view: DesiredView): InstanceFact[] {
-    const { engine, containers, resources, trials, lastExits, network } = this.#parts;
+    const { engine, containers, resources, network, gates, startOrder } = this.#parts;
+    const mayRun = ({ exclusive }: DesiredInstance): boolean =>
+      exclusive === undefined || gates.stateOf(exclusive.lease) === 'open';
     return instanceFacts({
+      ...this.#parts,
       view,
       seen: this.#seen.all().map((seen) => ({ ...seen, address: this.#seen.addressOf(seen) })),
       engineFault: engine.state === 'ok' ? null : engine.reason,
@@ -296,15 +287,12 @@ export class Observer {
       listeners: this.#health.listeners,
       specs: this.#specs,
       files: resources.files,
-      trials,
-      lastExits,
       isBusy: (container) => containers.isBusy(container),
       isLeaving: (instance) =>
         containers.inPlace.isLeaving(instance) || containers.departures.isLeaving(instance),
       // Without the lease, this host's replica of the storage may have an outdated result.
-      endOf: (one) => (this.#mayRun(one) ? this.#parts.startOrder.endOf(one, view) : null),
-      whyWaiting: (instance, seen) =>
-        this.#mayRun(instance) ? this.#parts.startOrder.whyWaiting(instance, seen, view) : null,
+      endOf: (one) => (mayRun(one) ? startOrder.endOf(one, view) : null),
+      whyWaiting: (one, seen) => (mayRun(one) ? startOrder.whyWaiting(one, seen, view) : null),
       addressOf: (instance) => network.addressOf(containers.addressKeys.of(instance)),
       imageOf: (id) =>
         this.#fact.instances.find(({ containerId }) => containerId === id)?.image ?? null,

@@ -14,10 +14,10 @@ import { checkReadiness, portsOf } from '../rollout/container-readiness.ts';
 import type { ReadinessCheck } from '../rollout/container-readiness.ts';
 import type { Batch } from '../containers/tasks.ts';
 import { Trial, trialLimits } from '../rollout/trial.ts';
-import { readFile } from 'node:fs/promises';
 import { runCommand } from '../containers/run-command.ts';
 import { inspectContainer } from '../engine/calls.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 
 const pollMs = 200;
 /**
@@ -241,23 +241,18 @@ function needsReload({ files }: ContainerFiles, before: LoadedFiles | null): boo
 /** Triggers the reload. Returns why it failed, or null if no failure is known. Rejects if an engine call fails. */
 async function triggerReload(
   engine: Engine,
-  container: { readonly id: string; readonly pid: number },
+  { id, pid }: { readonly id: string; readonly pid: number },
   reload: ContainerFiles['reload'],
 ): Promise<string | null> {
-  if (typeof reload !== 'string') return await runCommand(engine, container.id, reload);
+  if (typeof reload !== 'string') return await runCommand(engine, id, reload);
   // Signal the process directly if possible. Docker treats any signal that it sends as a manual stop, and then no
   // longer restarts the container automatically (moby#41302).
-  if (await isProcessOf(container)) process.kill(container.pid, `SIG${reload}`);
+  const maySignal = pid > 1 && process.getuid?.() === 0;
+  if (maySignal && readTextOrEmpty(`/proc/${pid}/cgroup`).includes(id))
+    process.kill(pid, `SIG${reload}`);
   else
     await engine.call(`send ${reload} to a container`, (abortSignal) =>
-      engine.docker.getContainer(container.id).kill({ signal: reload, abortSignal }),
+      engine.docker.getContainer(id).kill({ signal: reload, abortSignal }),
     );
   return null;
-}
-
-/** Whether the PID belongs to this container. False if the daemon cannot see or signal the engine's processes. */
-async function isProcessOf({ id, pid }: { id: string; pid: number }): Promise<boolean> {
-  if (pid <= 1 || process.getuid?.() !== 0) return false;
-  const groups = await readFile(`/proc/${pid}/cgroup`, 'utf8').catch(() => '');
-  return groups.includes(id);
 }

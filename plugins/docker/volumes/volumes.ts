@@ -8,7 +8,6 @@
  * Containers from the first release have anonymous volumes. These are recorded as soon as such a container is seen, and
  * passed on to its successors.
  */
-import { createHash } from 'node:crypto';
 import { readdir } from 'node:fs/promises';
 import type {
   ContainerCreateOptions,
@@ -22,7 +21,7 @@ import type { VolumeDetails } from '../../container-runtime.ts';
 import type { Observed } from '../containers/diff.ts';
 import type { Engine } from '../engine/engine.ts';
 import { isMissing, reasonOf, statusIn, unlessMissing, conflict } from '../engine/errors.ts';
-import { containerNameOf, isOurs, label, hostFilter, type Self } from '../labels.ts';
+import { containerNameOf, isOurs, label, hostFilter, type Self, shortHash } from '../labels.ts';
 import { VolumeData } from './volume-data.ts';
 import { freePaths } from '../../shared/volume-parts.ts';
 import { inspectImage, listVolumes } from '../engine/calls.ts';
@@ -326,7 +325,7 @@ function volumeNameOf(self: Self, instance: string, path: string): string {
   const isPlain = /^(\/[A-Za-z0-9_-]+)+$/.test(path);
   const name = `${containerNameOf(self, instance)}.${plain}`;
   if (isPlain && name.length <= nameCharsMax) return name;
-  const hash = createHash('sha256').update(path).digest('hex').slice(0, 8);
+  const hash = shortHash(path).slice(0, 8);
   return `${name.replaceAll(/[^A-Za-z0-9_.-]/g, '_').slice(0, nameCharsMax)}.${hash}`;
 }
 
