@@ -3,7 +3,7 @@ import { compareText } from '../../crdt/codec.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { firstLevel, capacityLevel } from '../../crdt/levels.ts';
 import type { InstanceFact } from '../../crdt/facts/instances-fact.ts';
-import type { HostView } from '../../crdt/model.ts';
+import { type HostView, isOnline } from '../../crdt/model.ts';
 import type { Placement, PlanHost, PlanInputs } from '../../crdt/plan.ts';
 import type { CommittedPlan } from '../node-api.ts';
 import { slotKey, type FailoverHost, type SeenInstance } from './failover/failover-input.ts';
@@ -148,28 +148,26 @@ export class HostReports {
     return out;
   }
 
+  instancesOf(service: ObjectId): readonly InstanceFact[] {
+    return this.instances().flatMap(({ instance }) =>
+      instance.serviceId === service ? instance : [],
+    );
+  }
+
   /**
-   * Returns the revisions of each service that are ready on some host. The last report of a dead host counts, because a
-   * host failure is no evidence of a bad version.
+   * Whether the revision is ready on some host. The last report of a dead host counts, because a host failure is no
+   * evidence of a bad version.
    */
-  served(): ReadonlyMap<ObjectId, ReadonlySet<string>> {
-    const out = new Map<ObjectId, Set<string>>();
-    for (const { instance } of this.instances()) {
-      if (!isHealthyInstance(instance)) continue;
-      const { serviceId, revision = '' } = instance;
-      out.set(serviceId, (out.get(serviceId) ?? new Set<string>()).add(revision));
-    }
-    return out;
+  isServing(service: ObjectId, revision: string): boolean {
+    return this.instancesOf(service).some(
+      (one) => isHealthyInstance(one) && (one.revision ?? '') === revision,
+    );
   }
 
   isMostlyUnhealthy(service: ObjectId, revision: string): boolean {
-    const own = this.instances().flatMap(({ instance }) =>
-      instance.serviceId === service && instance.revision === revision ? instance : [],
-    );
-    return (
-      own.filter(({ health }) => health === 'unhealthy').length >
-      own.filter(isHealthyInstance).length
-    );
+    const own = this.instancesOf(service).filter((one) => one.revision === revision);
+    const unhealthy = own.filter(({ health }) => health === 'unhealthy');
+    return unhealthy.length > own.filter(isHealthyInstance).length;
   }
 
   /**
@@ -177,9 +175,7 @@ export class HostReports {
    * has a different revision.
    */
   isComingUp(service: ObjectId, revision: string): boolean {
-    const own = this.instances().flatMap(({ instance }) =>
-      instance.serviceId === service ? instance : [],
-    );
+    const own = this.instancesOf(service);
     const isOther = (one: InstanceFact): boolean => hasContainer(one) && one.revision !== revision;
     return own.some(isStarting) && !own.some(hasFailed) && !own.some(isOther);
   }
@@ -229,23 +225,21 @@ export class HostReports {
       const { service, slot, address } = instance;
       const isSuspect =
         host.liveness === 'suspect' || (host.id !== this.#options.self && restarted.has(host.node));
-      return [
-        {
-          service,
-          slot,
-          host: host.id,
-          ...path,
-          address,
-          isRunning,
-          isHealthy: isHealthyInstance(instance),
-          isSuspect,
-          isDead,
-          isPlanned,
-          ...(hostServiceOf(instance.image)?.kind === 'external' && { isExternal: true }),
-          ...(instance.isLeaving === true ? { isLeaving: true } : {}),
-          ports: new Map(instance.ports.map((port) => [port.name, port.container])),
-        },
-      ];
+      return {
+        service,
+        slot,
+        host: host.id,
+        ...path,
+        address,
+        isRunning,
+        isHealthy: isHealthyInstance(instance),
+        isSuspect,
+        isDead,
+        isPlanned,
+        ...(hostServiceOf(instance.image)?.kind === 'external' && { isExternal: true }),
+        ...(instance.isLeaving === true ? { isLeaving: true } : {}),
+        ports: new Map(instance.ports.map((port) => [port.name, port.container])),
+      };
     });
   }
 
@@ -286,7 +280,7 @@ export function toPlanHost(
     name: host.name,
     roles: host.roles,
     meta: host.meta,
-    isAlive: host.id === self || host.liveness === 'alive' || host.liveness === 'suspect',
+    isAlive: host.id === self || isOnline(host),
     isDrained: host.isDrained,
     cpu: host.capacity?.cpu ?? 0,
     memoryBytes: host.capacity?.memoryBytes ?? 0,

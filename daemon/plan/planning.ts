@@ -319,15 +319,11 @@ export class Planning {
         }),
       isMostlyUnhealthy: (service, revision) => this.hosts.isMostlyUnhealthy(service, revision),
       isComingUp: (service, revision) => this.hosts.isComingUp(service, revision),
-      isServing: (service, revision) => {
-        const serving = this.hosts.served().get(service) ?? new Set();
-        // Assume that the service is ready if it cannot be checked: containers from older releases report no revision,
-        // and a daemon that just started has no reports yet.
-        const isKnown = this.hosts
-          .instances()
-          .some(({ instance }) => instance.serviceId === service);
-        return !isKnown || serving.has(revision) || serving.has('');
-      },
+      // Assume that the service is ready if it cannot be checked: containers from older releases report no revision,
+      // and a daemon that just started has no reports yet.
+      isServing: (service, revision) =>
+        this.hosts.instancesOf(service).length === 0 ||
+        [revision, ''].some((one) => this.hosts.isServing(service, one)),
     });
     return changes.length === 0 ? decided : { ...decided, changes };
   }

@@ -19,12 +19,6 @@ export function withheldReason(
 }
 
 export function withheldOn(node: NodeApi, host: HostView | undefined): string | undefined {
-  return (
-    host &&
-    withheldReason(
-      node.committedPlan()?.inputs,
-      host,
-      (topic) => node.fact(topic, host.node)?.value,
-    )
-  );
+  const inputs = node.committedPlan()?.inputs;
+  return host && withheldReason(inputs, host, (topic) => node.fact(topic, host.node)?.value);
 }

@@ -127,10 +127,8 @@ export function adviceForSpare(
 
 export function spareHosts({ hosts }: PlanInputs): readonly PlanHost[] {
   return hosts
-    .filter(
-      ({ roles, meta, isAlive, isDrained }) =>
-        roles.length === 0 && !isHeld(meta) && !isWitness({ roles, meta }) && isAlive && !isDrained,
-    )
+    .filter((host) => host.roles.length === 0 && host.isAlive && !host.isDrained)
+    .filter((host) => !isHeld(host.meta) && !isWitness(host))
     .slice(0, hostsTriedMax);
 }
 
@@ -144,14 +142,8 @@ export function adviceToGrow(now: Planned, makePlan: Planner): readonly Recommen
     if (like === undefined) return [];
     const { cpu, memoryBytes, words } = hostFor(need);
     const more = { name: 'one more host', roles: [role], isAlive: true, isDrained: false };
-    const host = {
-      ...like,
-      ...more,
-      id: 'f'.repeat(32) as HostId,
-      cpu,
-      memoryBytes,
-      diskBytes: Number.MAX_SAFE_INTEGER,
-    };
+    const size = { cpu, memoryBytes, diskBytes: Number.MAX_SAFE_INTEGER };
+    const host = { ...like, ...more, id: 'f'.repeat(32) as HostId, ...size };
     const plan = makePlan({ ...now.inputs, hosts: [...now.inputs.hosts, host] });
     const placed = newlyPlaced(now.plan, plan);
     if (placed.length === 0) return [];

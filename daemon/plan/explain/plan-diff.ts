@@ -171,25 +171,20 @@ function storageSteps(before: Planned | null, after: Planned): PlanStep[] {
     reason,
   });
   const gone = [...old.values()].filter(({ id }) => !now.has(id));
-  return [
-    ...[...now.values()].flatMap((storage) => {
-      const was = old.get(storage.id);
-      if (was === undefined) return [stepOf(storage, after, 'start', 'the storage is new')];
-      const fields = changedFields(was, storage);
-      if (fields.length === 0) return [];
-      // Files are not moved when the path changes, because they may be large or still needed at the old path.
-      const left =
-        was.path === storage.path
-          ? ''
-          : `; existing files stay in ${was.path}, and the storage starts with the contents of ${storage.path}`;
-      return [
-        stepOf(storage, after, 'update', `changed: ${fieldTitles('storage', fields)}${left}`),
-      ];
-    }),
-    ...gone.map((storage) =>
-      stepOf(storage, before ?? after, 'stop', 'the storage is removed; its files are kept'),
-    ),
-  ];
+  const kept = [...now.values()].flatMap((storage) => {
+    const was = old.get(storage.id);
+    if (was === undefined) return [stepOf(storage, after, 'start', 'the storage is new')];
+    const fields = changedFields(was, storage);
+    if (fields.length === 0) return [];
+    // Files are not moved when the path changes, because they may be large or still needed at the old path.
+    const left =
+      was.path === storage.path
+        ? ''
+        : `; existing files stay in ${was.path}, and the storage starts with the contents of ${storage.path}`;
+    return stepOf(storage, after, 'update', `changed: ${fieldTitles('storage', fields)}${left}`);
+  });
+  const removal = 'the storage is removed; its files are kept';
+  return [...kept, ...gone.map((storage) => stepOf(storage, before ?? after, 'stop', removal))];
 }
 
 function preferredHost(storage: Storage, { plan, inputs }: Planned): string {
@@ -209,10 +204,9 @@ function startReason(
 ): string {
   if (service === undefined || before.services.get(placement.service) === undefined)
     return 'the service is new';
-  if (service.count.perRole !== undefined) return 'the service is scaled up';
-  return before.hosts.get(placement.host)?.roles.includes(service.role) === true
-    ? 'the service is scaled up'
-    : `the host now has the role ${service.role}`;
+  const hadRole = before.hosts.get(placement.host)?.roles.includes(service.role) === true;
+  if (service.count.perRole !== undefined || hadRole) return 'the service is scaled up';
+  return `the host now has the role ${service.role}`;
 }
 
 function leaveReason(was: Placement, is: Placement, comparison: Comparison): string {

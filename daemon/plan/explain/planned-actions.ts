@@ -5,7 +5,7 @@
  * under a lease is handed over, so it stops on one host before it starts on the other. A container is recreated when
  * its hash changes; see `container-hash.ts`.
  */
-import type { ClusterId, HostId, ObjectId } from '../../../crdt/ids.ts';
+import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs, PlanStep, Slot, Planned } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
@@ -20,6 +20,7 @@ import { compareSlots, keyOf } from '../placement/order.ts';
 import { containerSpec } from '../render/render.ts';
 import { revisionOf } from '../rollout/revisions.ts';
 import { imageOf, rolloutOf } from '../rollout/rollout-records.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 const hostIsGone = 'its host was removed';
 
@@ -214,7 +215,6 @@ function recreationCheck(
   previous: ReadonlyMap<string, Service>,
 ): (service: Service, instance: PlacedInstance) => boolean {
   const isSameAround = isSameReferenceContext(before.inputs, after.inputs);
-  const changed = new Map<ObjectId, boolean>();
   const [earlier, later] = [before.inputs, after.inputs];
   const hostsBefore = new Map(earlier.hosts.map((host) => [host.id, host]));
   const hostsAfter = new Map(later.hosts.map((host) => [host.id, host]));
@@ -222,18 +222,17 @@ function recreationCheck(
     (!isSameAround && usesReferenceContext(service)) ||
     !isSameValue(storageOf(was, earlier), storageOf(service, later));
   const hurried = new Set(newlyImmediateServices(before.inputs, after.inputs));
-  const hasChanged = (service: Service, was: Service): boolean =>
-    hurried.has(service.name) ||
-    !isSameValue(was, service) ||
-    !isSameValue(imageOf(was, earlier.images), imageOf(service, later.images)) ||
-    isOtherAround(service, was);
+  const hasChanged = memoized((service: Service): boolean => {
+    const was = previous.get(service.name)!;
+    const isSameImage = isSameValue(imageOf(was, earlier.images), imageOf(service, later.images));
+    const isSame = isSameImage && isSameValue(was, service) && !isOtherAround(service, was);
+    return hurried.has(service.name) || !isSame;
+  });
   return (service, instance) => {
     const { host, slot } = instance;
     const was = previous.get(service.name);
     const self = hostsAfter.get(host);
-    if (was === undefined || self === undefined) return false;
-    if (!changed.has(service.id)) changed.set(service.id, hasChanged(service, was));
-    if (changed.get(service.id) !== true) return false;
+    if (was === undefined || self === undefined || !hasChanged(service)) return false;
     const wanted = revisionOf(service, imageOf(service, later.images), sha256);
     const running = runs?.(instance);
     if (running === wanted && !isOtherAround(service, was)) return false;
@@ -282,19 +281,19 @@ function withFollowers<T extends PlacedInstance>(
   const out = new Map(judged);
   // Repeat, because recreating one service can change its address and so recreate others. Such a chain is at most as
   // long as the number of services.
-  for (let round = 0; round < followed.length; round++) {
-    const late = followed.filter(({ name, others }) => {
+  for (let hasChanged = true; hasChanged;) {
+    hasChanged = false;
+    for (const { name, others } of followed) {
       const other = others.find(({ service }) => isAddressNew(out.get(service)));
       const own = out.get(name) ?? [];
-      if (other === undefined || !own.some(({ action }) => action === 'stays')) return false;
+      if (other === undefined || !own.some(({ action }) => action === 'stays')) continue;
       const why = `it is recreated with the new address of ${other.service}`;
       out.set(
         name,
         own.map((one) => (one.action === 'stays' ? { ...one, action: 'recreated', why } : one)),
       );
-      return true;
-    });
-    if (late.length === 0) break;
+      hasChanged = true;
+    }
   }
   return out;
 }

@@ -6,7 +6,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { listed, count } from '../../../crdt/listed.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { PlanInputs, PlanStep, StepEffect, Planned } from '../../../crdt/plan.ts';
+import type { PlanStep, StepEffect, Planned } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { describeGivenChanges } from '../files/file-diff.ts';
 import { isRollingUpdate, maxUnavailableOf, orderOf } from '../rollout/replacement.ts';
@@ -52,12 +52,12 @@ export function plannedServices(
   const groups = Map.groupBy(steps, ({ object, service }) =>
     object === 'storage' ? `storage ${service}` : service,
   );
-  const [previous, next] = [versionsOf(before?.inputs, groups), versionsOf(after.inputs, groups)];
+  const [previous, next] = [versionsIn(before), versionsIn(after)];
   const services = [...groups]
     .toSorted(([a], [b]) => compareText(a, b))
     .map(([name, own]): PlannedService => {
-      const was = runningVersion(previous.get(name) ?? null, before);
-      const change = { ...transition, steps: own, was, is: next.get(name) ?? null };
+      const was = runningVersion(previous(name), before);
+      const change = { ...transition, steps: own, was, is: next(name) };
       return { name, what: describeChange(change), how: describeStrategy(change) };
     });
   const nowhere = new Set(after.plan.unplaceable.map(({ service }) => service));
@@ -73,18 +73,12 @@ interface Change extends Transition {
   readonly is: Version | null;
 }
 
-function versionsOf(
-  inputs: PlanInputs | undefined,
-  named: ReadonlyMap<string, unknown>,
-): ReadonlyMap<string, Version> {
-  return new Map(
-    inputs?.services
-      .filter(({ name }) => named.has(name))
-      .map((service) => [
-        service.name,
-        { service, image: imageOf(service, inputs.images) ?? null },
-      ]),
-  );
+function versionsIn(planned: Planned | null): (name: string) => Version | null {
+  const services = new Map(planned?.inputs.services.map((one) => [one.name, one]));
+  return (name) => {
+    const service = services.get(name);
+    return service ? { service, image: imageOf(service, planned?.inputs.images) ?? null } : null;
+  };
 }
 
 /** Returns the version that instances actually run, which differs from the declared version after a rollback. */

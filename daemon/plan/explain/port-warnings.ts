@@ -26,37 +26,25 @@ export function portWarnings(
     .filter(({ id }) => placed.has(id))
     .flatMap((service) => {
       const exposed = hasImagePorts(service) ? claimsOf(service) : [];
-      return [
-        ...exposed.flatMap(({ key }) => imagePortWarning(service, key, owners.get(key)) ?? []),
-        ...service.ports.flatMap((port) => splitPortWarning(service, port, owners) ?? []),
-      ];
+      // This is not an error, because many images expose ports that they never use.
+      const ofImage = exposed
+        .filter(({ key }) => owners.has(key))
+        .map(
+          ({ key }) =>
+            `${service.name} may be unable to use port ${key.split('/')[0]}, which its image declares: that port routes to ${owners.get(key)?.name} on every host. Use \`expose\` to list the ports that ${service.name} needs`,
+        );
+      const split = service.ports.flatMap((port) => splitPortWarning(service, port, owners) ?? []);
+      return [...ofImage, ...split];
     });
 }
 
 function ownersOf(services: readonly Service[]): Owners {
-  return new Map(
-    services.flatMap((service) =>
-      service.ports.flatMap(({ name, host, protocol }) =>
-        host !== undefined && service.publish?.[name] === 'cluster'
-          ? [[`${host}/${protocol}`, service] as const]
-          : [],
-      ),
-    ),
-  );
-}
-
-/**
- * Warns if a host-network service's image exposes a port that another service publishes on every host. This is not an
- * error, because many images expose ports that they never use.
- */
-function imagePortWarning(
-  { name }: Service,
-  key: string,
-  owner: Service | undefined,
-): string | null {
-  if (owner === undefined) return null;
-  const [port] = key.split('/');
-  return `${name} may be unable to use port ${port}, which its image declares: that port routes to ${owner.name} on every host. Use \`expose\` to list the ports that ${name} needs`;
+  const owners = new Map<string, Service>();
+  for (const service of services)
+    for (const { name, host, protocol } of service.ports)
+      if (host !== undefined && service.publish?.[name] === 'cluster')
+        owners.set(`${host}/${protocol}`, service);
+  return owners;
 }
 
 function splitPortWarning(

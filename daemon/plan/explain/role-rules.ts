@@ -4,6 +4,7 @@ import type { Role } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { ClusterError } from '../../errors.ts';
+import { imageOf } from '../rollout/rollout-records.ts';
 
 /** Machines of one model report slightly different amounts of memory. */
 const memoryTolerance = 0.05;
@@ -69,15 +70,13 @@ function describe({ name, cpu, memoryBytes, processors = [] }: PlanHost): string
 function isDeployedTo(role: Role, inputs: PlanInputs, before: PlanInputs | undefined): boolean {
   const isSameRole = before?.roles.some((one) => isSameValue(one, role)) === true;
   const previous = new Map(before?.services.map((one) => [one.id, one]));
-  const manifestIn = (of: PlanInputs | undefined, image: string): string | undefined =>
-    of?.images?.find(({ reference }) => reference === image)?.manifest;
   return inputs.services
     .filter((one) => one.role === role.name && one.isEnabled)
     .some(
       (one) =>
         !isSameRole ||
         !isSameValue(one, previous.get(one.id)) ||
-        manifestIn(inputs, one.image) !== manifestIn(before, one.image),
+        imageOf(one, inputs.images)?.manifest !== imageOf(one, before?.images)?.manifest,
     );
 }
 

@@ -37,12 +37,7 @@ import { keyOf } from '../placement/order.ts';
 import { instanceOf } from '../data/volume-data.ts';
 
 export interface FailoverEvent {
-  readonly kind:
-    | 'failover.started'
-    | 'failover.ended'
-    | 'failover.brake'
-    | 'failover.limited'
-    | 'failover.isolated';
+  readonly kind: `failover.${'started' | 'ended' | 'brake' | 'limited' | 'isolated'}`;
   readonly severity: 'info' | 'warn' | 'alarm';
   readonly text: string;
   readonly details?: { readonly service: string };
@@ -429,18 +424,10 @@ function rankOf(
   const { self } = input;
   const slotHash = hash32(keyOf(placement));
   const candidates = input.hosts
-    .filter(
-      (host) =>
-        host.id !== placement.host &&
-        (host.liveness === 'alive' || host.id === self) &&
-        !host.isDrained &&
-        host.withheld === undefined,
-    )
-    .filter(
-      (host) =>
-        input.isEligible(service, host) &&
-        fitsOnHost(host, service, reserved.get(host.id), claimsOf),
-    )
+    .filter(({ id, liveness }) => id !== placement.host && (liveness === 'alive' || id === self))
+    .filter((host) => !host.isDrained && host.withheld === undefined)
+    .filter((host) => input.isEligible(service, host))
+    .filter((host) => fitsOnHost(host, service, reserved.get(host.id), claimsOf))
     .map((host) => {
       const instances = reserved.get(host.id)?.byService.get(service.id) ?? 0;
       return { id: host.id, instances, weight: pairWeight(slotHash, hash32(host.id)) };

@@ -10,6 +10,7 @@ import { itemCost } from './template-cost.ts';
 import type { SecretRef } from '../../../crdt/files/secrets.ts';
 import type { SecretContent } from '../../../plugins/secrets-api.ts';
 import { knownNames, resolveName } from '../../../crdt/files/references.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export interface TemplateHost {
   readonly env: string;
@@ -42,7 +43,7 @@ const keptMax = 1_000;
  * Caches rendered config files, because each host recomputes its desired state frequently. The template inputs used as
  * keys are immutable, so entries never become stale.
  */
-const known = new WeakMap<ResolvedInputs, Map<string, RenderedFile>>();
+const known = memoized((_given: ResolvedInputs) => new Map<string, RenderedFile>());
 
 export function contentOf(file: ResolvedFile, given: ResolvedInputs, host: TemplateHost): Content {
   return renderFileCached(file, given, host).content;
@@ -53,8 +54,7 @@ export function renderFileCached(
   given: ResolvedInputs,
   host: TemplateHost,
 ): RenderedFile {
-  const own = known.get(given) ?? new Map<string, RenderedFile>();
-  known.set(given, own);
+  const own = known(given);
   const key = JSON.stringify([file.name, host.env, host.name, host.meta, host.lists]);
   const made = own.get(key) ?? renderFile(file, given, host);
   if (own.size >= keptMax) own.clear();
@@ -111,9 +111,7 @@ type Tree = Record<string, unknown>;
 
 /** Creates an object without a prototype, so that names such as `constructor` are ordinary keys. */
 function bare(pairs: Iterable<readonly [string, unknown]> = []): Tree {
-  const tree = Object.create(null) as Tree;
-  for (const [key, value] of pairs) tree[key] = value;
-  return tree;
+  return Object.setPrototypeOf(Object.fromEntries(pairs), null) as Tree;
 }
 
 function scopeOf(

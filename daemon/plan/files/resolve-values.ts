@@ -63,14 +63,8 @@ export class ValueResolver {
   }
 
   /** Resolves the values, secrets and files that a service uses. Returns null if it uses none. */
-  forService({
-    env,
-    command,
-    update,
-    health,
-    files = [],
-    secrets = [],
-  }: Service): Resolution | null {
+  forService(service: Service): Resolution | null {
+    const { env, command, update, health, files = [], secrets = [] } = service;
     const texts = [...Object.values(env), ...command, ...(update?.before ?? [])];
     const values = valuesIn(texts);
     const inTexts = [

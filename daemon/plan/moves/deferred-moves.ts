@@ -35,17 +35,14 @@ export function placementsInWindow(
   const seen = now.seen();
   return places.map((place) => {
     if (!waiting.has(place.service)) return place;
-    const home = servingElsewhere(place, seen.get(slotKey(place.service, place.slot)));
-    return home === null || isImmediateDrain(view, home) ? place : { ...place, host: home };
+    const copies = seen.get(slotKey(place.service, place.slot)) ?? [];
+    if (copies.some(({ host }) => host === place.host)) return place;
+    const home = copies.find(({ isHealthy }) => isHealthy)?.host;
+    return home === undefined || isImmediateDrain(view, home) ? place : { ...place, host: home };
   });
 }
 
 export function isImmediateDrain({ hosts }: Pick<EnvView, 'hosts'>, host: HostId): boolean {
   const settings = hosts.get(host);
   return settings?.isDrained === true && settings.drain?.isNow === true;
-}
-
-function servingElsewhere({ host }: Placement, seen: readonly SeenInstance[] = []): HostId | null {
-  if (seen.some((one) => one.host === host)) return null;
-  return seen.find(({ isHealthy }) => isHealthy)?.host ?? null;
 }

@@ -29,15 +29,11 @@ interface Kind {
 export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): ReadonlySet<OpenSlot> {
   const placed = new Set<OpenSlot>();
   for (const [list, own] of Map.groupBy(slots, ({ service }) => hosts.sorted(service))) {
-    const kinds = new Map<string, Kind>();
-    for (const slot of own) {
-      const need = hosts.needOf(slot.service);
-      const key = `${need.cpu} ${need.memory}`;
-      const kind = kinds.get(key) ?? { need, slots: [] };
-      kinds.set(key, kind);
-      kind.slots.push(slot);
-    }
-    const left = [...kinds.values()];
+    const byNeed = Map.groupBy(own, ({ service }) => Object.values(hosts.needOf(service)).join());
+    const left = [...byNeed.values()].map((same): Kind => ({
+      need: hosts.needOf(same[0]!.service),
+      slots: same,
+    }));
     for (const load of list.fullestFirst()) {
       if (left.length === 0) break;
       for (const slot of fill(load, left, hosts)) placed.add(slot);
@@ -53,12 +49,9 @@ export function packSlots(slots: readonly OpenSlot[], hosts: LoadedHosts): Reado
 function fill(load: Load, kinds: Kind[], hosts: LoadedHosts): readonly OpenSlot[] {
   const placed: OpenSlot[] = [];
   const unfit = new Set<Kind>();
+  const fits = (one: Kind): boolean => !unfit.has(one) && fitsIn(one.need, load, hosts.measure);
   for (;;) {
-    const kind = bestOf(
-      load,
-      kinds,
-      (one) => !unfit.has(one) && fitsIn(one.need, load, hosts.measure),
-    );
+    const kind = bestOf(load, kinds, fits);
     if (kind === null) return placed;
     const index = kind.slots
       .slice(0, triedMax)

@@ -48,11 +48,7 @@ function supportsPlatform({ processors }: PlanHost, platform: string | undefined
 
 /** Returns a function that looks up the platform required by a service or its image. Undefined means any platform. */
 export function platformsOf(images: Images = []): (what: Placeable) => string | undefined {
-  const known = new Map(
-    images.flatMap(({ reference, platform }) =>
-      platform === undefined ? [] : [[reference, platform] as const],
-    ),
-  );
+  const known = new Map(images.map(({ reference, platform }) => [reference, platform]));
   return ({ platform, image = '' }) => platform ?? known.get(image);
 }
 

@@ -11,7 +11,7 @@
 import { hash32 } from '../../../crdt/hash32.ts';
 import { hasInventory, idleReason } from './eligibility.ts';
 import { PreviousPlacements, type LoadedHosts } from './loaded-hosts.ts';
-import { fitsIn, shareOf, type Need } from './measure.ts';
+import { fitsIn, shareOf, type Need, type Amount } from './measure.ts';
 import { isBetter, seekerOf, type Load, type PlacedInstance, type HostList } from './host-list.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -112,8 +112,7 @@ export class EvictionSearch {
   #search(state: Search): void {
     const [seeker, ...seekers] = state.seekers;
     if (seeker === undefined) {
-      const { places, memory } = state;
-      this.#best = { places, memory };
+      this.#best = state;
       return;
     }
     for (const load of this.#nearest(seeker, this.#limits.hosts))
@@ -217,12 +216,10 @@ export class EvictionSearch {
   }
 }
 
-interface Search {
+interface Search extends Solution {
   readonly seekers: readonly Seeker[];
   /** How many more instances the search may move. */
   readonly moves: number;
-  readonly places: Solution['places'];
-  readonly memory: number;
 }
 
 /**
@@ -234,10 +231,7 @@ function change(load: Load, { cpu = 0, memory = 0 }: Need, sign: 1 | -1): void {
   load.memory += sign * memory;
 }
 
-function shortfallOf(
-  { cpu, memory }: Need,
-  load: Load,
-): { readonly cpu: number; readonly memory: number } {
+function shortfallOf({ cpu, memory }: Need, load: Load): Amount {
   return {
     cpu: cpu === undefined ? 0 : Math.max(0, load.cpu + cpu - load.usable.cpu),
     memory: memory === undefined ? 0 : Math.max(0, load.memory + memory - load.usable.memory),

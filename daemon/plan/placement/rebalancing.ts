@@ -98,18 +98,11 @@ function withMoves(
 function movesIn(inputs: PlanInputs, ready: Readiness): readonly Rebalancing[] {
   const hosts = new LoadedHosts(inputs);
   const services = new Map(inputs.services.map((service) => [service.id, service]));
-  const places = new Map<ObjectId, Placement[]>();
-  for (const placement of inputs.previous) {
-    const service = services.get(placement.service);
-    const load = hosts.get(placement.host);
-    if (service === undefined || load === undefined) continue;
-    hosts.put(service, placement.slot, load);
-    const own = places.get(service.id);
-    if (own === undefined) places.set(service.id, [placement]);
-    else own.push(placement);
-  }
+  const placed = inputs.previous.filter((one) => services.has(one.service) && hosts.get(one.host));
+  for (const { service, slot, host } of placed)
+    hosts.put(services.get(service)!, slot, hosts.get(host)!);
   const moves: Rebalancing[] = [];
-  for (const [id, own] of places) {
+  for (const [id, own] of Map.groupBy(placed, ({ service }) => service)) {
     const service = services.get(id);
     if (service === undefined || own.length < 2 || moves.length >= movesMax) continue;
     if (!isFree(service, inputs, hosts) || !ready.isWanted(service) || !ready.isSettled(id))

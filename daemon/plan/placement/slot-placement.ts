@@ -132,15 +132,9 @@ export class SlotPlacer {
 
   place(open: OpenSlot): void {
     const load = open.host === null ? this.#hosts.best(open.service) : this.#bound(open);
-    if (load !== null) {
-      this.#hosts.put(open.service, open.slot, load);
-      return;
-    }
+    if (load !== null) return this.#hosts.put(open.service, open.slot, load);
     // Defer new instances that do not fit until all others are placed and the free capacity is known.
-    if (open.from === null) {
-      this.#unplaced.push(open);
-      return;
-    }
+    if (open.from === null) return void this.#unplaced.push(open);
     if (open.host === null && this.#rooms.makeFor(open)) return;
     // A drained or full host keeps an instance that no other host can take, which is better than not running it.
     const from = this.#hosts.get(open.from);

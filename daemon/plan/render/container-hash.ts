@@ -33,7 +33,7 @@ export function containerHash(
   const hashed = {
     ...others,
     ports: ports.map(portOf),
-    resources: resourcesOf(resources),
+    resources: { cpu: resources.cpu, memoryBytes: resources.memoryBytes },
     ...(health === undefined ? {} : { health: healthOf(health) }),
     ...(exclusive === null ? {} : { exclusive }),
     restarts: service.restarts,
@@ -62,10 +62,6 @@ export function workHash(
 
 function portOf({ name, container, host, protocol, expose }: ServicePort): object {
   return { name, container, host, protocol, expose };
-}
-
-function resourcesOf({ cpu, memoryBytes }: Service['resources']): object {
-  return { cpu, memoryBytes };
 }
 
 function healthOf(check: HealthCheck): object {

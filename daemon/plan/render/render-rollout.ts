@@ -10,6 +10,8 @@ import { hasWritableData } from '../rollout/migrations.ts';
 import type { Goal, VersionedSpec } from '../rollout/rollout-goals.ts';
 import type { InstanceRollout } from './render-input.ts';
 
+type Image = Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'>;
+
 export function renderDuringRollout(
   changing: InstanceRollout,
   render: (description: VersionedSpec) => DesiredInstance,
@@ -20,11 +22,7 @@ export function renderDuringRollout(
   const isOther = other !== null && keepsOtherSpec(changing, { wanted, other: other.as });
   const [description, described] = isOther ? [other.description, other.as] : [goal.wanted, wanted];
   const { update = {} } = goal.wanted.service;
-  const {
-    watchMs = updateDefaults.watchMs,
-    healthTimeoutMs,
-    drainMs = updateDefaults.drainMs,
-  } = update;
+  const { watchMs = updateDefaults.watchMs, drainMs = updateDefaults.drainMs } = update;
   return {
     ...described,
     revision: description.revision,
@@ -33,7 +31,7 @@ export function renderDuringRollout(
       mayBegin,
       ...(other === null || isProven || description.isFormer ? {} : { isUnproven: true }),
       isNewFirst: changing.isNewFirst(description.service),
-      ...(healthTimeoutMs !== undefined && { healthTimeoutMs }),
+      ...(update.healthTimeoutMs !== undefined && { healthTimeoutMs: update.healthTimeoutMs }),
       watchMs: isProven ? 0 : watchMs,
       drainMs,
       ...(update.verify !== undefined && !description.isFormer && { verify: update.verify }),
@@ -44,11 +42,7 @@ export function renderDuringRollout(
   };
 }
 
-function imageIn({
-  image,
-  clusterImage,
-  settings,
-}: DesiredInstance): Pick<DesiredInstance, 'image' | 'clusterImage' | 'settings'> {
+function imageIn({ image, clusterImage, settings }: DesiredInstance): Image {
   const { platform, imageVersion } = settings ?? {};
   const chosen = {
     ...(platform === undefined ? {} : { platform }),

@@ -6,7 +6,7 @@
  * Services come from the inputs of the committed plan, so uncommitted configuration changes have no effect.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import type { ClusterId, HostId } from '../../../crdt/ids.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 import { firstLevel, knownLevel, snapshotsLevel } from '../../../crdt/levels.ts';
 import type { Service, Storage, ImageEntry } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
@@ -56,7 +56,7 @@ export function renderView(given: RenderInput): DesiredView {
   // Exclude standby instances, which never receive traffic or supply a service's address.
   const input = { ...given, live: given.live.filter(activeOnly(given)) };
   const services = new Map(input.inputs.services.map((service) => [service.id as string, service]));
-  const { level = knownLevel } = input;
+  const { level = knownLevel, leaving = [] } = input;
   const unsupported: string[] = [];
   const routes = renderRoutes(input, numbersOf(input.inputs));
   const namesOf = namesInNetworks(input.inputs.services, routes);
@@ -68,14 +68,8 @@ export function renderView(given: RenderInput): DesiredView {
     if ((service.needs ?? firstLevel) <= level) {
       const revision = goals.of(service.id)?.wanted.revision ?? '';
       const instance = { revision, ...renderPlaced(service, placement, input) };
-      return [
-        {
-          ...instance,
-          ...namesOf(service),
-          ...conditionsOf(service, instance),
-          ...(isServedElsewhere(placement, input) ? { isComing: true as const } : {}),
-        },
-      ];
+      const coming = isServedElsewhere(placement, input) && { isComing: true as const };
+      return { ...instance, ...namesOf(service), ...conditionsOf(service, instance), ...coming };
     }
     // The service requires a newer release. Keep its existing container, because one created here would be missing the
     // settings that this release does not support.
@@ -83,18 +77,11 @@ export function renderView(given: RenderInput): DesiredView {
     return [];
   });
   return {
-    clusterId: input.clusterId,
-    cluster8: input.clusterId.slice(0, 8),
-    hostId: input.self.id,
+    ...emptyView({ ...input, self: input.self.id, advertise: input.self.advertise }),
     hostName: input.self.name,
-    env: input.env,
-    advertise: input.self.advertise,
-    virtualAddress: virtualAddressOf(input.clusterId),
     instances: inStartOrder(instances),
     keep: [...input.keep, ...unsupported],
-    ...(input.leaving === undefined || input.leaving.length === 0
-      ? {}
-      : { leaving: input.leaving }),
+    ...(leaving.length > 0 && { leaving }),
     ...(input.storage.length === 0 ? {} : { storage: renderStorage(input) }),
     ...hostFiles(input),
     routes,
@@ -120,12 +107,9 @@ function isServedElsewhere(
 }
 
 /** Returns the desired state of a host that is no longer a member, with no instances and no routes. */
-export function emptyView(host: {
-  readonly clusterId: ClusterId;
-  readonly env: string;
-  readonly self: HostId;
-  readonly advertise: string;
-}): DesiredView {
+export function emptyView(
+  host: Pick<DesiredView, 'clusterId' | 'env' | 'advertise'> & { readonly self: HostId },
+): DesiredView {
   const { clusterId, env, self, advertise } = host;
   return {
     clusterId,
@@ -388,10 +372,8 @@ function addressOf(target: string, consumer: Service, input: RenderInput): strin
   const live = input.live.filter(
     (instance) => instance.service === target && instance.isHealthy && !instance.isDead,
   );
-  return (
-    live.toSorted((a, b) => compareText(a.slot, b.slot))[0]?.hostAddress ??
-    serviceHost(target, input.env)
-  );
+  const [first] = live.toSorted((a, b) => compareText(a.slot, b.slot));
+  return first?.hostAddress ?? serviceHost(target, input.env);
 }
 
 /** Sorts instances so that dependencies start first. A dependency cycle is broken at its alphabetically first member. */

@@ -27,10 +27,7 @@ export function hasWritableData(service: Service): boolean {
 
 /** Returns the service and its direct dependencies, if they have data. */
 function dataOwners(service: Service, { services, files = [] }: PlanInputs): readonly Service[] {
-  const needed = [
-    ...service.dependsOn.map((one) => one.service),
-    ...Object.keys(service.waitFor ?? {}),
-  ];
+  const needed = dependenciesOf(service);
   return [service, ...services.filter(({ name }) => needed.includes(name))].filter(
     (one) =>
       hasWritableData(one) ||
@@ -71,13 +68,13 @@ export function servicesAffecting(storage: string, inputs: PlanInputs): readonly
   const users = new Set(
     inputs.services.flatMap(({ name, follows }) => (follows === storage ? name : [])),
   );
-  return inputs.services.filter(
-    ({ name, source, dependsOn, waitFor = {} }) =>
-      source === storage ||
-      [name, ...dependsOn.map(({ service }) => service), ...Object.keys(waitFor)].some((one) =>
-        users.has(one),
-      ),
-  );
+  const usesIt = (one: Service): boolean =>
+    [one.name, ...dependenciesOf(one)].some((name) => users.has(name));
+  return inputs.services.filter((one) => one.source === storage || usesIt(one));
+}
+
+function dependenciesOf({ dependsOn, waitFor = {} }: Service): readonly string[] {
+  return [...dependsOn.map(({ service }) => service), ...Object.keys(waitFor)];
 }
 
 export function updateLabel(rollout: number): string {

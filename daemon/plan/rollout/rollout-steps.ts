@@ -255,22 +255,18 @@ export function acceptSteps(
     readonly nowMs: number;
   },
 ): ParticipantState {
-  const newest = now.heard.reduce<GivenTurns | null>(
-    (best, one) => (best === null || one.term[0] > best.term[0] ? one : best),
-    null,
-  );
-  const busy = new Map(
-    [...before.busy].flatMap(([key, slot]) => {
-      const left = stillBusy(slot, now.own.get(key), now.nowMs);
-      return left === null ? [] : [[key, left] as const];
-    }),
-  );
+  const [newest] = now.heard.toSorted((a, b) => b.term[0] - a.term[0]);
+  const busy = new Map<string, BusySlot>();
+  for (const [key, slot] of before.busy) {
+    const left = stillBusy(slot, now.own.get(key), now.nowMs);
+    if (left !== null) busy.set(key, left);
+  }
   // An instance whose new version is still being monitored counts as being replaced, even if a daemon restart has lost
   // the record of the permission to replace it.
   for (const [key, { isWatched, revision }] of now.own)
     if (isWatched && !busy.has(key)) busy.set(key, { revision, isVoidSinceMs: null });
   // Ignore permissions from a rollout coordinator that a newer one has replaced.
-  if (newest === null || newest.term[0] < before.heeds[0]) return { ...before, busy };
+  if (newest === undefined || newest.term[0] < before.heeds[0]) return { ...before, busy };
   let isUsedUp = false;
   for (const [key, revision, ticket, isFree] of newest.turns) {
     if (ticket !== now.ticket) continue;
@@ -299,8 +295,5 @@ function stillBusy(
 
 /** Returns the next time at which an instance whose rollout target has changed can stop counting as being replaced. */
 export function lingersUntilMs({ busy }: ParticipantState): number {
-  const ends = [...busy.values()].flatMap(({ isVoidSinceMs }) =>
-    isVoidSinceMs === null ? [] : isVoidSinceMs + lingerMs,
-  );
-  return Math.min(Number.POSITIVE_INFINITY, ...ends);
+  return Math.min(...busy.values().map((slot) => slot.isVoidSinceMs ?? Infinity)) + lingerMs;
 }

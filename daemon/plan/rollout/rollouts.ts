@@ -25,7 +25,6 @@ import { maxUnavailableOf, orderOf } from './replacement.ts';
 import {
   firstStartOf,
   fits,
-  hasFailed,
   isBroken,
   isComplete,
   goalUsesSteps,
@@ -63,10 +62,8 @@ const givenUpMs = 300_000;
 const reasonCharsMax = 500;
 
 /** The rollouts in the active plan whose status has changed, by service. */
-export type RolloutResults = ReadonlyMap<
-  ObjectId,
-  Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>
->;
+export type RolloutResults = ReadonlyMap<ObjectId, RolloutResult>;
+type RolloutResult = Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>;
 
 interface Participant extends RolloutParticipant {
   /** The steps that the host grants, if it is alive. */
@@ -248,7 +245,7 @@ export class Rollouts {
 
   /** Returns the rollouts that should be rolled back or marked complete. Empty unless this host holds the planner lease. */
   turned({ nowMs, committed, places }: RolloutInput): RolloutResults {
-    const out = new Map<ObjectId, Pick<ServiceChange, 'isBack' | 'isDone' | 'refusal'>>();
+    const out = new Map<ObjectId, RolloutResult>();
     if (!this.isInTurns() || this.#epoch() === null) return out;
     const retryAtMs = this.#tried.atMs + retryMs;
     if (this.#tried.plan === committed.pointerHash && nowMs < retryAtMs) {
@@ -267,7 +264,7 @@ export class Rollouts {
       const { onFailure = updateDefaults.onFailure } = update;
       const isBack = goal.change?.isBack === true;
       const failed = failing.filter((one) => slots.some((slot) => isAt(one, slot)));
-      if (hasFailed(slots) || (failed.length > 0 && !isBack)) {
+      if (slots.some((slot) => slot.hasRefused) || (failed.length > 0 && !isBack)) {
         if (onFailure === 'rollback' && goal.other !== null && !isBack)
           out.set(id, { isBack: true, ...this.#refusalOf(goal, failed) });
         continue;
@@ -374,9 +371,8 @@ export class Rollouts {
       if (goal !== null && goalUsesSteps(goal) && hasContainer(instance) && !fits(instance, goal))
         found.set(instance.serviceId, goal);
     }
-    return [...found.values()].toSorted((a, b) =>
-      a.wanted.service.name < b.wanted.service.name ? -1 : 1,
-    );
+    const nameOf = ({ wanted }: Goal): string => wanted.service.name;
+    return [...found.values()].toSorted((a, b) => compareText(nameOf(a), nameOf(b)));
   }
 
   #services(

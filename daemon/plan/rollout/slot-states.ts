@@ -51,10 +51,6 @@ export function isComplete({ slots, isProven }: RollingService, goal: Goal): boo
   return slots.every((slot) => slot.isGivenUp || (slot.fits && slot.isServing && !isWatched));
 }
 
-export function hasFailed(slots: readonly RollingSlot[]): boolean {
-  return slots.some(({ hasRefused }) => hasRefused);
-}
-
 /**
  * Classifies an instance that has never started, during a rollout whose outgoing version has no container on any host.
  * Only containers get rollout steps, so an instance that cannot be created with that version would wait forever.

@@ -15,6 +15,7 @@ import {
 import type { Service } from '../../../crdt/objects.ts';
 import { localMsOf, type ZoneOffset } from './local-time.ts';
 import { timestampOf, weekdayOf } from './schedule-times.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 /** This host's wall clock time and time zone data. */
 export interface WallTime {
@@ -86,12 +87,11 @@ export function waitTogetherUntilMs(
  * Caches whether each maintenance window is open and until when. This is queried for every instance on every evaluation
  * but stays the same for hours.
  */
-const phases = new WeakMap<ZoneOffset, Map<string, Phase>>();
+const phases = memoized((_offsetOf: ZoneOffset) => new Map<string, Phase>());
 const phasesMax = 1_000;
 
 function phaseAt(window: string, now: WallTime): Phase {
-  const known = phases.get(now.offsetOf) ?? new Map<string, Phase>();
-  phases.set(now.offsetOf, known);
+  const known = phases(now.offsetOf);
   const phase = known.get(window);
   if (phase !== undefined && phase.fromMs <= now.wallMs && now.wallMs < phase.untilMs) return phase;
   const made = makePhase(window, now);

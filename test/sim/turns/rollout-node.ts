@@ -90,7 +90,7 @@ export class RolloutNode implements SimNode {
       isComingUp: (service, revision) => this.#hosts.isComingUp(service, revision),
       isServing: (service, revision) =>
         this.#hosts.instances().every(({ instance }) => instance.serviceId !== service) ||
-        this.#hosts.served().get(service)?.has(revision) === true,
+        this.#hosts.isServing(service, revision),
     });
     const inputs = isByOperator ? { ...decided, changes } : decided;
     this.gossip.commit(planOf(inputs, { seq, author: index }));
