@@ -2,27 +2,20 @@
 import { inMiB } from '../mebibytes.ts';
 import type { InventoryFact } from './inventory-fact.ts';
 
-export interface Minimums {
-  readonly cpuCount: number;
-  readonly memoryBytes: number;
-  /** The free space required on the file system that contains the state directory. */
-  readonly diskFreeBytes: number;
-  /** The minimum kernel version, as 'major.minor'. */
-  readonly kernel: string;
-  /** The minimum container engine version, as 'major.minor'. */
-  readonly engine: string;
-}
+export type Minimums = Readonly<typeof hostMinimums>;
 
-export const hostMinimums: Minimums = Object.freeze({
+/** Versions have the form 'major.minor'. */
+export const hostMinimums = {
   cpuCount: 1,
   // A machine sold with 512 MB reports about this much after the kernel reserves its share.
   memoryBytes: 440 << 20,
+  /** The free space required on the file system that contains the state directory. */
   diskFreeBytes: 2 ** 30,
   // The oldest kernel in a maintained distribution that has overlayfs and the packet filter matches that Trellis uses.
   kernel: '4.19',
   // Docker API 1.41 is needed to create containers for a platform and for one-shot statistics.
   engine: '20.10',
-});
+};
 
 /** The sizes for `doctor --profile`. The memory allows for the share that the kernel reserves. */
 export const hostProfiles = {

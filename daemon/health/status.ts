@@ -203,12 +203,9 @@ function serviceDifference(row: ServiceRow): string {
 
 function hostDifference({ name, state }: HostRow, silentSince: string | undefined): Difference[] {
   if (state === 'ready' || state === 'drained') return [];
-  const since = silentSince === undefined ? '' : `: last seen ${secondOf(silentSince)}`;
+  const since =
+    silentSince === undefined ? '' : `: last seen ${silentSince.slice(0, 19).replace('T', ' ')}Z`;
   return [about('host', name, `host ${name} is ${state}${since}`)];
-}
-
-function secondOf(iso: string): string {
-  return `${iso.slice(0, 19).replace('T', ' ')}Z`;
 }
 
 function conflictDifferences({ conflicts }: Situation): Difference[] {

@@ -40,12 +40,9 @@ export class AccessProblems {
 
   #remember(found: Omit<Problem, 'severity' | 'objects'>, nowMs: number): void {
     this.#late.delete(found.subject);
-    this.#late.set(found.subject, {
-      problem: { ...found, severity: 'alarm', objects: [] },
-      atMs: nowMs,
-    });
-    const oldest = this.#late.keys().next();
-    if (this.#late.size > subjectsMax && oldest.done !== true) this.#late.delete(oldest.value);
+    const problem: Problem = { ...found, severity: 'alarm', objects: [] };
+    this.#late.set(found.subject, { problem, atMs: nowMs });
+    for (const old of [...this.#late.keys()].slice(0, -subjectsMax)) this.#late.delete(old);
   }
 
   /**

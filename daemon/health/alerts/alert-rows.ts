@@ -9,7 +9,13 @@ import { isoOf } from '../../operations/format-time.ts';
 import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
-import { alertsOfAll, objectsOf, serviceAlertKind, type AlertReport } from './alert.ts';
+import {
+  alertsOfAll,
+  objectsOf,
+  serviceAlertKind,
+  type AlertReport,
+  serviceAlert,
+} from './alert.ts';
 import type { ObjectRef } from '../problem.ts';
 import type { Job } from '../../exclusive/periodic-tasks.ts';
 
@@ -43,17 +49,9 @@ export function alertsNow(
   const reported = new Set(reports.map(({ alert }) => alert.id));
   const fresh = [...problems]
     .filter(([id, { isLasting }]) => isLasting && !reported.has(id))
-    .map(([id, { service, text, todo }]): AlertReport => ({
+    .map(([, problem]): AlertReport => ({
       host: selfHost(node.at(node.homeEnv)),
-      alert: {
-        id,
-        kind: serviceAlertKind,
-        severity: 'alarm',
-        subject: service,
-        text,
-        todo,
-        sinceWallMs: Math.round(nowWallMs),
-      },
+      alert: { ...serviceAlert(problem), sinceWallMs: Math.round(nowWallMs) },
     }));
   const groups = Map.groupBy([...reports, ...fresh], ({ alert }) => alert.id);
   const rows = [...groups]

@@ -73,13 +73,11 @@ export class AlertTracker {
       const isDue = this.#isDue(one, now.nowMs);
       const known = isDue || one.stage === undefined ? this.#raised.get(one.id) : undefined;
       if (next.size >= alertsMax) continue;
-      if (known !== undefined) next.set(one.id, { ...one, sinceWallMs: known.sinceWallMs });
-      else if (isDue) {
-        const fresh = { ...one, sinceWallMs: Math.round(one.sinceWallMs ?? now.wallMs) };
-        next.set(one.id, fresh);
-        raised.push(fresh);
-      }
-      if (next.has(one.id)) this.#lastMs.set(one.id, now.nowMs);
+      if (known === undefined && !isDue) continue;
+      const sinceWallMs = known?.sinceWallMs ?? Math.round(one.sinceWallMs ?? now.wallMs);
+      next.set(one.id, { ...one, sinceWallMs });
+      if (known === undefined) raised.push({ ...one, sinceWallMs });
+      this.#lastMs.set(one.id, now.nowMs);
     }
     const cleared = [...this.#raised.values()].filter(({ id }) => !next.has(id));
     this.#raised = next;

@@ -50,6 +50,12 @@ export function alertOf({ code, severity, ...problem }: Problem): Alert {
   return { id, kind: code, severity: severity === 'alarm' ? 'alarm' : 'warn', ...problem };
 }
 
+export function serviceAlert(problem: Record<'service' | 'text' | 'todo', string>): Alert {
+  const { service: subject, text, todo } = problem;
+  const id = `${serviceAlertKind}:${subject}`;
+  return { id, kind: serviceAlertKind, severity: 'alarm', subject, text, todo };
+}
+
 export function alertsFact(raised: readonly RaisedAlert[]): FactOf<typeof alertsTopic> {
   const alerts = raised.map((alert) => {
     const { id, kind, severity, subject, text, todo, holdsUp, sinceWallMs, objects = [] } = alert;

@@ -24,14 +24,14 @@ const daemonDownMs = 5_000;
 /** Returns the alert conditions in the snapshot, sorted by ID. */
 export function findAlerts(seen: AlertSnapshot): readonly Alert[] {
   const holders = holdersOf(seen.hosts.map((host) => ({ host: host.host, fact: host })));
-  const ofLeases = (seen.status?.leases ?? []).flatMap((lease) => leaseAlerts(seen, lease));
+  const ofLeases = (seen.status?.leases ?? []).flatMap((lease) => [...leaseAlerts(seen, lease)]);
   const local = new Set(alertChecks().flatMap(({ code, isLocal }) => (isLocal ? code : [])));
   return [
     ...quorumAlerts(seen),
     ...voterAlerts(seen),
     ...ofLeases,
     ...slowRollouts(seen),
-    ...seen.hosts.flatMap((host) => hostAlerts(seen, host)),
+    ...seen.hosts.flatMap((host) => [...hostAlerts(seen, host)]),
     ...faultAlerts(seen),
     ...seen.work.flatMap((work) => zombieAlerts(seen, work, holders)),
     ...seen.checked.map((one) => (local.has(one.code) ? onThisHost(seen, one) : one)),
@@ -87,31 +87,25 @@ function voterAlerts(seen: AlertSnapshot): Problem[] {
   ];
 }
 
-function leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Problem[] {
-  const found: Problem[] = [];
+function* leaseAlerts(seen: AlertSnapshot, lease: LeaseStatus): Generator<Problem> {
   if (runsWithoutLease(lease)) {
     const name = nameOf(seen, seen.self);
-    found.push(
-      alert('unsafe-keep', `${lease.title} on ${name}`, {
-        text: `${lease.title} is still running on ${name} without its lease because onLoss is keep; it may be running on two hosts`,
-        todo: 'bring the voters back online, or stop the service manually',
-      }),
-    );
+    yield alert('unsafe-keep', `${lease.title} on ${name}`, {
+      text: `${lease.title} is still running on ${name} without its lease because onLoss is keep; it may be running on two hosts`,
+      todo: 'bring the voters back online, or stop the service manually',
+    });
   }
   const moves = movesWithinHour(lease.history, seen.wallMs);
   // Do not warn about frequent moves of the lease that selects the planning host: it moves at every daemon restart
   // during an upgrade, and no service depends on it.
-  if (moves > movesPerHourMax && !lease.name.startsWith('planner/')) {
-    found.push(
-      alert('flapping', lease.title, {
-        text: `${lease.title} moved between hosts ${moves} times in the last hour`,
-        todo: 'run `trellis lease show` to find the cause, and `trellis lease freeze` to stop the moves',
-        observers: lease.candidates,
-      }),
-    );
-  }
-  if (isHeld(lease) || !lease.name.includes('/') || lease.gate === 'none') return found;
-  return [...found, ...failedAlerts(seen, lease)];
+  if (moves > movesPerHourMax && !lease.name.startsWith('planner/'))
+    yield alert('flapping', lease.title, {
+      text: `${lease.title} moved between hosts ${moves} times in the last hour`,
+      todo: 'run `trellis lease show` to find the cause, and `trellis lease freeze` to stop the moves',
+      observers: lease.candidates,
+    });
+  if (!isHeld(lease) && lease.name.includes('/') && lease.gate !== 'none')
+    yield* failedAlerts(seen, lease);
 }
 
 /**
@@ -168,36 +162,28 @@ function hasHolder({ status, self, hosts }: AlertSnapshot, { holder }: LeaseStat
   return holder !== null && isHolderCurrent(holder, { status, self, isDead });
 }
 
-function hostAlerts(seen: AlertSnapshot, host: AlertHost): Problem[] {
-  const found: Problem[] = [];
+function* hostAlerts(seen: AlertSnapshot, host: AlertHost): Generator<Problem> {
   // Only the affected host raises this alert.
-  if (host.gateFault !== null && host.isSelf) {
-    found.push(
-      alert('gate-fault', host.name, {
-        text: `exclusive services cannot be fenced on ${host.name}: ${host.gateFault}`,
-        todo: `run \`trellis doctor --host ${host.name}\``,
-      }),
-    );
-  }
+  if (host.gateFault !== null && host.isSelf)
+    yield alert('gate-fault', host.name, {
+      text: `exclusive services cannot be fenced on ${host.name}: ${host.gateFault}`,
+      todo: `run \`trellis doctor --host ${host.name}\``,
+    });
   // A daemon that has just started may not have connected to the other hosts yet.
   const isQuiet = !isResponding({ ...host, lastSeenMs: host.lastSeenMs ?? seen.upMs });
   const held = host.isSelf || host.liveness === 'left' || !isQuiet ? [] : heldBy(seen, host.host);
-  if (held.length > 0) {
-    const moving = held.filter(({ name }) => movesWithoutDaemon(seen, name));
-    const outlook =
-      moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
-    found.push(
-      alert('daemon-down', host.name, {
-        text: `the daemon on ${host.name} is not responding, but the host still holds ${titlesOf(held)}; ${outlook}`,
-        todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
-        observers: [
-          ...(seen.status?.chosen?.config.voters ?? []),
-          ...held.flatMap(({ candidates }) => candidates),
-        ],
-      }),
-    );
-  }
-  return found;
+  if (held.length === 0) return;
+  const moving = held.filter(({ name }) => movesWithoutDaemon(seen, name));
+  const outlook =
+    moving.length === 0 ? 'no service will move' : `${titlesOf(moving)} will move soon`;
+  yield alert('daemon-down', host.name, {
+    text: `the daemon on ${host.name} is not responding, but the host still holds ${titlesOf(held)}; ${outlook}`,
+    todo: `start the daemon on ${host.name} (with systemd: \`systemctl start trellis\`)`,
+    observers: [
+      ...(seen.status?.chosen?.config.voters ?? []),
+      ...held.flatMap(({ candidates }) => candidates),
+    ],
+  });
 }
 
 type Reached = Pick<AlertHost, 'name' | 'isSelf' | 'isConnected' | 'lastSeenMs'>;

@@ -2,7 +2,7 @@
  * Decides when the problem of a service becomes an alert. The alert then lasts until the service has recovered,
  * however its cause changes. Uses no timers and no I/O.
  */
-import { alertOf, serviceAlertKind, type Alert, type RaisedAlert } from './alert.ts';
+import { serviceAlertKind, type Alert, type RaisedAlert, serviceAlert } from './alert.ts';
 import type { ServiceProblem } from './service-problems.ts';
 import type { Progress } from './service-progress.ts';
 
@@ -29,7 +29,7 @@ export class ServiceAlerts {
   ): readonly Alert[] {
     const before = this.#episodes;
     this.#episodes = new Map();
-    return problems.flatMap((problem) => {
+    return problems.flatMap((problem): Alert | [] => {
       const { service: subject, isTrying, isReady, isUpdating } = problem;
       const episode = advance(before.get(subject), problem, nowMs);
       this.#episodes.set(subject, episode);
@@ -40,17 +40,13 @@ export class ServiceAlerts {
       episode.isDue ||= known !== undefined || nowMs - episode.progressMs >= problem.deadlineMs;
       if (isTrying === true && isReady && !isRetry) episode.isDue = false;
       if (!episode.isDue) return [];
-      const { text, todo, isRetried } = isRetry ? failure.problem : problem;
-      return alertOf({
-        code: serviceAlertKind,
-        severity: 'alarm',
-        subject,
+      const shown = isRetry ? failure.problem : problem;
+      return {
+        ...serviceAlert(shown),
         objects: [],
-        text,
-        todo,
-        ...(isRetried && { isRetried }),
+        ...(shown.isRetried && { isRetried: true }),
         ...(known && { sinceWallMs: known.sinceWallMs }),
-      });
+      };
     });
   }
 }

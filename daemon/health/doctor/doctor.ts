@@ -3,7 +3,7 @@
  * change anything. Each has a timeout, and a check that throws is reported as failed without aborting the others.
  */
 import { shortfalls, hostProfiles } from '../../../crdt/facts/minimums.ts';
-import { readInventoryFact, inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
+import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import { defaultConfig } from '../../config.ts';
@@ -31,7 +31,6 @@ import {
   selinuxCheck,
   snapshotsCheck,
 } from './doctor-host.ts';
-import type { NodeId } from '../../../crdt/ids.ts';
 import { watchedBy } from '../../member/audit-heads.ts';
 import type { SeenHead } from '../../operations/audit/audit-line.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -266,12 +265,10 @@ function stateCheck(node: NodeApi): CheckResult {
   if (damages.length === 0) return good('state directory is intact');
   const detail = damages.map((damage) => `${damage.name}: ${damage.detail}`).join('; ');
   const isAlone = node.allHosts().every(({ id }) => id === node.self.host);
-  return isAlone
-    ? warn(
-        detail,
-        'no other host has a copy: review the output of `trellis export` and check the disk',
-      )
-    : warn(detail, 'the missing data will be fetched from other hosts; check the disk');
+  const todo = isAlone
+    ? 'no other host has a copy: review the output of `trellis export` and check the disk'
+    : 'the missing data will be fetched from other hosts; check the disk';
+  return warn(detail, todo);
 }
 
 /**
@@ -279,13 +276,10 @@ function stateCheck(node: NodeApi): CheckResult {
  * the timestamp in that report.
  */
 function clockCheck(context: OperationContext, node: NodeApi): CheckResult {
-  const names = new Map(node.hosts().map((host) => [host.node, host]));
-  const skews = node.facts(inventoryTopic).flatMap((entry) => {
-    const host = names.get(entry.owner);
-    const taken = readInventoryFact(entry.value).takenAtWallMs;
-    if (host?.liveness !== 'alive' || host.id === node.self.host) return [];
-    if (taken === null) return [];
-    return [{ name: host.name, ms: taken + entry.ageMs - context.clock.wallMs() }];
+  const skews = onlinePeers(node).flatMap(({ name, node: owner }) => {
+    const { value, ageMs = 0 } = node.fact(inventoryTopic, owner) ?? {};
+    const takenMs = value?.takenAtWallMs;
+    return takenMs ? { name, ms: takenMs + ageMs - context.clock.wallMs() } : [];
   });
   const worst = skews.toSorted((a, b) => Math.abs(b.ms) - Math.abs(a.ms))[0];
   if (worst === undefined) return good('no other host to compare with');
@@ -374,9 +368,13 @@ async function auditCheck(
 ): Promise<CheckResult> {
   const isAsking = context.caller.session !== null;
   const asked = isAsking ? watchers(node) : [];
-  const answers = await Promise.all(
-    asked.map((host) => headsSeenBy(context, host, node.self.node)),
-  );
+  // A host gives no answer if it cannot be queried, or if its release records no hashes.
+  const ask = (host: HostView): Promise<readonly SeenHead[] | null> =>
+    runOn(context, host, callOf('audit/seen', { node: node.self.node })).catch((error: unknown) => {
+      if (error instanceof ClusterError) return null;
+      throw error;
+    });
+  const answers = await Promise.all(asked.map(ask));
   const heads = answers.flatMap((answer) => answer ?? []);
   const fault = await tools.auditFault(heads);
   if (fault !== null)
@@ -398,23 +396,6 @@ function watchers(node: NodeApi): readonly HostView[] {
     .map((member) => member.node)
     .toSorted(compareText);
   return onlinePeers(node).filter((host) => watchedBy(host.node, members).includes(node.self.node));
-}
-
-/**
- * Asks another host which hashes it has recorded for this host's audit log. Returns null if that host cannot be queried
- * or its release records none.
- */
-async function headsSeenBy(
-  context: OperationContext,
-  host: HostView,
-  node: NodeId,
-): Promise<readonly SeenHead[] | null> {
-  try {
-    return await runOn(context, host, callOf('audit/seen', { node }));
-  } catch (error) {
-    if (error instanceof ClusterError) return null;
-    throw error;
-  }
 }
 
 function onlinePeers(node: NodeApi): readonly HostView[] {

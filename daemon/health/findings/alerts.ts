@@ -64,16 +64,11 @@ export function withEvents(seen: Situation, drafts: readonly Draft[]): Draft[] {
   const alarms = seen.alarms.filter(({ kind }) => !kind.startsWith('alert.'));
   const owned = Map.groupBy(alarms, (event) => ownerOf(event, seen, drafts));
   const kinds = Map.groupBy(owned.get(undefined) ?? [], ({ kind }) => kind);
-  return [
-    ...drafts.map((draft) => {
-      const events = owned.get(draft) ?? [];
-      return {
-        ...draft,
-        objects: [...draft.objects, ...objectRefs('event', events.map(eventName))],
-      };
-    }),
-    ...[...kinds].map(([kind, events]) => eventFinding(kind, events)),
-  ];
+  const extended = drafts.map((draft) => {
+    const events = objectRefs('event', (owned.get(draft) ?? []).map(eventName));
+    return { ...draft, objects: [...draft.objects, ...events] };
+  });
+  return [...extended, ...[...kinds].map(([kind, events]) => eventFinding(kind, events))];
 }
 
 function ownerOf(

@@ -51,7 +51,7 @@ export interface Cause {
 }
 
 export class Causes {
-  readonly #groups = new Map<string, Cause & { readonly services: UnhealthyService[] }>();
+  readonly #groups = new Map<Cause['kind'], Map<string, UnhealthyService[]>>();
 
   constructor(seen: Situation) {
     const exclusive = new Map(seen.exclusive.map((row) => [row.service, row]));
@@ -78,21 +78,20 @@ export class Causes {
           : root.cause.kind === 'itself'
             ? { kind: 'service', name: root.service.name }
             : root.cause;
-      const key = `${cause.kind} ${cause.name}`;
-      const group = this.#groups.get(key);
-      if (group === undefined) this.#groups.set(key, { ...cause, services: [unhealthy] });
-      else group.services.push(unhealthy);
+      const byName = this.#groups.get(cause.kind) ?? new Map<string, UnhealthyService[]>();
+      const services = byName.get(cause.name) ?? [];
+      services.push(unhealthy);
+      this.#groups.set(cause.kind, byName.set(cause.name, services));
     }
   }
 
   /** Returns the services with this kind of cause, grouped by the name of the object that causes the problem. */
   all(kind: Cause['kind']): ReadonlyMap<string, readonly UnhealthyService[]> {
-    const own = [...this.#groups.values()].filter((group) => group.kind === kind);
-    return new Map(own.map(({ name, services }) => [name, services]));
+    return this.#groups.get(kind) ?? new Map();
   }
 
   of(kind: Cause['kind'], name = ''): readonly UnhealthyService[] {
-    return this.#groups.get(`${kind} ${name}`)?.services ?? [];
+    return this.all(kind).get(name) ?? [];
   }
 }
 

@@ -109,23 +109,15 @@ export function planFindings(seen: Situation, causes: Causes): Draft[] {
   const waiting = `${count(steps, 'step is', 'steps are')} waiting to be applied`;
   const objects = [...objectRefs('plan', [env]), ...objectRefs('service', services)];
   const common = { kind: 'plan', rank: ranks.plans, subject: 'plan', objects };
-  if (awaitsApproval(seen.world.node))
-    return [
-      {
-        ...common,
-        id: `approval-pending:${env}`,
-        text: "saved changes await a second operator's approval",
-        todo: 'review them with `trellis plan`, then run the `trellis plan approve` command that it prints',
-      },
-    ];
-  return [
-    {
-      ...common,
-      id: `plan-waiting:${env}`,
-      text: steps === 0 ? 'the new configuration cannot be placed on any host yet' : waiting,
-      todo: 'run `trellis plan` to see the steps and how to apply them',
-    },
-  ];
+  if (awaitsApproval(seen.world.node)) {
+    const text = "saved changes await a second operator's approval";
+    const todo =
+      'review them with `trellis plan`, then run the `trellis plan approve` command that it prints';
+    return [{ ...common, id: `approval-pending:${env}`, text, todo }];
+  }
+  const text = steps === 0 ? 'the new configuration cannot be placed on any host yet' : waiting;
+  const todo = 'run `trellis plan` to see the steps and how to apply them';
+  return [{ ...common, id: `plan-waiting:${env}`, text, todo }];
 }
 
 export function problemFindings({ problems }: Situation): Draft[] {

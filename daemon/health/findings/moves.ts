@@ -40,6 +40,7 @@ export function moveFindings({ moves, drained, overbooked }: Situation): readonl
 function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
   const held = left.filter(({ stays, todo }) => todo !== undefined || (stays && !isDone));
   if (held.length === 0) return [];
+  const instances = held.map(({ instance }) => instanceName({ instance, host: name }));
   const todos = todosOf(held);
   // If no action is required, report the drain only when it is waiting for a maintenance window.
   if (todos.length === 0 && !held.some(waitsForWindow)) return [];
@@ -49,13 +50,7 @@ function drainFinding({ host: { name }, isDone, left }: DrainedHost): Draft[] {
       id: `drain:${name}`,
       kind: 'host',
       subject: name,
-      objects: [
-        ...objectRefs('host', [name]),
-        ...objectRefs(
-          'instance',
-          held.map(({ instance }) => instanceName({ instance, host: name })),
-        ),
-      ],
+      objects: [...objectRefs('host', [name]), ...objectRefs('instance', instances)],
       text: line('its drain is blocked', formatRemaining(held)),
       todo:
         todos.length > 0

@@ -100,14 +100,8 @@ function serviceFinding(
   const running = Math.min(row.running, service.lasting);
   const healthy = Math.min(row.healthy, running);
   const isDown = row.desired > 0 && healthy === 0;
-  const isExclusive = service.exclusive !== null;
-  const rank = isDown
-    ? isExclusive
-      ? ranks.undone
-      : ranks.down
-    : healthy < row.desired
-      ? ranks.short
-      : ranks.warnings;
+  const downRank = service.exclusive === null ? ranks.down : ranks.undone;
+  const rank = isDown ? downRank : healthy < row.desired ? ranks.short : ranks.warnings;
   const isTrying = service.judged.isTrying === true;
   const counts = countsOf({ running, healthy, desired: row.desired }, isTrying);
   const alerts = alert === null ? [] : [alert];
@@ -154,10 +148,7 @@ function leaseFinding(
   const lead =
     services.find(({ judged }) => judged.state === 'failing') ??
     services.find(({ row, waitsFor }) => row.cause !== null && waitsFor === undefined);
-  const alerts = [
-    ...(alert === null ? [] : [alert]),
-    ...services.flatMap((one) => one.alert ?? []),
-  ];
+  const alerts = [alert, ...services.map((one) => one.alert)].filter((one) => one !== null);
   return {
     id: kind === 'service' ? `${serviceAlertKind}:${name}` : `${leaseAlertKind}:${title}`,
     kind: 'lease',
@@ -194,7 +185,10 @@ export function boundFindings(seen: Situation): Draft[] {
     const { policy, hosts = [] } =
       view.storage.get(storage ?? '')?.placement ?? services[0]?.placement ?? {};
     const isPinned = policy === 'pinned' && hosts.length === 1 && hosts[0] === holder;
-    const lacked = others.map(({ name }) => lackedOn(seen, name, names));
+    const own = seen.everywhere.filter(({ service }) => names.includes(service));
+    const lacked = others.map(({ name }) =>
+      own.flatMap((row) => (row.host === name ? (missingHostResource(row) ?? []) : [])),
+    );
     const missing = isPinned ? parts.filter(isHostSpecific) : [...new Set(lacked.flat())];
     const isBound = isPinned || lacked.every(({ length }) => length > 0);
     if (others.length === 0 || missing.length === 0 || !isBound) return [];
@@ -213,17 +207,6 @@ export function boundFindings(seen: Situation): Draft[] {
       },
     ];
   });
-}
-
-/** Returns the directories and devices that a host is missing to run these services. */
-function lackedOn(
-  { everywhere }: Situation,
-  host: string,
-  services: readonly string[],
-): readonly string[] {
-  return everywhere.flatMap((row) =>
-    row.host === host && services.includes(row.service) ? (missingHostResource(row) ?? []) : [],
-  );
 }
 
 /** Findings for replicated storage whose primary data is missing. Each finding lists the affected services. */

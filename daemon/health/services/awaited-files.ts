@@ -43,13 +43,8 @@ function awaitedStorage(
   const isOne = leaseOf(service, storage) !== null || service.count.perRole?.max === 1;
   const newest = isOne ? copies[0] : copies.find(({ host }) => host === home?.id);
   if (newest === undefined || newest.isAlive) return null;
-  return {
-    storage: storage.name,
-    path: storage.path,
-    host: newest.name,
-    next: null,
-    isCopied: false,
-  };
+  const { name, path } = storage;
+  return { storage: name, path, host: newest.name, next: null, isCopied: false };
 }
 
 /** Finds out why no host acquires the lease of a replicated storage, if the reason is where its latest writes are. */

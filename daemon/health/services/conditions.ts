@@ -11,7 +11,7 @@ import type {
   AwaitedSecrets,
   CauseCode,
 } from '../../operations/services/service-answers.ts';
-import { isFine } from './health-classes.ts';
+import { isFine, conditionOrder } from './health-classes.ts';
 import { instanceReason } from '../../../crdt/facts/instance-reason.ts';
 import { withoutStartPrefix } from '../../../crdt/older-reasons.ts';
 import {
@@ -74,7 +74,7 @@ const runsOutlived = 3;
 /** The number of exits that counts as a crash loop. */
 const endsOnceMore = 2;
 
-const running: Evaluation = {
+export const running: Evaluation = {
   state: 'running',
   cause: null,
   todo: null,
@@ -180,14 +180,10 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
     };
   const answer = seen.healthAnswer === null ? '' : `: ${seen.healthAnswer}`;
   const todo = `check \`trellis logs ${seen.service}\`, and \`${fieldNamesFor(seen).health}\` in its file`;
-  if (seen.health === 'unhealthy')
-    return {
-      state: 'unhealthy',
-      code: 'health',
-      cause: `the health check of ${name} is failing${answer}`,
-      todo,
-      isLasting: true,
-    };
+  if (seen.health === 'unhealthy') {
+    const cause = `the health check of ${name} is failing${answer}`;
+    return { state: 'unhealthy', code: 'health', cause, todo, isLasting: true };
+  }
   if (seen.closedPort !== null) {
     const cause = `${name} is running, but ${seen.closedPort}`;
     return { state: 'outdated', code: 'port', cause, todo: portTodo, isLasting: 'perhaps' };
@@ -420,25 +416,10 @@ export function evaluateService(slots: readonly SeenSlot[]): Evaluation {
 
 const hostsNamedMax = 3;
 
-const order: readonly WorkState[] = [
-  'done',
-  'running',
-  'stopped',
-  'standby',
-  'stopping',
-  'starting',
-  'outdated',
-  'waiting-secrets',
-  'unknown',
-  'unhealthy',
-  'down',
-  'failing',
-];
-
 /** Orders conditions from best to worst. Among equal conditions, one that is persistent or has a cause counts as worse. */
 function byState(a: Evaluation, b: Evaluation): number {
   return (
-    order.indexOf(a.state) - order.indexOf(b.state) ||
+    conditionOrder.indexOf(a.state) - conditionOrder.indexOf(b.state) ||
     Number(a.isLasting === true) - Number(b.isLasting === true) ||
     Number(a.cause !== null) - Number(b.cause !== null)
   );

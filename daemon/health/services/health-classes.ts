@@ -8,23 +8,27 @@ import type {
   WorkState,
 } from '../../operations/services/service-answers.ts';
 
+type Counts = Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>;
 export type WorkClass = 'healthy' | 'updating' | 'stopped' | 'failing';
 
+/** From best to worst. */
 const classes: Readonly<Record<WorkState, WorkClass>> = {
-  running: 'healthy',
   done: 'healthy',
-  standby: 'healthy',
+  running: 'healthy',
   stopped: 'stopped',
+  standby: 'healthy',
   stopping: 'updating',
   starting: 'updating',
+  outdated: 'failing',
   'waiting-secrets': 'failing',
   unknown: 'failing',
-  outdated: 'failing',
   unhealthy: 'failing',
   degraded: 'failing',
   down: 'failing',
   failing: 'failing',
 };
+export const conditionOrder = Object.keys(classes);
+const totalsOrder = ['healthy', 'updating', 'stopped', 'degraded', 'down', 'failing'];
 
 /** Returns the health class of a condition. Unknown conditions from newer releases count as failing. */
 export function workClass(condition: string): WorkClass {
@@ -47,8 +51,8 @@ export function projectState(states: readonly (ServiceState | undefined)[]): Ser
 }
 
 /** Formats totals such as '6 healthy, 2 updating, 1 stopped, 4 down', leaving out zero counts. */
-export function totalsText(all: readonly (WorkClass | ServiceState)[]): string {
-  return (['healthy', 'updating', 'stopped', 'degraded', 'down', 'failing'] as const)
+export function totalsText(all: readonly string[], order: readonly string[] = totalsOrder): string {
+  return order
     .map((word) => [all.filter((one) => one === word).length, word] as const)
     .filter(([count]) => count > 0)
     .map(([count, word]) => `${count} ${word}`)
@@ -56,11 +60,7 @@ export function totalsText(all: readonly (WorkClass | ServiceState)[]): string {
 }
 
 /** Formats the instance count, such as '1 of 2 running', or the condition alone for a stopped or completed service. */
-export function runText({
-  condition,
-  running,
-  desired,
-}: Pick<ServiceRow, 'condition' | 'running' | 'desired'>): string {
+export function runText({ condition, running, desired }: Omit<Counts, 'healthy'>): string {
   if (condition === 'stopping') return 'is being stopped';
   if (condition === 'stopped' || condition === 'done') return condition;
   return `${running} of ${desired} running`;
@@ -71,14 +71,10 @@ export function isFine(state: string): boolean {
 }
 
 /** Whether the service is in its desired state but has a warning to show. */
-export function hasWarning(
-  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy' | 'cause'>,
-): boolean {
+export function hasWarning(row: Counts & Pick<ServiceRow, 'cause'>): boolean {
   return row.condition === 'running' && row.cause !== null && isServiceHealthy(row);
 }
 
-export function isServiceHealthy(
-  row: Pick<ServiceRow, 'condition' | 'desired' | 'running' | 'healthy'>,
-): boolean {
+export function isServiceHealthy(row: Counts): boolean {
   return isFine(row.condition) && row.running === row.desired && row.healthy === row.running;
 }

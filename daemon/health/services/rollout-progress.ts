@@ -40,9 +40,7 @@ export function activeRollouts(node: NodeApi): ReadonlyMap<string, ChangeAnswer>
   const shown = (node.committedPlan()?.inputs.changes ?? []).filter(
     ({ isDone, isBack }) => isDone !== true || isBack === true,
   );
-  return shown.length === 0
-    ? new Map()
-    : latestRollouts(node, new Set(shown.map((one) => one.service)));
+  return latestRollouts(node, new Set(shown.map((one) => one.service)));
 }
 
 /**
@@ -55,7 +53,7 @@ export function latestRollouts(
 ): ReadonlyMap<string, ChangeAnswer> {
   const inputs = node.committedPlan()?.inputs;
   const found = new Map<string, ChangeAnswer>();
-  if (inputs?.changes === undefined) return found;
+  if (inputs?.changes === undefined || services.size === 0) return found;
   const goals = goalsOf(inputs);
   const around = rolloutContext(node, inputs);
   const places = Map.groupBy(node.effectivePlacements(), ({ service }) => service);
@@ -192,7 +190,7 @@ function slotOf(place: Placement, rollout: Rollout, { from, to, tried }: Version
   const { node, inputs, change } = rollout;
   const wanted = rollout.goal.wanted.revision;
   const host = rollout.hosts.get(id);
-  const report = host !== undefined && isOnline(host) ? node.fact(instancesTopic, host.node) : null;
+  const report = host && isOnline(host) ? node.fact(instancesTopic, host.node) : null;
   const instance = `${serviceName}-${slot}`;
   const fact = report?.value.instances.find((one) => one.instance === instance);
   const runs = fact !== undefined && fact.state === 'running' && fact.containerId !== '';
@@ -387,13 +385,13 @@ function describeRollout(
   // Until the coordinator marks the rollout as complete, a failure can still trigger a rollback.
   if (isDone || (isAllThere && rollout.coordinator === null))
     return { state: 'done', cause: null, todo: null };
-  const next = slots.filter(({ state }) => state === 'replacing').map(placeOf);
+  const next = slots
+    .filter(({ state }) => state === 'replacing')
+    .map(({ instance, host }) => `${instance} on ${host}`);
   const far = `${service} ${describeAction(versions)}: ${there} of ${slots.length} done`;
   if (isAllThere) return { state: 'going', cause: `${far}, monitoring for failures`, todo: null };
-  if (next.length > 0) {
-    const cause = `${far}, replacing ${listed(next)}`;
-    return { state: 'going', cause, todo: null };
-  }
+  if (next.length > 0)
+    return { state: 'going', cause: `${far}, replacing ${listed(next)}`, todo: null };
   const { why, ...flags } = pauseReason(rollout, slots);
   return {
     state: 'waiting',
@@ -415,8 +413,4 @@ function describeFailure(version: string, refused: readonly Refused[]): string {
   if (first === undefined) return `${version} did not become ready`;
   const hosts = [...new Set(refused.map(({ host }) => host))];
   return `${version} did not become ready on ${listed(hosts)}${first.why === null ? '' : ` (${first.why})`}`;
-}
-
-function placeOf({ instance, host }: ChangedSlot): string {
-  return `${instance} on ${host}`;
 }

@@ -1,7 +1,7 @@
 /** Compares services with their instances and computes the counts used by `status`, `service ls` and `--wait`. */
 import { compareText } from '../../../crdt/codec.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import type { Placement } from '../../../crdt/plan.ts';
+import type { Placement, ServiceChange } from '../../../crdt/plan.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -38,7 +38,7 @@ export function serviceStatuses(
   const hosts = new Map(node.hosts().map((host) => [host.id, host]));
   const names = hostNames(node);
   const runs = knownRuns(node);
-  const restored = restoredImages(node);
+  const changes = new Map(committed?.inputs.changes?.map((one) => [one.service, one]));
   // If this host cannot reach a majority of the hosts, it cannot know which exclusive services the others are running.
   const isLargerPart = reachesMajority(node);
   const statuses = [...reportedServices(node).values()]
@@ -53,7 +53,7 @@ export function serviceStatuses(
       const wanted = isPlanned ? placed.length + nowhere.length : minimumOf(node, service);
       const all = instances.get(service.name) ?? [];
       const held = exclusive.get(service.name);
-      const image = restored.get(service.id) ?? service.image;
+      const image = currentImage(service, changes.get(service.id));
       const make = (): ServiceStatus => {
         // For an exclusive service, count only the instance on the lease holder.
         const own = held === undefined ? all : all.filter(({ epoch }) => epoch !== null);
@@ -91,16 +91,9 @@ export function serviceStatuses(
   return withDependencies(changed, node.envView().services, exclusive);
 }
 
-/**
- * Returns the image that an automatic rollback restored for each service, while the configuration still names the
- * failed one.
- */
-function restoredImages(node: NodeApi): ReadonlyMap<string, string> {
-  return new Map(
-    (node.committedPlan()?.inputs.changes ?? []).flatMap(({ service, isBack, former }) =>
-      isBack === true ? [[service, former.image]] : [],
-    ),
-  );
+/** After an automatic rollback, the configuration still names the failed image. */
+function currentImage(service: Service, change: ServiceChange | undefined): string {
+  return change?.isBack === true ? change.former.image : service.image;
 }
 
 /** Adds the rollout progress to the status of services that have no other problem. */

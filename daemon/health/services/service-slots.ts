@@ -9,9 +9,10 @@ import type { Placement, Unplaceable } from '../../../crdt/plan.ts';
 import { missingRoleReason } from '../../plan/placement/eligibility.ts';
 import { isJob } from '../../plan/render/render-settings.ts';
 import type { InstanceRow } from '../../operations/services/service-answers.ts';
-import type { Evaluation, SeenSlot, AwaitedFiles } from './conditions.ts';
+import { type Evaluation, type SeenSlot, type AwaitedFiles, running } from './conditions.ts';
 import { formatPlacementReason } from '../../../crdt/placement-reasons.ts';
 import { isRefused } from './start-failures.ts';
+import { isGone } from '../alerts/alert.ts';
 
 export function slotsOf(
   service: Service,
@@ -37,14 +38,13 @@ export function slotsOf(
   };
   const placed = seen.placed.map(({ slot, host }): SeenSlot => {
     const home = seen.hosts.get(host);
-    const isGone = home === undefined || home.liveness === 'dead' || home.liveness === 'left';
     const isUnheard = home?.liveness === 'dead' && !seen.isFenced;
     const instances = seen.rows.filter((row) => row.slot === slot);
     const runs = instances.some(({ state }) => state === 'running' || state === 'done');
     const files = runs ? null : seen.filesAwaited(home ?? null);
     return {
       instance: `${service.name}-${slot}`,
-      host: { name: seen.names.get(host) ?? host.slice(0, 12), isGone },
+      host: { name: seen.names.get(host) ?? host.slice(0, 12), isGone: !home || isGone(home) },
       ...(isUnheard ? { isUnheard } : {}),
       whyNowhere: null,
       instances: instances.map((row) => ({ ...row, ...how, image: service.image })),
@@ -89,8 +89,7 @@ export function whyNowhere(service: Pick<Service, 'role'>, unplaceable: Unplacea
 }
 
 export function notPlanned({ name }: Service, wanted: number): Evaluation {
-  const idle = { state: 'running', cause: null, todo: null, host: null, isLasting: false } as const;
-  if (wanted === 0) return idle;
+  if (wanted === 0) return running;
   const cause = `${name} has not been planned yet`;
-  return { ...idle, state: 'down', code: 'plan', cause, todo: 'run `trellis plan`' };
+  return { ...running, state: 'down', code: 'plan', cause, todo: 'run `trellis plan`' };
 }

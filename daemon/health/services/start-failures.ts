@@ -24,27 +24,17 @@ export interface SeenInstance extends Omit<
 }
 
 /** Field names to use in messages, for Trellis files and for Compose files. */
-const trellisFieldNames = {
-  health: 'health',
-  memory: 'resources.memory',
-  mayEnd: 'restart: on-error',
-};
-const composeFieldNames = {
-  health: 'healthcheck',
-  memory: 'mem_limit',
-  mayEnd: 'restart: on-failure',
-};
-
-export function fieldNamesFor({ isOfCompose }: SeenInstance): typeof trellisFieldNames {
-  return isOfCompose === true ? composeFieldNames : trellisFieldNames;
+export function fieldNamesFor(seen: SeenInstance): Record<'health' | 'memory' | 'mayEnd', string> {
+  return seen.isOfCompose === true
+    ? { health: 'healthcheck', memory: 'mem_limit', mayEnd: 'restart: on-failure' }
+    : { health: 'health', memory: 'resources.memory', mayEnd: 'restart: on-error' };
 }
 
 export function afterEnd(seen: SeenInstance): string {
   const { lastEnd, service, isJob } = seen;
   const { memory, mayEnd } = fieldNamesFor(seen);
   if (lastEnd?.why === 'memory') return `increase \`${memory}\``;
-  if (lastEnd?.why === 'no-program' || lastEnd?.why === 'not-executable')
-    return 'correct `command` in its file, or fix the image';
+  if (lastEnd?.why === 'no-program' || lastEnd?.why === 'not-executable') return commandTodo;
   if (lastEnd?.why === 'other-processor')
     return 'build the image for the CPU architecture of its hosts';
   if (lastEnd?.exitCode === 0 && isJob !== true)
@@ -123,6 +113,7 @@ function afterFailedPull(seen: SeenInstance): string {
     : todo;
 }
 
+const commandTodo = 'correct `command` in its file, or fix the image';
 export const portTodo = "free the port, or choose a different one in the service's file";
 
 const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
@@ -150,11 +141,7 @@ const startFailures: Readonly<Record<string, Omit<StartFailure, 'words'>>> = {
     isLasting: true,
     todo: ({ host }) => `rename or remove that container on ${host}`,
   },
-  PROGRAM_FAULT: {
-    code: 'start',
-    isLasting: true,
-    todo: () => 'correct `command` in its file, or fix the image',
-  },
+  PROGRAM_FAULT: { code: 'start', isLasting: true, todo: () => commandTodo },
   NOT_SERVING: {
     code: 'rollout',
     isLasting: true,
