@@ -43,6 +43,7 @@ import {
 } from './runs.ts';
 import { readState } from '../../plugins/shared/state.ts';
 import { Timers } from '../../plugins/timers.ts';
+import { memoized } from '../../crdt/memoized.ts';
 
 export interface JobRunnerOptions extends StatePlace {
   readonly node: Pick<
@@ -72,6 +73,10 @@ const retryMs = 5_000;
  */
 const resultGraceMs = 3_000;
 
+const jobsOf = memoized(({ services }: PlanInputs) =>
+  services.filter(({ run }) => run !== undefined),
+);
+
 export class JobRunner {
   readonly #options: JobRunnerOptions;
   readonly #file: LatestFile;
@@ -87,8 +92,6 @@ export class JobRunner {
    * running.
    */
   readonly #orphanedMs = new Map<ObjectId, number>();
-  #jobs: { readonly inputs: PlanInputs; readonly all: readonly Service[] } | null = null;
-  readonly #ending = new AbortController();
   readonly #timers: Timers;
 
   constructor(options: JobRunnerOptions) {
@@ -107,7 +110,6 @@ export class JobRunner {
   /** Stops scheduling runs. Runs in progress keep running. */
   stop(): void {
     this.#timers.stop();
-    this.#ending.abort(new Error('the daemon is stopping'));
   }
 
   /** Returns, for each job, its latest run on this host and whether that run's container may start. */
@@ -141,7 +143,7 @@ export class JobRunner {
   #jobsUnder(lease: LeaseName): readonly Service[] {
     const inputs = this.#options.node.committedPlan()?.inputs;
     if (inputs === undefined) return [];
-    return this.#jobsOf(inputs).filter(({ id }) => leaseNameOfService(id, inputs) === lease);
+    return jobsOf(inputs).filter(({ id }) => leaseNameOfService(id, inputs) === lease);
   }
 
   /** Checks all jobs once. The timer calls this periodically. */
@@ -149,7 +151,7 @@ export class JobRunner {
     const { node, held, isLeaving } = this.#options;
     const inputs = node.committedPlan()?.inputs;
     if (inputs === undefined) return;
-    const jobs = this.#jobsOf(inputs);
+    const jobs = jobsOf(inputs);
     this.#forgetAllBut(jobs);
     if (jobs.length === 0) return;
     const leases = held();
@@ -168,12 +170,6 @@ export class JobRunner {
         if (job.isEnabled && !isLeaving(lease)) this.#startIfDue(job, runs);
       } else this.#orphanedMs.delete(job.id);
     }
-  }
-
-  #jobsOf(inputs: PlanInputs): readonly Service[] {
-    if (this.#jobs?.inputs !== inputs)
-      this.#jobs = { inputs, all: inputs.services.filter(({ run }) => run !== undefined) };
-    return this.#jobs.all;
   }
 
   #forgetAllBut(jobs: readonly Service[]): void {
@@ -231,7 +227,7 @@ export class JobRunner {
     const { id, name } = job;
     const epochMin = tickOf(number) * epochsPerTick;
     const lease = jobLeaseOf(node.env, isManual(number) ? `${id}-asked` : id);
-    const { signal } = this.#ending;
+    const signal = this.#timers.stopped;
     try {
       const epoch = await withLease(lease, { title: `job ${name}`, epochMin, signal }, (hold) =>
         Promise.resolve(hold.epoch),
@@ -316,7 +312,7 @@ export class JobRunner {
   /** Adds the last output lines to a failed run's record. Never throws, because the record is useful without them. */
   async #keepOutput(job: Service, end: RunRecord, instance: InstanceFact): Promise<void> {
     const { runtime, log } = this.#options;
-    const { signal } = this.#ending;
+    const signal = this.#timers.stopped;
     const span = {
       after: timestampFromMs(end.startedMs),
       before: null,

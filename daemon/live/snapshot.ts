@@ -134,30 +134,20 @@ function serviceOf(
 }
 
 function hostOf(node: NodeApi, row: HostRow, seen: Situation): LiveHost {
-  const { id, name, state, spare, env, roles, addresses, version, isSelf, meta } = row;
+  const { isWitness: _isWitness, lastSeenMs: _lastSeenMs, inventory: reported, ...shown } = row;
+  const { id, name } = row;
   const view = node.hosts().find((host) => host.id === id);
   const instances = view === undefined ? [] : instancesOf(node, view).instances;
-  const inventory = (row.inventory ?? {}) as Partial<InventoryFact>;
+  const inventory = (reported ?? {}) as Partial<InventoryFact>;
   const drained = seen.drained.find(({ host }) => host.id === id);
   return {
-    id,
-    name,
-    state,
-    spare,
-    env,
-    roles,
-    addresses,
-    version,
-    isSelf,
+    ...shown,
     silentSince: seen.silentSince.get(name) ?? null,
     instances: instances.filter(({ state }) => state === 'running').length,
     cores: inventory.cpu?.count || null,
     memoryBytes: inventory.memory?.totalBytes || null,
     system: inventory.os?.name ?? null,
-    meta,
-    ...(row.engineFault === undefined ? {} : { engineFault: row.engineFault }),
     ...(drained === undefined ? {} : { drain: drainOf(drained) }),
-    ...(row.notes === undefined ? {} : { notes: row.notes }),
   };
 }
 

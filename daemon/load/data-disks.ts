@@ -49,15 +49,14 @@ export class DataDisks {
 
   /** Scans the disks now. The promise never rejects. */
   look(): Promise<readonly DataDisk[]> {
-    this.#pendingScan ??= this.#scan().finally(() => (this.#pendingScan = null));
-    return this.#pendingScan;
-  }
-
-  async #scan(): Promise<readonly DataDisk[]> {
     const { stateDir, clock } = this.#options;
-    this.#known = await readDataDisks(this.#options.places(), stateDir);
-    this.#lookedMs = clock.monotonicMs();
-    return this.#known;
+    const scan = async (): Promise<readonly DataDisk[]> => {
+      this.#known = await readDataDisks(this.#options.places(), stateDir);
+      this.#lookedMs = clock.monotonicMs();
+      return this.#known;
+    };
+    this.#pendingScan ??= scan().finally(() => (this.#pendingScan = null));
+    return this.#pendingScan;
   }
 }
 

@@ -47,7 +47,8 @@ const runsLinesMax = 5;
 /** One item of text in a box on the map, such as a host's address, with the number of lines reserved for it. */
 interface Detail {
   readonly lines: readonly string[];
-  readonly linesMax: number;
+  /** Defaults to the number of lines, for text that does not change at runtime. */
+  readonly linesMax?: number;
 }
 
 interface RoleHosts {
@@ -84,6 +85,7 @@ export class BoxTexts {
         ? this.#service(thing)
         : this.#storage(thing);
     const { name } = thing;
+    const body: readonly Detail[] = content.body;
     return {
       id: boxId(thing),
       name,
@@ -91,8 +93,8 @@ export class BoxTexts {
       title: this.#lines(name, textWidth, nameFont),
       isAbsent: isHost(thing) && thing.state === 'dead',
       ...content.head,
-      facts: content.body.map(({ lines }) => lines).filter(({ length }) => length > 0),
-      linesMax: content.body.reduce((sum, { linesMax }) => sum + linesMax, 0),
+      facts: body.map(({ lines }) => lines).filter(({ length }) => length > 0),
+      linesMax: body.reduce((sum, { lines, linesMax = lines.length }) => sum + linesMax, 0),
     };
   }
 
@@ -122,23 +124,22 @@ export class BoxTexts {
       tone: worstOf(members.map(toneOf)),
       isAbsent: false,
       title: this.#lines(name, textWidth, nameFont),
-      facts: failing.length === 0 ? [] : [this.#list(before, failing, listLinesMax)],
+      facts: failing.length === 0 ? [] : [this.#list(before, failing)],
       linesMax: listLinesMax,
     };
   }
 
   #host(host: KnownHost) {
     const { name, address, roles, state } = host;
+    const label = roles.length === 1 ? 'role ' : 'roles ';
     const runsMax = this.#runsMax(roles);
     const running = this.#onHost.get(name) ?? [];
     const idle = state === 'dead' ? 'services unknown' : 'no services';
     return {
       head: { kind: 'host', state: hostStatusText(host, this.#known.at), address, roles } as const,
       body: [
-        this.#fixed(address ?? 'address unknown'),
-        roles.length === 0
-          ? this.#fixed('no roles')
-          : this.#fixedList(roles.length === 1 ? 'role ' : 'roles ', roles),
+        { lines: this.#lines(address ?? 'address unknown') },
+        { lines: roles.length === 0 ? ['no roles'] : this.#list(label, roles) },
         this.#changing('runs ', running, runsMax, idle),
       ],
     };
@@ -153,8 +154,8 @@ export class BoxTexts {
       body: [
         this.#changing('on ', on, onMax, 'not on any host'),
         ...this.#next(lease, roleHosts),
-        ...(uses.length === 0 ? [] : [this.#fixedList('uses ', uses)]),
-        ...(storage === null ? [] : [this.#fixed(`uses storage ${storage}`)]),
+        ...(uses.length === 0 ? [] : [{ lines: this.#list('uses ', uses) }]),
+        ...(storage === null ? [] : [{ lines: this.#lines(`uses storage ${storage}`) }]),
       ],
     };
   }
@@ -190,16 +191,6 @@ export class BoxTexts {
   /** Returns the count for each state if that fits on one line, and otherwise the brief text. */
   #counts(counts: string, brief: string): string {
     return this.#lines(counts, textWidth - iconWidth).length === 1 ? counts : brief;
-  }
-
-  #fixed(text: string): Detail {
-    const lines = this.#lines(text);
-    return { lines, linesMax: lines.length };
-  }
-
-  #fixedList(before: string, names: readonly string[]): Detail {
-    const lines = this.#list(before, names, listLinesMax);
-    return { lines, linesMax: lines.length };
   }
 
   /** Formats a list of names that can change at runtime. `none` is the short text to show when the list is empty. */
@@ -240,7 +231,7 @@ export class BoxTexts {
     return wrapped(visibleText(text), { width, font, measure: this.#measure });
   }
 
-  #list(before: string, names: readonly string[], linesMax: number): string[] {
+  #list(before: string, names: readonly string[], linesMax = listLinesMax): string[] {
     const room = { width: textWidth, font: textFont, measure: this.#measure, linesMax };
     return listed(before, names, room);
   }
@@ -251,12 +242,7 @@ function indexed<T extends { readonly name: string }>(
   things: readonly T[],
   keysOf: (thing: T) => readonly string[],
 ): ReadonlyMap<string, readonly string[]> {
-  const index = new Map<string, string[]>();
-  for (const thing of things)
-    for (const key of keysOf(thing)) {
-      const names = index.get(key);
-      if (names === undefined) index.set(key, [thing.name]);
-      else names.push(thing.name);
-    }
-  return index;
+  const pairs = things.flatMap((thing) => keysOf(thing).map((key) => ({ key, name: thing.name })));
+  const groups = [...Map.groupBy(pairs, ({ key }) => key)];
+  return new Map(groups.map(([key, group]) => [key, group.map(({ name }) => name)]));
 }

@@ -61,19 +61,15 @@ export function sheetsOf(
   let spaceLeft = whole;
   const pages = [page];
   for (const shelf of sections.flatMap((blocks) => shelvesOf(blocks, columns))) {
-    let rest: Shelf | null = shelf;
-    while (rest !== null) {
-      const { now, later }: Cut = cut(rest, spaceLeft, page.length === 0);
+    for (let rest: Shelf = shelf; ;) {
+      const [now, later] = cut(rest, spaceLeft, page.length === 0);
       if (now !== null) {
         page.push(now);
         spaceLeft -= heightOf(now) + laneGap;
       }
-      if (later !== null) {
-        page = [];
-        pages.push(page);
-        spaceLeft = whole;
-      }
-      rest = later;
+      if (later === null) break;
+      [page, spaceLeft, rest] = [[], whole, later];
+      pages.push(page);
     }
   }
   return pages.map(placed);
@@ -109,29 +105,25 @@ function boxHeight({ title, linesMax }: BoxText): number {
   return 2 * padding + title.length * nameLine + stateLine + linesMax * textLine;
 }
 
-interface Cut {
-  readonly now: Shelf | null;
-  readonly later: Shelf | null;
-}
+type Cut = readonly [now: Shelf | null, later: Shelf | null];
 
 /**
  * Splits a horizontal band of the map into the part that fits on this page and the part for the next page. An empty
  * page always gets at least one row of boxes.
  */
 function cut(shelf: Shelf, spaceLeft: number, isEmpty: boolean): Cut {
-  if (heightOf(shelf) <= spaceLeft) return { now: shelf, later: null };
+  if (heightOf(shelf) <= spaceLeft) return [shelf, null];
   const [lane] = shelf;
-  if (lane === undefined || shelf.length > 1)
-    return isEmpty ? { now: shelf, later: null } : { now: null, later: shelf };
+  if (lane === undefined || shelf.length > 1) return isEmpty ? [shelf, null] : [null, shelf];
   const { block, columns, rows } = lane;
   const upTo = (count: number): Shelf => [{ ...lane, rows: rows.slice(0, count) }];
   let count = rows.length - 1;
   while (count > 0 && heightOf(upTo(count)) > spaceLeft) count--;
   if (isEmpty) count = Math.max(1, count);
-  if (count === 0) return { now: null, later: shelf };
-  if (count === rows.length) return { now: shelf, later: null };
+  if (count === 0) return [null, shelf];
+  if (count === rows.length) return [shelf, null];
   const title = block.titleFor(`${block.name}, continued`, laneWidth(columns) - 2 * padding);
-  return { now: upTo(count), later: [{ ...lane, title, rows: rows.slice(count) }] };
+  return [upTo(count), [{ ...lane, title, rows: rows.slice(count) }]];
 }
 
 function heightOf(shelf: Shelf): number {

@@ -3,27 +3,16 @@ import { compareText } from '../../crdt/codec.ts';
 
 /** Compares names in natural order, so that h2 sorts before h10. */
 export function compareNames(a: string, b: string): number {
-  const ours = partsOf(a);
-  const others = partsOf(b);
-  for (const [place, part] of ours.entries()) {
-    const other = others[place];
-    if (other === undefined) return 1;
-    const order = compareParts(part, other);
-    if (order !== 0) return order;
-  }
-  return ours.length - others.length || compareText(a, b);
+  return compareText(sortKey(a), sortKey(b)) || compareText(a, b);
+}
+
+/** Puts its length in front of each number, so that numbers sort as text, and ends each part with the lowest character. */
+function sortKey(name: string): string {
+  return name.replaceAll(/0*(\d+)|\D+/g, (part, digits?: string) =>
+    digits === undefined ? `${part}\0` : `${String(digits.length).padStart(4, '0')}${digits}\0`,
+  );
 }
 
 export function byName(a: { readonly name: string }, b: { readonly name: string }): number {
   return compareNames(a.name, b.name);
-}
-
-function partsOf(name: string): readonly string[] {
-  return name.match(/[0-9]+|[^0-9]+/g) ?? [];
-}
-
-function compareParts(a: string, b: string): number {
-  if (!/^[0-9]/.test(a) || !/^[0-9]/.test(b)) return compareText(a, b);
-  const [left, right] = [a.replace(/^0+/, ''), b.replace(/^0+/, '')];
-  return left.length - right.length || compareText(left, right);
 }

@@ -7,7 +7,7 @@ import { isPrintableAscii, escapeForPdf, winAnsiCode } from './helvetica.ts';
 import { palettes, type Color } from './palette.ts';
 import type { Paper } from './layout.ts';
 import { boxShapes, headerShapes, laneShapes } from './scene.ts';
-import { decimal, type PathShape, type Shape, type TextShape } from './shapes.ts';
+import { decimal, type PathShape, type TextShape } from './shapes.ts';
 import { widthOf } from './sizes.ts';
 
 export interface Format extends Paper {
@@ -84,13 +84,9 @@ function renderPage(map: MapAnswer, note: string, format: Format): string {
   // Flip the coordinates so that the origin is at the top left, as on a screen.
   const zoom = scale.toFixed(4);
   const turned = `${zoom} 0 0 -${zoom} ${edge} ${format.height - edge}`;
-  return [`${turned} cm`, ...[...headerShapes(map, note + more), ...shapes].map(renderShape)].join(
-    '\n',
-  );
-}
-
-function renderShape(shape: Shape): string {
-  return shape.kind === 'text' ? renderText(shape) : renderPath(shape);
+  const all = [...headerShapes(map, note + more), ...shapes];
+  const drawn = all.map((shape) => (shape.kind === 'text' ? renderText(shape) : renderPath(shape)));
+  return [`${turned} cm`, ...drawn].join('\n');
 }
 
 const operators: Readonly<Record<string, string>> = { M: 'm', L: 'l', C: 'c', Z: 'h' };

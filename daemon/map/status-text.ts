@@ -87,11 +87,8 @@ export function storageStatusText({ kind, others }: KnownStorage): string {
 
 /** Formats the number of hosts in each state, such as '12 ready, 1 dead'. */
 export function hostCounts(hosts: readonly KnownHost[]): string {
-  return Object.keys(hostTones)
-    .map((state) => [state, hosts.filter((host) => host.state === state).length] as const)
-    .filter(([, count]) => count > 0)
-    .map(([state, count]) => `${count} ${state}`)
-    .join(', ');
+  const states = hosts.map(({ state }) => state);
+  return totalsText(states, Object.keys(hostTones));
 }
 
 /** Formats the number of services and storage by health, such as '11 healthy, 1 failing'. */

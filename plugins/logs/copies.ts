@@ -6,16 +6,9 @@ import { isWitness } from '../../crdt/witness-hosts.ts';
 import { hasStoredLog, isInMemory } from './schema.ts';
 import { segmentsSchema } from './search/protocol.ts';
 import { allSeries } from './service.ts';
-import { namePattern } from './store/segments.ts';
-import type { LogStore } from './store/store.ts';
+import { type LogStore, partSchema } from './store/store.ts';
 
-export const copySchema = z.object({
-  kind: z.literal('copy'),
-  series: z.enum(allSeries),
-  name: z.string().regex(namePattern),
-  offset: z.int().min(0),
-  data: z.instanceof(Uint8Array),
-});
+export const copySchema = partSchema.extend({ kind: z.literal('copy') });
 
 const copiesWanted = 2;
 /** About the size of a closed file, so that a request does not time out on a slow link. */

@@ -28,6 +28,7 @@ import {
 import { urlError, urlExamples } from './schema/channel-types.ts';
 import { senderKey } from './sender.ts';
 import { activeChannels, channelRow, onlineSenders, setupError } from './status.ts';
+import { definedFields } from '../shared/defined.ts';
 
 type AddParams = ParamsOf<(typeof commands)['channel add']>;
 
@@ -71,10 +72,7 @@ function specOf(node: NodeApi, given: AddParams): ChannelSpec {
     refuse(`'${wrong}' is not a single mail address such as ops@example.com`);
   const recipients = to.length > 0 ? [...new Set(to)] : undefined;
   const fields = { type, to: recipients, from, severity, afterMs, repeatMs, role };
-  const spec = {
-    name,
-    ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
-  };
+  const spec = { name, ...definedFields(fields) };
   refuse(combinationError(spec)?.replaceAll(/`(\w+)`/g, '--$1') ?? null);
   return spec;
 }

@@ -8,6 +8,7 @@ import { listPeers, watchIsolation } from './rendezvous.ts';
 import { registryMount } from './server.ts';
 import { tagImage } from './tag.ts';
 import { Uploads, uploadsKey } from './uploads.ts';
+import { backgroundPlugin } from '../shared/background-plugin.ts';
 
 export default definePlugin({
   operations: (tools) => [
@@ -18,15 +19,14 @@ export default definePlugin({
   host: (host) => {
     const uploads = new Uploads(host, host.store.pluginDir('registry'));
     let isWatching = false;
-    const reconcile = async () => {
+    const onReconcile = (): void => {
       const [domain] = apiDomains(host.member.node.committedPlan()?.inputs);
       if (domain !== undefined && !isWatching) watchIsolation(host);
       isWatching ||= domain !== undefined;
-      return { changes: [], failures: [] };
     };
     const stop = async (): Promise<void> => uploads.stop();
     return {
-      plugin: { name: 'registry', start: async () => ({ reconcile, stop, purge: stop }) },
+      plugin: backgroundPlugin('registry', { onReconcile, stop, purge: stop }),
       ignoredFields: ['instances', 'routes', 'keep', 'leaving'],
       services: {
         [uploadsKey]: uploads,

@@ -62,10 +62,9 @@ async function checkImage(
     const access = await runtimeOf(context).registryAccess(image);
     const registry = new RegistryClient(image, { ...access, memory, clock, signal });
     const [digest, [, pinned]] = [await registry.digest(), imageVersion.split('@')];
-    const stored = nodeOf(context).envView().images.get(image);
-    const planned = nodeOf(context)
-      .committedPlan()
-      ?.inputs.images?.find(({ reference }) => reference === image);
+    const node = nodeOf(context);
+    const stored = node.envView().images.get(image);
+    const planned = node.committedPlan()?.inputs.images?.find((one) => one.reference === image);
     if (stored !== undefined && planned !== undefined && planned.imageId !== stored.imageId)
       row = { ...row, error: 'another version is saved but not deployed; see `trellis plan`' };
     else if (stored !== undefined) {

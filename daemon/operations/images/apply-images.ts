@@ -9,7 +9,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
-import { asClusterError, ClusterError } from '../../errors.ts';
+import { asClusterError, ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';
@@ -123,8 +123,13 @@ export async function imagesOf(
         here.push(image);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
-      } else if (look === 'built') throw builtImageMissing(image);
-      else if (look === 'never' && entry === undefined && !isPulled) throw imageNotFound(image);
+      } else if (look === 'built')
+        throw new ClusterError('IMAGE_UNAVAILABLE', { image, reason: builtImageMissing });
+      else if (look === 'never' && entry === undefined && !isPulled)
+        refuse(
+          `neither this host nor the cluster has image ${image}, and its pull_policy is never`,
+          'run the apply on a host that has the image, or build or load it here first',
+        );
       else if (entry === undefined && !isPulled) far.push(image);
     }
   } catch (error) {
@@ -165,18 +170,6 @@ async function changedUploads(
   );
 }
 
-function builtImageMissing(image: string): ClusterError {
-  const reason = "the image was built, but this host's container engine does not have it";
-  return new ClusterError('IMAGE_UNAVAILABLE', { image, reason });
-}
-
-function imageNotFound(image: string): ClusterError {
-  return new ClusterError('CONFLICT', {
-    reason: `neither this host nor the cluster has image ${image}, and its pull_policy is never`,
-    todo: 'run the apply on a host that has the image, or build or load it here first',
-  });
-}
-
 /** Whether an image's tag is due to be checked again. Also true if the time of the last check is unknown. */
 async function isDue(
   { runtime, clock }: OperationContext,
@@ -201,6 +194,7 @@ export function unseenOf(
 }
 
 const unseenShownMax = 20;
+const builtImageMissing = "the image was built, but this host's container engine does not have it";
 
 interface LocalImage {
   readonly image: string;

@@ -9,7 +9,6 @@ import { firstLevel } from '../../../crdt/levels.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { asClusterError } from '../../errors.ts';
-import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesOfFile } from './apply-images.ts';
 import { nodeOf } from '../member-access.ts';
@@ -54,17 +53,16 @@ export async function importImages(
     const hosts = hostsFor(node, users);
     const { platform } = users.find((service) => service.platform !== undefined) ?? {};
     if (platform === undefined && haveMixedArchitectures(node, hosts)) {
-      const version = await versionOf(context, node, image);
+      const version = await versionOf(context, image);
       if (version === null) continue;
       if (version !== '') {
         versions.set(image, version);
         continue;
       }
     }
-    const wanted = { image, hosts, platform };
     const row = await (due.includes(image)
-      ? refreshFromRegistry(context, node, wanted)
-      : fetchOnce(context, node, wanted));
+      ? refreshFromRegistry(context, image, platform)
+      : fetchOnce(context, image, platform, hosts));
     if (row !== null) rows.push(row);
   }
   const platforms = rows.flatMap(({ reference, platform }) =>
@@ -91,11 +89,8 @@ export async function importImages(
  * Looks up an image in its registry. Returns its digest reference if it supports several platforms, '' if it has only
  * one and can be stored in the cluster, or null if it cannot be pinned to a digest.
  */
-async function versionOf(
-  context: OperationContext,
-  node: NodeApi,
-  image: string,
-): Promise<string | null> {
+async function versionOf(context: OperationContext, image: string): Promise<string | null> {
+  const node = nodeOf(context);
   // Skip the lookup if some hosts do not support pinning, or if the reference already includes a digest.
   if ((node.envView().needs ?? firstLevel) < versionLevel || image.includes('@')) return null;
   reportStep(context, `looking up ${image} in its registry`);
@@ -112,23 +107,16 @@ async function versionOf(
   return found.platforms.length > 1 ? `${image}@${found.digest}` : '';
 }
 
-interface ImageRequest {
-  readonly image: string;
-  /** Hosts that may run the image. */
-  readonly hosts: readonly HostView[];
-  readonly platform: string | undefined;
-}
-
 /**
  * Checks the registry for a newer version of an image. Returns null if the cluster's version is current, or is kept
  * because the registry is unreachable.
  */
 async function refreshFromRegistry(
   context: OperationContext,
-  node: NodeApi,
-  { image, platform }: ImageRequest,
+  image: string,
+  platform: string | undefined,
 ): Promise<ImageRow | null> {
-  const entry = node.envView().images.get(image);
+  const entry = nodeOf(context).envView().images.get(image);
   try {
     const row = await pushImage(context, image, { mayPull: 'always', platform });
     return row.manifest === entry?.manifest ? null : row;
@@ -147,17 +135,17 @@ async function refreshFromRegistry(
 
 async function fetchOnce(
   context: OperationContext,
-  node: NodeApi,
-  { image, hosts, platform }: ImageRequest,
+  image: string,
+  platform: string | undefined,
+  hosts: readonly HostView[],
 ): Promise<ImageRow | null> {
   try {
     return await pushImage(context, image, { mayPull: true, platform });
   } catch (error) {
     context.signal.throwIfAborted();
     const { message } = asClusterError(error);
-    const others = hosts.filter(
-      ({ id, liveness }) => id !== node.self.host && liveness === 'alive',
-    );
+    const { self } = nodeOf(context);
+    const others = hosts.filter(({ id, liveness }) => id !== self.host && liveness === 'alive');
     const row = await fetchElsewhere(context, others, image);
     if (row === null)
       context.progress(`${message}; the hosts that run the image will try to pull it themselves`);

@@ -174,11 +174,9 @@ export async function expectedImages(
 ): Promise<readonly LeafPut[]> {
   const entries = images.map(expectedImage);
   if (nodeOf(context).envView().addresses === undefined) return entries;
-  const asked = services.filter(hasImagePorts).map(({ image }) => image);
-  const declared = await declaredPorts(
-    context,
-    images.filter((image) => asked.includes(image)),
-  );
+  const used = services.filter(hasImagePorts).map(({ image }) => image);
+  const asked = images.filter((image) => used.includes(image));
+  const declared = await declaredPorts(context, asked);
   const ports = [...declared].map(([image, value]) => settingPut(['exposed', image], value));
   return [...entries, ...ports];
 }

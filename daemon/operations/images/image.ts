@@ -20,6 +20,7 @@ import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../call.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 const platformLevel = 4;
 const progressEveryMs = 3_000;
@@ -78,7 +79,7 @@ async function findImages(
 ): Promise<ImagesFound> {
   const { runtime } = context;
   const held = nodeOf(context, given).envView().images;
-  const at = async (image: string): Promise<ImagesFound['found'][number]['at'] | null> => {
+  const placeOf = async (image: string): Promise<ImagesFound['found'][number]['at'] | null> => {
     if (held.has(image)) return 'cluster';
     if (runtime === null) return null;
     if ((await runtime.localImageId(image)) !== null) return 'host';
@@ -87,17 +88,15 @@ async function findImages(
     if (context.caller.via !== 'peer') reportStep(context, `looking up ${image} in its registry`);
     return (await runtime.atRegistry(image)) === null ? null : 'registry';
   };
-  const found = await Promise.all(
-    given.images.map(async (image) => ({
-      image,
-      at: await at(image),
-      ...(await storedVersion(context, held.get(image))),
-    })),
-  );
+  const lookUp = async (image: string): Promise<ImagesFound['found']> => {
+    const at = await placeOf(image);
+    return at === null ? [] : [{ image, at, ...(await storedVersion(context, held.get(image))) }];
+  };
+  const found = await Promise.all(given.images.map(lookUp));
   return {
     endpoint: runtime === null ? null : (await runtime.engine()).endpoint,
     architecture: commonArchitecture(nodeOf(context, given)),
-    found: found.flatMap((one) => (one.at === null ? [] : [{ ...one, at: one.at }])),
+    found: found.flat(),
   };
 }
 
@@ -130,20 +129,16 @@ async function previewPush(
 export async function pushImage(
   context: OperationContext,
   reference: string,
-  {
-    mayPull = false,
-    platform: wanted,
-  }: { readonly mayPull?: boolean | 'always'; readonly platform?: string | undefined } = {},
+  options: { readonly mayPull?: boolean | 'always'; readonly platform?: string | undefined } = {},
 ): Promise<ImageRow> {
   const runtime = runtimeOf(context);
-  if (mayPull === false) reportStep(context, `pushing image ${reference} to the cluster`);
+  if (!options.mayPull) reportStep(context, `pushing image ${reference} to the cluster`);
   else reportStep(context, `fetching image ${reference} for the cluster`);
   // Throttle progress messages, so that a fast push prints none.
   let reportedMs = context.clock.monotonicMs();
   const pushed = await runtime.pushImage(reference, {
     signal: context.signal,
-    ...(mayPull === false ? {} : { mayPull }),
-    ...(wanted === undefined ? {} : { platform: wanted }),
+    ...definedFields({ mayPull: options.mayPull || undefined, platform: options.platform }),
     onProgress: (what, doneBytes, totalBytes) => {
       const nowMs = context.clock.monotonicMs();
       if (nowMs - reportedMs < progressEveryMs) return;

@@ -63,11 +63,9 @@ function findVolumeHost(node: NodeApi, names: readonly string[], given?: string)
   const places = names.map((name) => {
     const hosts = rows.filter((row) => row.name === name).map(({ host }) => host);
     if (hosts.length === 0) throw notFound('volume', name);
-    return { name, hosts };
+    return hosts;
   });
-  const common = places[0]?.hosts.filter((host) =>
-    places.every(({ hosts }) => hosts.includes(host)),
-  );
+  const common = places[0]?.filter((host) => places.every((hosts) => hosts.includes(host)));
   const [host, ...others] = common ?? [];
   if (host !== undefined && others.length === 0) return findHost(node, host);
   const reason = `${names.join(' and ')}: ${host === undefined ? 'these volumes are not on the same host' : `found on ${common?.join(' and ')}`}`;

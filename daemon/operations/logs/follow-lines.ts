@@ -3,7 +3,7 @@
  * a process's final lines, which are often the most important, so they are read from the log after the exit is
  * reported.
  */
-import type { OutputLine } from '../../../plugins/container-runtime.ts';
+import type { OutputLine, OutputSpan } from '../../../plugins/container-runtime.ts';
 import { timestampFromMs } from '../../../plugins/shared/timestamps.ts';
 import { nextPoll, followRuns, type LogRun } from './follow-logs.ts';
 import {
@@ -17,6 +17,7 @@ import {
 } from './log-lines.ts';
 import type { OperationContext } from '../operation.ts';
 import type { OutputGap } from '../wire.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 /** How long to wait for the engine to report an exit after the last line. */
 const endMsMax = 2_000;
@@ -51,12 +52,8 @@ class LineFollower {
     const tail = this.#isFirst && !isResuming ? options.tail : undefined;
     const since = this.#isFirst || isAgain ? this.#sentUntil : '';
     let hasOutput = false;
-    for await (const line of runtime.lines(containerId, {
-      follow: true,
-      signal,
-      ...(tail === undefined ? {} : { tail }),
-      ...(since === '' ? {} : { since }),
-    })) {
+    const from = definedFields({ tail, since: since || undefined });
+    for await (const line of runtime.lines(containerId, { follow: true, signal, ...from })) {
       // Skip lines that were already sent. Also skip container exits from before the first line, because they belong to
       // output that was not requested.
       if ((isAgain || isResuming) && line.at <= since) continue;
@@ -76,15 +73,13 @@ class LineFollower {
    * engine may no longer have that output.
    */
   async #catchUp(containerId: string): Promise<void> {
-    const { runtime, fact, options, host, io } = this.#job;
+    const { fact, options, host, io } = this.#job;
     const { instance } = fact;
     const { tail = tailDefault } = options;
     // Read the exits first, so that all output before them is already in the log.
     const ends = this.#newEnds();
-    const found = await runtime.pastLines(
-      { instance, containerId },
-      { after: this.#sentUntil, before: null, tail: tail + 1, signal: this.#context.signal },
-    );
+    const span = { after: this.#sentUntil, before: null, tail: tail + 1 };
+    const found = await this.#pastLines(containerId, span);
     const lines = found.slice(-tail);
     const at = lines[0]?.at;
     if (found.length > tail && at !== undefined)
@@ -105,6 +100,11 @@ class LineFollower {
     this.#sentUntil = end.endedAt;
   }
 
+  #pastLines(containerId: string, span: OutputSpan & { readonly tail: number }) {
+    const { runtime, fact } = this.#job;
+    return runtime.pastLines({ ...fact, containerId }, { ...span, signal: this.#context.signal });
+  }
+
   #newEnds(): readonly EndedRun[] {
     const { runtime, fact } = this.#job;
     return endsOf(runtime.runs(fact.instance)).filter(({ endedAt }) => endedAt > this.#sentUntil);
@@ -123,17 +123,12 @@ class LineFollower {
   }
 
   async #sendFinalLines(containerId: string, end: EndedRun | null): Promise<void> {
-    const { runtime, fact, options } = this.#job;
     const isSilent = this.#sentUntil === '';
-    const lines = await runtime.pastLines(
-      { instance: fact.instance, containerId },
-      {
-        after: isSilent ? null : this.#sentUntil,
-        before: end?.endedAt ?? null,
-        tail: isSilent ? (options.tail ?? finalLinesMax) : finalLinesMax,
-        signal: this.#context.signal,
-      },
-    );
+    const lines = await this.#pastLines(containerId, {
+      after: isSilent ? null : this.#sentUntil,
+      before: end?.endedAt ?? null,
+      tail: isSilent ? (this.#job.options.tail ?? finalLinesMax) : finalLinesMax,
+    });
     for (const line of lines) await this.#send(line);
   }
 }

@@ -39,25 +39,23 @@ export async function followRuns(
 ): Promise<void> {
   const { instance, containerId } = of.fact;
   const startedAt = await of.runtime.startedAt(containerId);
-  for (
-    let run: LogRun | null = { containerId, startedAt, isAgain: false };
-    run !== null;
-    run = await nextRun(context, { ...of, instance }, { ...run, readMs: context.clock.wallMs() })
-  ) {
+  let run: LogRun | null = { containerId, startedAt, isAgain: false };
+  while (run !== null) {
     if (of.fact.run === undefined && (run.isAgain || run.containerId !== containerId))
       context.progress(`${instance} on ${selfHost(nodeOf(context)).name} restarted`);
     await read(run);
-    if (context.signal.aborted) return;
+    run = await nextRun(context, { ...of, instance }, run);
   }
 }
 
 async function nextRun(
   context: OperationContext,
   { instance, runtime }: { instance: string; runtime: Pick<ContainerRuntime, 'startedAt'> },
-  last: LogRun & { readonly readMs: number },
+  last: LogRun,
 ): Promise<LogRun | null> {
-  const node = nodeOf(context);
+  const readMs = context.clock.wallMs();
   while (!context.signal.aborted) {
+    const node = nodeOf(context);
     const fact = instancesOf(node, selfHost(node)).instances.find(
       (one) => one.instance === instance,
     );
@@ -71,9 +69,7 @@ async function nextRun(
     // starts.
     const isRead =
       startedAt === last.startedAt ||
-      (last.startedAt === null &&
-        fact.run === undefined &&
-        Date.parse(startedAt ?? '') < last.readMs);
+      (last.startedAt === null && fact.run === undefined && Date.parse(startedAt ?? '') < readMs);
     if (startedAt !== null && !(isAgain && isRead)) return { containerId, startedAt, isAgain };
     if (isOver(node, fact)) return null;
     await nextPoll(context);

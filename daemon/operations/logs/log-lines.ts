@@ -83,11 +83,9 @@ export function spanOf(
     );
   const begin = runs[place - 1]?.endedAt ?? null;
   const { endedAt } = run;
-  return {
-    after: laterOf(since, begin),
-    before: before === null || (endedAt !== null && endedAt < before) ? endedAt : before,
-    endedAt: before === null || (endedAt !== null && endedAt < before) ? endedAt : null,
-  };
+  const after = laterOf(since, begin);
+  const endsFirst = before === null || (endedAt !== null && endedAt < before);
+  return endsFirst ? { after, before: endedAt, endedAt } : { after, before, endedAt: null };
 }
 
 function laterOf(a: string | null, b: string | null): string | null {

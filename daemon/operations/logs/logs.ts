@@ -36,7 +36,11 @@ import type {
   LogsAnswer,
   OutputChunk,
 } from '../wire.ts';
-import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
+import type {
+  ContainerRuntime,
+  LogOptions,
+  ExecSession,
+} from '../../../plugins/container-runtime.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { runtimeOf } from '../images/image.ts';
 import { isApprovalOn, reportBypass } from '../planning/approval.ts';
@@ -44,6 +48,7 @@ import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';
 import { notFound } from '../only-match.ts';
 import { isOnline, type HostView } from '../../../crdt/model.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 /** Maximum number of instances whose output is followed at once. */
 const followedMax = 256;
@@ -149,15 +154,11 @@ async function serviceLogs(
 ): Promise<LogsAnswer> {
   const node = nodeOf(context, asked);
   const typed = withNamedInstance(node, asked);
-  const { env: _, service: __, project: ___, before, after, ...others } = typed;
-  const { host, instance, ...rest } = others;
+  const { env: _, service: __, project: ___, before, after, host, instance, ...rest } = typed;
   const given: InstanceSelector = { services: selectedServices(node, typed), host, instance };
   // Resolve relative times once here, so that all hosts use the same timestamp.
   const exact = (text: string): string => parseTime(text, context.clock.wallMs()) ?? text;
-  const options: LineOptions = {
-    ...rest,
-    ...(before === undefined ? {} : { before: exact(before) }),
-  };
+  const options: LineOptions = before === undefined ? rest : { ...rest, before: exact(before) };
   const optionsOf = (one: LogSource): LineOptions => {
     const key = `${one.host.name}/${one.fact.instance}`;
     const since = typeof after === 'object' ? after[key] : after;
@@ -181,15 +182,14 @@ async function serviceLogs(
       given.services,
       () => liveInstancesOf(node, given).slice(0, followedMax),
       (one, since) => {
-        const { tail: _tail, sinceMs: _sinceMs, ...rest } = options;
-        const later = { tail: undefined, sinceMs: undefined, ...rest, ...since };
-        return readOne(context, { one, options: since === null ? optionsOf(one) : later, io });
+        const later = { ...options, tail: undefined, sinceMs: undefined, ...since };
+        return readOne(context, one, since === null ? optionsOf(one) : later, io);
       },
     );
     return { ...result(), failed };
   }
   for (const one of found) {
-    const reason = await readOne(context, { one, options: optionsOf(one), io });
+    const reason = await readOne(context, one, optionsOf(one), io);
     if (reason !== null) failed.push({ instance: one.fact.instance, host: one.host.name, reason });
   }
   return { ...result(), failed };
@@ -231,7 +231,7 @@ async function runLogs(
       return io.send(message);
     };
     const asked = isOfTry ? { ...options, attempt } : options;
-    const reason = await readOne(context, { one, options: asked, io: { send, input: noInput } });
+    const reason = await readOne(context, one, asked, { send, input: noInput });
     if (reason !== null) return { ...result(), failed: [{ instance, host, reason }] };
     if (isThere || hasOutput || options.tail === 0) return { ...result(), failed: [] };
   }
@@ -281,9 +281,10 @@ function unreachableInstances(
  */
 async function readOne(
   context: OperationContext,
-  job: { one: LogSource; options: LineOptions; io: StreamIo },
+  one: LogSource,
+  options: LineOptions,
+  io: StreamIo,
 ): Promise<string | null> {
-  const { one, options, io } = job;
   const { instance } = one.fact;
   const isHere = one.host.id === nodeOf(context).self.host;
   try {
@@ -322,16 +323,9 @@ async function localLogs(
     const lines = { host, fact, runtime, options, io };
     return follow ? followLines(context, lines) : sendPast(context, lines);
   }
-  const read = async (
-    containerId: string,
-    from: { tail?: number; sinceMs?: number; since?: string },
-  ): Promise<void> => {
-    const output = runtime.logs(containerId, {
-      follow,
-      timestamps,
-      signal: context.signal,
-      ...from,
-    });
+  const { signal } = context;
+  const read = async (containerId: string, from: Partial<LogOptions>): Promise<void> => {
+    const output = runtime.logs(containerId, { follow, timestamps, signal, ...from });
     const source = { host, instance: fact.instance };
     const unfinished = new Set<OutputChunk['stream']>();
     for await (const chunk of output) {
@@ -344,10 +338,8 @@ async function localLogs(
       for (const stream of unfinished)
         await sendChunk(io, source, { stream, bytes: Uint8Array.of(lineFeed) });
   };
-  const asked = {
-    ...(tail === undefined ? {} : { tail }),
-    ...(sinceMs === undefined ? {} : { sinceMs: context.clock.wallMs() - sinceMs }),
-  };
+  const fromMs = sinceMs === undefined ? undefined : context.clock.wallMs() - sinceMs;
+  const asked = definedFields({ tail, sinceMs: fromMs });
   if (!follow) return await read(fact.containerId, asked);
   let isFirst = true;
   await followRuns(context, { fact, runtime }, async ({ containerId, startedAt, isAgain }) => {
@@ -406,8 +398,7 @@ async function localExec(
     transfer: given.transfer,
     isTty: given.isTty,
     env: Object.entries(given.environment).map(([name, value]) => `${name}=${value}`),
-    ...(given.user === undefined ? {} : { user: given.user }),
-    ...(given.workdir === undefined ? {} : { workingDir: given.workdir }),
+    ...definedFields({ user: given.user, workingDir: given.workdir }),
     signal: context.signal,
   });
   const { columns, rows } = given;
@@ -424,10 +415,12 @@ async function localExec(
   return { exitCode: await session.exitCode(), host, instance, ...result() };
 }
 
-type Session = Awaited<ReturnType<ContainerRuntime['exec']>>;
-
 /** Forwards the caller's input until it ends. It is not an error if the command has already exited. */
-async function passInput(context: OperationContext, io: StreamIo, session: Session): Promise<void> {
+async function passInput(
+  context: OperationContext,
+  io: StreamIo,
+  session: ExecSession,
+): Promise<void> {
   try {
     for await (const message of io.input) {
       const line = message as ClientLine;

@@ -1,6 +1,6 @@
 /** `trellis events [-f]`: lists and follows the events of all hosts, oldest first. */
 import { hostNames } from '../../host-names.ts';
-import type { EventEntry, NodeApi } from '../../node-api.ts';
+import type { NodeApi } from '../../node-api.ts';
 import type { EventRow } from './overview-answers.ts';
 import { isoOf } from '../format-time.ts';
 import { nodeOf } from '../member-access.ts';
@@ -22,13 +22,10 @@ export function eventRows(node: NodeApi): EventRow[] {
   return node
     .events()
     .toSorted((a, b) => a.atWallMs - b.atWallMs || a.seq - b.seq)
-    .map((event) => eventRow(event, names.get(event.host) ?? event.host));
-}
-
-function eventRow(event: EventEntry, host: string): EventRow {
-  const { atWallMs, seq, kind, severity, text, details } = event;
-  const row = { at: isoOf(atWallMs), host, seq, kind, severity, text };
-  return details === undefined ? row : { ...row, details };
+    .map(({ atWallMs, host, seq, kind, severity, text, details }) => {
+      const row = { at: isoOf(atWallMs), host: names.get(host) ?? host, seq, kind, severity, text };
+      return details === undefined ? row : { ...row, details };
+    });
 }
 
 async function listEvents(

@@ -20,6 +20,7 @@ import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts
 import { handle, type ParamsOf } from '../handle.ts';
 import { isHome } from '../environments/access.ts';
 import { callOf } from '../call.ts';
+import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 
 const spanMsMax = 400 * 86_400_000;
 const spanMsDefault = 60_000;
@@ -89,14 +90,7 @@ function isIn(at: number, { fromMs, untilMs }: Span): boolean {
 function eventsIn(node: NodeApi, span: Span): MomentRow[] {
   return eventRows(node)
     .filter(({ at }) => isIn(Date.parse(at), span))
-    .map(({ at, host, severity, text, kind }) => ({
-      at,
-      what: 'event',
-      host,
-      severity,
-      text,
-      kind,
-    }));
+    .map(({ seq: _seq, details: _details, ...event }) => ({ ...event, what: 'event' }));
 }
 
 function editsIn(node: NodeApi, span: Span): MomentRow[] {
@@ -139,12 +133,7 @@ function lastReportedExits(node: NodeApi, hosts: ReadonlySet<string>, span: Span
 function exitRow(
   host: string,
   instance: string,
-  {
-    atMs,
-    exitCode,
-    text,
-    isOwn,
-  }: Pick<InstanceRun, 'exitCode' | 'text' | 'isOwn'> & { atMs: number },
+  { atMs, exitCode, text, isOwn }: InstanceExit & Pick<InstanceRun, 'isOwn'>,
 ): MomentRow {
   return {
     at: isoOf(atMs),

@@ -29,26 +29,21 @@ export function boundWorkOn(node: NodeApi, host: HostId): readonly BoundWork[] {
   const here = new Set(
     node.effectivePlacements().flatMap((one) => (one.host === host ? [one.service] : [])),
   );
-  const found = new Map<string, Omit<BoundWork, 'services'> & { services: string[] }>();
-  for (const service of view.services.values()) {
+  const bound = [...view.services.values()].flatMap((service) => {
     const followed = view.storage.get(service.follows ?? '');
     const storage = followed !== undefined && isHostLocal(followed) ? followed : null;
     const path = volumeTying(node, service, host);
     // A per-host service has separate data on each host, so none of its instances needs to move.
     const isOne = service.count.perRole !== undefined;
     const isHere = service.isEnabled && isOne && here.has(service.id);
-    if (!isHere || (storage === null && path === undefined)) continue;
-    const { name, role } = service;
-    const key = storage === null ? `service ${name}` : storage.name;
-    const place = storage?.path ?? describeVolume(path ?? '');
-    const known = found.get(key);
-    if (known === undefined) found.set(key, { role, storage, place, services: [name] });
-    else known.services.push(name);
-  }
-  return [...found.values()].map((work) => ({
-    ...work,
-    services: work.services.toSorted(compareText),
-  }));
+    if (!isHere || (storage === null && path === undefined)) return [];
+    return { service, storage, place: storage?.path ?? describeVolume(path ?? '') };
+  });
+  return [...Map.groupBy(bound, (one) => one.storage ?? one.service).values()].map((group) => {
+    const { service, storage, place } = group[0]!;
+    const services = group.map((one) => one.service.name).toSorted(compareText);
+    return { role: service.role, storage, place, services };
+  });
 }
 
 export function describeVolume(path: string): string {

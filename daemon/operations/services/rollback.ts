@@ -30,10 +30,11 @@ import { refuse } from '../../errors.ts';
 export const rollbackOperations: readonly Operation[] = [
   handle(serviceCommands['service rollback'], async (context, given) => {
     const node = nodeOf(context, given);
+    const named = given.service === undefined ? null : findService(node, given.service);
     const targets =
-      given.service === undefined
+      named === null
         ? lastChanged(node)
-        : [requireRollbackTarget(node, findService(node, given.service))];
+        : [findRollbackTarget(node, named) ?? refuseRollback(named)];
     const services = targets.map(({ service }) => service);
     const only = targets.length === 1 ? targets[0] : undefined;
     const to = only ? ` to ${previousVersionName(only.former, only.service)}` : '';
@@ -80,18 +81,15 @@ function findRollbackTarget(node: NodeApi, service: Service): RollbackTarget | n
   return { service, number, former, images, dataWarning: dataWarningOf(node, service, way) };
 }
 
-function changesOf(node: NodeApi): readonly ServiceChange[] {
-  return node.committedPlan()?.inputs.changes ?? [];
+function refuseRollback({ name }: Service): never {
+  refuse(
+    `${name} has no previous version to roll back to`,
+    `list its changes with \`trellis history service ${name}\`, and revert one with \`trellis history undo\``,
+  );
 }
 
-/** Returns the version that a service would be rolled back to, or throws CONFLICT if it has no previous version. */
-function requireRollbackTarget(node: NodeApi, service: Service): RollbackTarget {
-  const back = findRollbackTarget(node, service);
-  if (back !== null) return back;
-  refuse(
-    `${service.name} has no previous version to roll back to`,
-    `list its changes with \`trellis history service ${service.name}\`, and revert one with \`trellis history undo\``,
-  );
+function changesOf(node: NodeApi): readonly ServiceChange[] {
+  return node.committedPlan()?.inputs.changes ?? [];
 }
 
 /** Returns the previous version of each service in the most recent rollout. Throws CONFLICT if there is none. */

@@ -48,9 +48,8 @@ export const serviceOperations: readonly Operation[] = [
     const world = worldOf(node, context.leases);
     const service = findService(node, given.service);
     const job = jobsOf(node, context.clock.wallMs()).find((one) => one.name === service.name);
-    const more = job === undefined ? {} : { job: withoutRuns(job) };
     const spec = context.isViewer === true ? hideInObject('service', service) : service;
-    return { ...details(world, service), spec, ...more };
+    return { ...details(world, service), spec, ...(job && { job: withoutRuns(job) }) };
   }),
   handle(serviceCommands['service scale'], {
     params: { count: z.union([z.string().max(20), z.int().min(0).max(perRoleMax)]) },

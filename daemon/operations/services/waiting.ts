@@ -26,6 +26,7 @@ import { hasWarning, isServiceHealthy } from '../../health/services/health-class
 import { isStillCreating } from '../../../crdt/older-reasons.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
+import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 
 /** How long services must stay up after they start, unless `--watch` says otherwise. */
 export const watchMsDefault = 5_000;
@@ -113,10 +114,7 @@ class Waiting {
   readonly #planSeenMs = new Map<string, number>();
   /** The progress lines already sent, so that none is repeated. */
   readonly #reported = new Set<string>();
-  #missing: readonly string[] = [];
-  #work: readonly string[] = [];
-  /** Why each new instance is not ready yet. */
-  #tried: readonly string[] = [];
+  #last: Pick<WaitState, 'missing' | 'work' | 'own'> = { missing: [], work: [], own: [] };
   readonly #beganMs: number;
   isProgressing = false;
 
@@ -134,19 +132,17 @@ class Waiting {
     // A failed rollout is a failure even if all instances are healthy on the previous version.
     const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
     if (backOnes.length > 0) return backOnes;
-    this.#tried = seen.own.flatMap((one) => [...triedIn(one.change), ...secretWaits(one)]);
-    this.#missing = seen.missing;
     this.isProgressing = seen.ongoing.length > 0;
     const nowMs = this.#context.clock.monotonicMs();
     this.#reportPending(seen);
+    this.#last = seen;
     // Ignore alerts at first, because they may be about the previous configuration.
-    const isNews = nowMs - this.#beganMs >= alertAfterMs;
-    const blocker = isNews
-      ? describeBlocker(this.#node, seen.missing, this.#wanted.services)
-      : null;
-    if (blocker !== null) this.#report(`still waiting: ${blocker}`);
-    for (const words of isNews ? seen.waits : []) this.#report(words);
-    for (const words of isNews ? this.#copies() : []) this.#report(words, 'step');
+    if (nowMs - this.#beganMs >= alertAfterMs) {
+      const blocker = describeBlocker(this.#node, seen.missing, this.#wanted.services);
+      if (blocker !== null) this.#report(`still waiting: ${blocker}`);
+      for (const words of seen.waits) this.#report(words);
+      for (const words of this.#copies()) this.#report(words, 'step');
+    }
     for (const words of nowMs - this.#beganMs >= slowAfterMs ? seen.ongoing : [])
       this.#report(words, 'step');
     for (const { name } of seen.onPlan)
@@ -175,8 +171,7 @@ class Waiting {
   #reportPending({ missing, work, isSteady }: WaitState): void {
     // Hosts often switch between busy and idle, so mention them only when no service is pending.
     const named = work.length > 0 ? work : missing.toSorted();
-    const isNew = work.some((one) => !this.#work.includes(one));
-    this.#work = work;
+    const isNew = work.some((one) => !this.#last.work.includes(one));
     if (named.length > 0)
       this.#report(`waiting for ${named.join(', ')}`, isNew ? 'step' : 'detail');
     else if (!isSteady) this.#report('checking that the services stay up', 'detail');
@@ -198,7 +193,8 @@ class Waiting {
   }
 
   timedOut(): ClusterError {
-    const missing = this.#missing;
+    const { missing, own } = this.#last;
+    const tried = own.flatMap((one) => [...triedIn(one.change), ...secretWaits(one)]);
     const blocker = describeBlocker(this.#node, missing, this.#wanted.services);
     return new ClusterError('TIMED_OUT', {
       what: `waiting for ${missing.join(', ') || 'services to stay up'}`,
@@ -206,7 +202,7 @@ class Waiting {
         this.#wanted.timeoutMs ?? this.#context.clock.monotonicMs() - this.#beganMs,
       ),
       todo: [
-        ...this.#tried.slice(0, failuresNamedMax),
+        ...tried.slice(0, failuresNamedMax),
         ...this.#copies(),
         blocker === null
           ? 'the change was saved, and it continues in the background; check `trellis status`'
@@ -226,11 +222,13 @@ function describeBlocker(
   missing: readonly string[],
   services: Wait['services'],
 ): string | null {
-  const isOfOther = (host: HostView, subject: string): boolean =>
-    instancesOf(node, host).instances.some(
-      ({ instance, service }) =>
-        subject === `${instance} on ${host.name}` && services?.includes(service) === false,
-    );
+  // An alert about a standby, on a host that does not hold the service's lease, does not block the wait either.
+  const isUnrelated = (host: HostView, subject: string): boolean => {
+    const { instances } = instancesOf(node, host);
+    const one = instances.find(({ instance }) => subject === `${instance} on ${host.name}`);
+    if (one !== undefined && services?.includes(one.service) === false) return true;
+    return one?.lease != null && node.leaseHolders().get(one.lease)?.host !== host.id;
+  };
   const all = alertsOfAll(node);
   if (all.length === 0) return null;
   const pending = serviceStatuses(node).flatMap(({ row: { name, state } }) =>
@@ -252,21 +250,9 @@ function describeBlocker(
       alert.kind === 'host-fault' &&
       alert.holdsUp === true &&
       missing.includes(`host ${host.name}`) &&
-      !isOfOther(host, alert.subject) &&
-      !isElsewhere(node, host, alert.subject),
+      !isUnrelated(host, alert.subject),
   );
   return found === undefined ? null : `${found.alert.text}; ${found.alert.todo}`;
-}
-
-/**
- * Whether the alert is about a standby instance, on a host that does not hold the service's lease. Such an alert does
- * not block the wait.
- */
-function isElsewhere(node: NodeApi, host: HostView, subject: string): boolean {
-  const lease = instancesOf(node, host).instances.find(
-    ({ instance }) => subject === `${instance} on ${host.name}`,
-  )?.lease;
-  return lease != null && node.leaseHolders().get(lease)?.host !== host.id;
 }
 
 interface WaitState {
@@ -294,13 +280,17 @@ function readWaitState(node: NodeApi, { services, watchMs }: Wait): WaitState {
   const unhealthy = new Set(others.map(({ judged }) => judged.host));
   const unrelated = new Set(all.filter((one) => !own.includes(one)).map(({ row }) => row.name));
   const right = new Set(own.filter(({ row }) => isServiceHealthy(row)).map(({ row }) => row.name));
+  // Retries do not matter for services that are not being waited for, or that already run as desired.
+  const isNeedlessRetry = ({ service, state }: InstanceFact): boolean =>
+    (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
+    (right.has(service) && state === 'failed');
   // If the caller did not ask to monitor the services after they start (`watchMs` is 0), wait only for the hosts that
   // run them, not for standby hosts.
   const holders = new Set(own.map(({ judged }) => judged.host));
   const busy = alive
     .filter((host) => hostFactOf(node, host)?.isBusy === true && !unhealthy.has(host.name))
     .filter((host) => watchMs > 0 || holders.has(host.name))
-    .filter((host) => !isTrying(node, host, unrelated, right))
+    .filter((host) => !instancesOf(node, host).instances.some(isNeedlessRetry))
     .map(({ name }) => name);
   const late = [...new Set([...behind, ...busy])].map((name) => `host ${name}`);
   // Do not wait for a service that crashed earlier but is running now, even though it has not yet run long enough to
@@ -354,23 +344,6 @@ function workFor(
         jobs.has(name) && running > 0 && condition !== 'done' && condition !== 'failing';
       return isJobRunning ? `the job ${name} is still running` : ongoingWork(one);
     });
-}
-
-/**
- * Whether a host is busy only with retries that do not matter to this wait. `unrelated` are services that are not being
- * waited for; `right` are services that already run as desired.
- */
-function isTrying(
-  node: NodeApi,
-  host: HostView,
-  unrelated: ReadonlySet<string>,
-  right: ReadonlySet<string>,
-): boolean {
-  return instancesOf(node, host).instances.some(
-    ({ service, state }) =>
-      (unrelated.has(service) && ['waiting', 'pulling', 'failed'].includes(state)) ||
-      (right.has(service) && state === 'failed'),
-  );
 }
 
 /** Whether the host has the committed plan. Otherwise its instance status is out of date. */

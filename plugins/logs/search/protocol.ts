@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { allSeries, logLevels } from '../service.ts';
 import { timeMsMax } from '../store/line.ts';
 import { segmentsMax } from '../store/segments.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export const pageLinesMax = 10_000;
 
@@ -78,6 +79,7 @@ export function idAt(atMs: number): string {
 /** Leaves room in a message between hosts. */
 const pageBytesMax = 3 << 20;
 const otherFieldsBytesMax = 400;
+const sizeOf = memoized((line: object): number => Buffer.byteLength(JSON.stringify(line)));
 
 /** Keeps the newest lines that fit in a page. Lines before `next` are dropped, because others may lie between them. */
 export function trimPage<Line extends Page['lines'][number]>(
@@ -100,11 +102,4 @@ export function trimPage<Line extends Page['lines'][number]>(
   });
   page.lines = end < 0 ? lines : lines.slice(0, end);
   if (end > 0) page.next = lines[end - 1]!.id;
-}
-
-const sizes = new WeakMap<object, number>();
-
-function sizeOf(line: object): number {
-  if (!sizes.has(line)) sizes.set(line, Buffer.byteLength(JSON.stringify(line)));
-  return sizes.get(line)!;
 }

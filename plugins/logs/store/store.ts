@@ -4,9 +4,17 @@ import { join } from 'node:path';
 import type { Clock } from '../../../daemon/sdk/cluster.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
 import { allSeries, type LogSeries } from '../service.ts';
-import { diskFull, segmentBytesMax, segmentNamed, Segments, segmentsMax } from './segments.ts';
+import {
+  diskFull,
+  segmentBytesMax,
+  segmentNamed,
+  Segments,
+  segmentsMax,
+  namePattern,
+} from './segments.ts';
 import { SeriesWriter } from './writer.ts';
 import { ensureDirectory } from '../../shared/atomic-file.ts';
+import { z } from 'zod';
 
 export interface Retention {
   readonly keepMs: number;
@@ -14,18 +22,19 @@ export interface Retention {
   readonly isInMemory: boolean;
 }
 
+export const partSchema = z.object({
+  series: z.enum(allSeries),
+  name: z.string().regex(namePattern),
+  offset: z.int().min(0),
+  data: z.instanceof(Uint8Array),
+});
+type CopiedPart = z.infer<typeof partSchema>;
+
 export interface StoreOptions {
   readonly self: string;
   readonly clock: Pick<Clock, 'wallMs'>;
   retention(): Retention;
   freeBytes(dir: string): number;
-}
-
-export interface CopiedPart {
-  readonly series: LogSeries;
-  readonly name: string;
-  readonly offset: number;
-  readonly data: Uint8Array;
 }
 
 /** Old logs are deleted before the daemon starts to reject images, which happens at 256 MiB. */
