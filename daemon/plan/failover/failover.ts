@@ -37,12 +37,7 @@ import { keyOf } from '../placement/order.ts';
 import { instanceOf } from '../data/volume-data.ts';
 
 export interface FailoverEvent {
-  readonly kind:
-    | 'failover.started'
-    | 'failover.ended'
-    | 'failover.brake'
-    | 'failover.limited'
-    | 'failover.isolated';
+  readonly kind: `failover.${'started' | 'ended' | 'brake' | 'limited' | 'isolated'}`;
   readonly severity: 'info' | 'warn' | 'alarm';
   readonly text: string;
   readonly details?: { readonly service: string };
@@ -99,6 +94,7 @@ export class Failover {
   /** Hosts that have been seen alive since this process started. */
   readonly #seenAlive = new Set<HostId>();
   readonly #machines = new LostMachines();
+  #lastPlacements: readonly Placement[] = [];
   #firstMs: number | null = null;
   /** When other hosts were seen to disappear, oldest first. */
   #vanished: { host: HostId; atMs: number }[] = [];
@@ -353,7 +349,8 @@ export class Failover {
 
   /** Discards the failover state of instances that are no longer in the plan. */
   #forget(input: FailoverInput): void {
-    if (this.#slots.size <= input.placements.length) return;
+    if (input.placements === this.#lastPlacements) return;
+    this.#lastPlacements = input.placements;
     const known = new Set(input.placements.map(keyOf));
     for (const key of this.#slots.keys()) if (!known.has(key)) this.#slots.delete(key);
   }
@@ -427,18 +424,10 @@ function rankOf(
   const { self } = input;
   const slotHash = hash32(keyOf(placement));
   const candidates = input.hosts
-    .filter(
-      (host) =>
-        host.id !== placement.host &&
-        (host.liveness === 'alive' || host.id === self) &&
-        !host.isDrained &&
-        host.withheld === undefined,
-    )
-    .filter(
-      (host) =>
-        input.isEligible(service, host) &&
-        fitsOnHost(host, service, reserved.get(host.id), claimsOf),
-    )
+    .filter(({ id, liveness }) => id !== placement.host && (liveness === 'alive' || id === self))
+    .filter((host) => !host.isDrained && host.withheld === undefined)
+    .filter((host) => input.isEligible(service, host))
+    .filter((host) => fitsOnHost(host, service, reserved.get(host.id), claimsOf))
     .map((host) => {
       const instances = reserved.get(host.id)?.byService.get(service.id) ?? 0;
       return { id: host.id, instances, weight: pairWeight(slotHash, hash32(host.id)) };
