@@ -15,11 +15,18 @@ const resolved = { path: '/etc/systemd/resolved.conf.d/trellis.conf', unit: 'sys
 const timesyncd = { path: '/etc/systemd/timesyncd.conf.d/trellis.conf', unit: 'systemd-timesyncd' };
 const chrony = { path: '/etc/chrony/sources.d/trellis.sources', unit: 'chrony' };
 
+/** The units whose last restart failed. */
+const failedUnits = new Set<string>();
+
 /** Sends the queries for `domain` to these servers. Rejects with CONFLICT if that needs a manual change. */
 export async function useDns(addresses: readonly string[], domain: string): Promise<void> {
-  if (addresses.length === 0) return await place(resolved, []);
+  if (addresses.length === 0) return await placeDropIn(resolved, []);
   if (await isInUse(resolved))
-    return await place(resolved, ['[Resolve]', `DNS=${addresses.join(' ')}`, `Domains=~${domain}`]);
+    return await placeDropIn(resolved, [
+      '[Resolve]',
+      `DNS=${addresses.join(' ')}`,
+      `Domains=~${domain}`,
+    ]);
   if (await mentions(['/etc/resolv.conf'], addresses)) return;
   throw hostError(
     "this host does not use the environment's DNS server, because it does not run systemd-resolved",
@@ -30,14 +37,14 @@ export async function useDns(addresses: readonly string[], domain: string): Prom
 /** Synchronizes the clock with these servers. Rejects with CONFLICT if that needs a manual change. */
 export async function useTime(addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) {
-    await place(chrony, []);
-    return await place(timesyncd, []);
+    await placeDropIn(chrony, []);
+    return await placeDropIn(timesyncd, []);
   }
   const lines = addresses.map((address) => `server ${address} iburst prefer`);
   if (existsSync(dirname(chrony.path)) && (await isInUse(chrony)))
-    return await place(chrony, lines);
+    return await placeDropIn(chrony, lines);
   if (await isInUse(timesyncd))
-    return await place(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
+    return await placeDropIn(timesyncd, ['[Time]', 'NTP=', `NTP=${addresses.join(' ')}`]);
   const files = ['chrony.conf', 'chrony/chrony.conf', 'ntp.conf', 'ntpsec/ntp.conf'];
   const paths = files.map((name) => `/etc/${name}`);
   if (await mentions(paths, addresses)) return;
@@ -59,20 +66,24 @@ async function mentions(paths: readonly string[], addresses: readonly string[]):
 }
 
 /** Writes a drop-in, or removes it if there are no lines. */
-async function place({ path, unit }: DropIn, lines: readonly string[]): Promise<void> {
+export async function placeDropIn({ path, unit }: DropIn, lines: readonly string[]): Promise<void> {
+  const isRetry = failedUnits.has(unit);
   if (lines.length === 0) {
-    if (!existsSync(path)) return;
-    await rm(path);
+    if (!existsSync(path) && !isRetry) return;
+    await rm(path, { force: true });
     // The unit may have been uninstalled since.
     if (!(await isInUse({ unit }))) return;
   } else {
     // The services do not run as root, so the modes must not depend on the daemon's umask.
     if ((await mkdir(dirname(path), { recursive: true })) !== undefined)
       await chmod(dirname(path), 0o755);
-    if (!(await writeIfChanged(path, `# Written by Trellis.\n${lines.join('\n')}\n`, 0o644)))
-      return;
+    const text = `# Written by Trellis.\n${lines.join('\n')}\n`;
+    if (!(await writeIfChanged(path, text, 0o644)) && !isRetry) return;
   }
   // Without this, several changes in a row would exceed systemd's start limit and leave the service stopped.
   await runTool('systemctl', ['reset-failed', unit]);
-  await mustRunTool('systemctl', ['try-restart', unit]);
+  failedUnits.add(unit);
+  // A failed restart leaves the unit stopped, and `try-restart` would skip it.
+  await mustRunTool('systemctl', [isRetry ? 'restart' : 'try-restart', unit]);
+  failedUnits.delete(unit);
 }
