@@ -200,7 +200,7 @@ export class TunnelAgent {
     await this.#device.setPeers(config, live, resets);
     await this.#device.save(config);
     await this.#state.save({ peers: next });
-    if (isChanged || isDue || resets.size > 0) {
+    if (isChanged || isDue || resets.size > 0 || this.#device.lacksRoutes(config)) {
       await this.#device.restore();
       this.#restoredMs = clock.monotonicMs();
     }

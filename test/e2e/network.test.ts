@@ -196,6 +196,17 @@ describe('the private network', { timeout: 300_000 }, () => {
     await waitForPaths(cluster, direct);
   });
 
+  it('restores lost routes at its next poll', async () => {
+    const device = 'dev $(wg show interfaces)';
+    const routes = () => host(0).mustExec(`ip route show ${device}`);
+    const before = await routes();
+    // The complete repair, which runs once a minute, could explain only one of the two rounds.
+    for (let round = 0; round < 2; round++) {
+      await host(0).mustExec(`ip route flush ${device}`);
+      await eventually(async () => (await routes()) === before, { ...soon, withinMs: 25_000 });
+    }
+  });
+
   it('sends nothing to the default route while its interface is down', async () => {
     await cluster.signalDaemon(0, 'TERM');
     await host(0).mustExec('ip link set $(wg show interfaces) down');

@@ -10,9 +10,11 @@ import { writeIfChanged } from '../../shared/atomic-file.ts';
 import { hostError } from '../../shared/host-error.ts';
 import { Installation } from '../../shared/installation.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
+import { readTextOrEmpty } from '../../shared/system-calls.ts';
 import { Unit, type UnitDirs } from '../../shared/unit.ts';
 import {
   keepaliveSeconds,
+  networksOf,
   removeScript,
   restoreScript,
   userspaceScript,
@@ -106,6 +108,13 @@ export class Device {
     await write('remove.sh', removeScript(this.#name));
     await write('wireguard.conf', wireguardConfig(this.#privateKey, config));
     return await write('restore.sh', restoreScript(this.#name, config));
+  }
+
+  /** Whether the interface has lost routes, as it does when it goes down. This check starts no program. */
+  lacksRoutes({ peers }: TunnelConfig): boolean {
+    const lines = readTextOrEmpty('/proc/self/net/route').split('\n');
+    const routes = lines.filter((line) => line.startsWith(`${this.#name}\t`));
+    return routes.length < new Set(peers.flatMap(({ address }) => networksOf(address))).size;
   }
 
   /** Applies the saved addresses, routes and rules. */
