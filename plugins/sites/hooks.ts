@@ -10,12 +10,12 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { siteSettingKeys, siteSettings, type SiteSettingKey } from './schema/site-settings.ts';
 import { invalid, refuse } from '../../daemon/errors.ts';
 import { editAndPlan, isPlanStale } from '../../daemon/sdk/edits.ts';
-import { settingPointer } from '../../crdt/plugin-schema.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { siteStatuses } from './operations/site-rows.ts';
 import { activeRollouts, instancesOf } from '../../daemon/sdk/services.ts';
 import { parseAuthUrl } from '../../crdt/addresses/auth-url.ts';
+import { settingPointer } from '../../crdt/plugin-schema.ts';
 
 /** Delay before alerting, because a newly started instance needs time to pass its first health check. */
 const holdMs = 30_000;

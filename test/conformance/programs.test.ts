@@ -13,7 +13,7 @@ import { findProgram } from '../../plugins/shared/find-program.ts';
 import { Installation, requireProgram } from '../../plugins/shared/installation.ts';
 import { installCommand, packageOf, programTable } from '../../plugins/shared/packages.ts';
 import { runTool } from '../../plugins/shared/tools.ts';
-import { findHaproxy } from '../../plugins/sites/host/program.ts';
+import { findHaproxy } from '../../plugins/sites/host/process.ts';
 import { unsuitableTypes } from '../../plugins/storage/host/btrfs/support.ts';
 import { CopyTool } from '../../plugins/storage/host/rsync/copy-tool.ts';
 import { messageWith } from '../unit/notifications/samples.ts';

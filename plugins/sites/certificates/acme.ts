@@ -3,6 +3,7 @@
  * fetches its suggested renewal window (RFC 9773). This module is loaded only when needed. The library shares one HTTP
  * client across the process, so only one exchange runs at a time.
  */
+import { fieldsOf } from '../../../crdt/facts/fact-fields.ts';
 import { KeyObject, webcrypto } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -154,13 +155,11 @@ async function signingRequest(domain: string): Promise<{ keyPem: string; request
   const x509 = await loadX509();
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
   const keys = await webcrypto.subtle.generateKey(algorithm, true, ['sign', 'verify']);
-  const names = [
-    { type: isAddressName(domain) ? ('ip' as const) : ('dns' as const), value: domain },
-  ];
+  const type = isAddressName(domain) ? 'ip' : 'dns';
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     keys,
     signingAlgorithm: algorithm,
-    extensions: [new x509.SubjectAlternativeNameExtension(names, false)],
+    extensions: [new x509.SubjectAlternativeNameExtension([{ type, value: domain }], false)],
   });
   const keyPem = KeyObject.from(keys.privateKey)
     .export({ type: 'pkcs8', format: 'pem' })
@@ -257,7 +256,7 @@ function setUpClient(httpsAgent: Agent): void {
   interceptors.response.clear();
   interceptors.response.use(
     (answer) => {
-      const isRepeated = String((answer.data as Problem | null)?.type).endsWith(':badNonce');
+      const isRepeated = String(fieldsOf(answer.data)['type']).endsWith(':badNonce');
       if (answer.status >= 400 && !isRepeated) throw toOrderError(answer);
       return answer;
     },
@@ -271,11 +270,6 @@ function setUpClient(httpsAgent: Agent): void {
       throw new OrderError(`${host} ${what}: ${reasonOf(error)}`);
     },
   );
-}
-
-interface Problem {
-  readonly type?: unknown;
-  readonly detail?: unknown;
 }
 
 interface AcmeResponse {
@@ -292,7 +286,7 @@ function toOrderError({ status, data, headers }: AcmeResponse): OrderError {
 }
 
 function detailOf(problem: unknown): string {
-  const { detail } = (problem ?? {}) as Problem;
+  const { detail } = fieldsOf(problem);
   return typeof detail === 'string'
     ? detail.replaceAll(/[\s\p{Cc}]+/gu, ' ').slice(0, messageCharsMax)
     : '';

@@ -154,14 +154,12 @@ export class Certificates {
 
   #orderProblems(statuses: ReturnType<typeof certificateStatuses>): readonly Symptom[] {
     const { node } = this.#host.member;
-    const alive = new Set(
-      node.hosts().flatMap(({ id, liveness }) => (liveness === 'alive' ? id : [])),
-    );
+    const alive = node.hosts().filter(({ liveness }) => liveness === 'alive');
     return certificateProblems(statuses.values(), {
       self: node.self.host,
       nowMs: this.#host.clock.wallMs(),
       settings: node.envView().siteSettings ?? {},
-      isAlive: (host) => alive.has(host),
+      isAlive: (host) => alive.some(({ id }) => id === host),
     });
   }
 

@@ -107,14 +107,16 @@ export class CertificateSync {
     const { store, self, node } = this.#parts;
     for (const held of store.held.values()) {
       const status = statuses.get(held.id);
-      if (status !== undefined) this.#unnamedSinceMs.delete(held.id);
+      const unnamedSinceMs = this.#unnamedSinceMs.get(held.id) ?? nowMs;
+      if (status === undefined) this.#unnamedSinceMs.set(held.id, unnamedSinceMs);
+      else this.#unnamedSinceMs.delete(held.id);
       const { need = null, holders = [], best = null } = status ?? {};
       const hosts = need?.hosts ?? [];
       const isThere = (id: HostId): boolean => holders.some((host) => host.id === id);
       const isPassedOn = hosts.length > 0 && !hosts.includes(self) && hosts.every(isThere);
       const isOver = isOrdered(held.id)
         ? need === null && held.untilMs < nowMs
-        : status === undefined && this.#isUnnamedFor(held.id, nowMs) > unnamedMsMax;
+        : status === undefined && nowMs - unnamedSinceMs > unnamedMsMax;
       const isNewer =
         isBetter(claimOf(held), best, node.envView().siteSettings ?? {}) && !isOrdered(held.id);
       const isFresh = nowMs - (this.#uploadedMs.get(held.id) ?? 0) < uploadMsMax;
@@ -125,11 +127,6 @@ export class CertificateSync {
       ordering.has(host.id) && fact.account !== null;
     if (store.account !== null && !ordering.has(self) && reportsOf(node).some(hasAccount))
       store.putAccount(null);
-  }
-
-  #isUnnamedFor(id: string, nowMs: number): number {
-    if (!this.#unnamedSinceMs.has(id)) this.#unnamedSinceMs.set(id, nowMs);
-    return nowMs - this.#unnamedSinceMs.get(id)!;
   }
 
   /** Records an upload, so that the new certificate is kept while the configuration still refers to the previous one. */

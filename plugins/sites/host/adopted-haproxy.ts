@@ -10,7 +10,7 @@ import { reasonOf } from '../../shared/reason.ts';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { namedFilesStamp } from './adopted-files.ts';
 import { hasSystemd } from '../../shared/unit.ts';
-import { sendSignal } from '../../shared/system-calls.ts';
+import { sendSignal, isCode } from '../../shared/system-calls.ts';
 
 const fileBytesMax = 4 << 20;
 const unit = 'haproxy.service';
@@ -93,8 +93,7 @@ export async function readAdopted(
     // empty.
     return text.trim() === '' ? { refusal: 'the file is empty' } : { text };
   } catch (error) {
-    const isMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
-    return { refusal: isMissing ? 'the file does not exist' : reasonOf(error) };
+    return { refusal: isCode(error, 'ENOENT') ? 'the file does not exist' : reasonOf(error) };
   }
 }
 

@@ -8,12 +8,12 @@ import { ConfigValidator, type Draft, type BalancerInput } from './config-valida
 import type { Control, Running } from './control.ts';
 import { parseFingerprint } from './draft.ts';
 import { entryCommands, isSwapDue, writtenEntries, type Entries } from './entries.ts';
-import { Counts } from './stats.ts';
 import type { Files, Generations } from './generations.ts';
 import { updateTlsFiles } from './live-certificates.ts';
 import { cannotBind, type BalancerProcess } from './process.ts';
 import { count } from '../../../crdt/listed.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { type SiteCount, readCounts } from './stats.ts';
 
 /** Changes within this time after a reload are batched into one further reload. */
 const reloadGapMs = 2_000;
@@ -46,7 +46,8 @@ interface WorkerState {
 }
 
 export class ConfigApplier {
-  readonly counts = new Counts();
+  /** The request counts at the last reload, which resets the counters of haproxy. */
+  counted: readonly SiteCount[] = [];
   readonly validator = new ConfigValidator();
   readonly #parts: Parts;
   #known: WorkerState | null = null;
@@ -157,7 +158,8 @@ export class ConfigApplier {
 
   async #load(before: Running | null, draft: Draft, signal: AbortSignal): Promise<void> {
     const { control, process, context } = this.#parts;
-    const counted = before === null ? [] : await this.counts.of(control, draft.balancer.sites);
+    const counted =
+      before === null ? [] : await readCounts(control, draft.balancer.sites, this.counted);
     await process.markLog();
     await (before === null ? process.start() : control.reload());
     const { pid, description } = await this.#untilNew(before, signal);
@@ -168,7 +170,7 @@ export class ConfigApplier {
         `check ${process.logPlace}`,
       );
     this.#reloadedMs = context.clock.monotonicMs();
-    this.counts.carryOver(counted);
+    this.counted = counted;
     const { content } = parseFingerprint(description);
     const certificates = content === draft.mark.content ? draft.secure.certificates : new Map();
     // A freshly started haproxy may have read an earlier configuration that differs only in which server entries are

@@ -9,7 +9,7 @@ import { blamedSite, draftFiles, computeFingerprint } from './draft.ts';
 import { requestRules } from './frontends.ts';
 import { validateFiles } from './generations.ts';
 import { files } from './labels.ts';
-import { findHaproxy } from './program.ts';
+import { findHaproxy } from './process.ts';
 import { buildTlsFiles } from './tls-files.ts';
 import type { BalancerTrial } from '../schema/balancer-fact.ts';
 

@@ -31,13 +31,19 @@ import { ConfigApplier } from './config-applier.ts';
 import { listenedPorts } from './config.ts';
 import { Control, type Running } from './control.ts';
 import { parseFingerprint } from './draft.ts';
-import { backendStats, readCheckResults, ErrorStreaks, type SiteCount } from './stats.ts';
+import {
+  backendStats,
+  readCheckResults,
+  ErrorStreaks,
+  type SiteCount,
+  readCounts,
+} from './stats.ts';
 import { Generations } from './generations.ts';
 import { files } from './labels.ts';
 import { takenPorts, describePortConflict } from './listeners.ts';
 import { BalancerProcess, unitName } from './process.ts';
 import { programStamp } from '../../shared/find-program.ts';
-import { findHaproxy, type Program } from './program.ts';
+import { findHaproxy, type Program } from './process.ts';
 import { tryOut, type Trial } from './dry-run.ts';
 import { Installation } from '../../shared/installation.ts';
 import type { CertificateStore } from '../certificates/store.ts';
@@ -321,7 +327,7 @@ export class RunningBalancer implements RunningPlugin {
   /** Returns request counts per site, or an empty list if the Trellis haproxy is not running. */
   async counts(): Promise<readonly SiteCount[]> {
     if (this.#wanted === null || (await this.#control.running()) === null) return [];
-    return await this.#applier.counts.of(this.#control, this.#wanted.sites);
+    return await readCounts(this.#control, this.#wanted.sites, this.#applier.counted);
   }
 
   /** Returns the path and text of the most recently written configuration, or null if there is none. */

@@ -49,31 +49,27 @@ export function backendStats(control: Control): Promise<readonly StatRow[]> {
   return control.stats(['-1 2 -1']);
 }
 
-/** Accumulates request counts across reloads, which reset haproxy's counters. */
-export class Counts {
-  #before = new Map<string, SiteCount>();
-
-  /**
-   * Returns each site's request counts since haproxy started. Counts from before a reload are included only if this
-   * daemon process performed the reload.
-   */
-  async of(control: Control, sites: readonly DesiredSite[]): Promise<readonly SiteCount[]> {
-    const rows = new Map((await backendStats(control)).map((row) => [row['pxname'], row]));
-    return sites.map(({ name: site }) => {
-      const number = (field: string): number => Number(rows.get(backendOf(site))?.[field] ?? 0);
-      const { requests = 0, errors = 0 } = this.#before.get(site) ?? {};
-      return {
-        site,
-        requests: requests + number('stot'),
-        errors: errors + number('hrsp_5xx'),
-        open: number('scur'),
-      };
-    });
-  }
-
-  carryOver(counts: readonly SiteCount[]): void {
-    this.#before = new Map(counts.map((count) => [count.site, count]));
-  }
+/**
+ * Returns each site's request counts since haproxy started. Counts from before a reload are included only if this
+ * daemon process performed the reload.
+ */
+export async function readCounts(
+  control: Control,
+  sites: readonly DesiredSite[],
+  beforeReload: readonly SiteCount[],
+): Promise<readonly SiteCount[]> {
+  const before = new Map(beforeReload.map((count) => [count.site, count]));
+  const rows = new Map((await backendStats(control)).map((row) => [row['pxname'], row]));
+  return sites.map(({ name: site }) => {
+    const number = (field: string): number => Number(rows.get(backendOf(site))?.[field] ?? 0);
+    const { requests = 0, errors = 0 } = before.get(site) ?? {};
+    return {
+      site,
+      requests: requests + number('stot'),
+      errors: errors + number('hrsp_5xx'),
+      open: number('scur'),
+    };
+  });
 }
 
 /** A site counts as failing after this many consecutive 5xx responses. */

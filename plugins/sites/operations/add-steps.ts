@@ -13,7 +13,7 @@ import { askHosts, callOf } from '../../../daemon/sdk/operations.ts';
 import type { PlanAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { formatDnsStatus } from './format-dns.ts';
+import { formatDnsStatus } from './format.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
 

@@ -8,7 +8,7 @@ import { objectInFile } from '../../../crdt/kinds/object.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
-import { handle, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 import { apply, compare, parse, parseOriginalText } from '../../../daemon/sdk/apply.ts';
 import { firstRoleName, inputsAfter } from '../../../daemon/sdk/edits.ts';
@@ -22,6 +22,7 @@ import { portsToTake, unpublishPuts } from './port-takeover.ts';
 import type { SiteAddAnswer, SiteRow } from './site-answers.ts';
 import { siteStatuses, siteName } from './site-rows.ts';
 import { waitForSites } from './wait-for-sites.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 const params = {
   port: z.union([z.string().min(1).max(500), z.int().transform(String)]).optional(),
@@ -153,9 +154,7 @@ function siteFields(given: Given, hasPort: boolean): object {
   const { port, lb, tls, aliases, allow, sticky, requestTimeoutMs } = given;
   const { protocol, credentials, stripPrefix, forwardAuth, authHeaders } = given;
   return {
-    ...(hasPort && port !== undefined ? { port } : {}),
-    ...(lb === undefined ? {} : { lb }),
-    ...(tls === undefined ? {} : { tls }),
+    ...definedFields({ port: hasPort ? port : undefined, lb, tls }),
     ...(aliases === undefined ? {} : { aliases: list(aliases) }),
     ...(allow === undefined ? {} : { allow: list(allow) }),
     ...(sticky === undefined ? {} : { sticky: sticky || undefined }),
@@ -193,18 +192,10 @@ async function rowAfter(
   const { clock } = context;
   const row = (): SiteRow | null =>
     siteStatuses(node, clock.wallMs()).find((one) => one.row.name === name)?.row ?? null;
-  if (!isPatient || isSettled(node, row()?.certificate ?? null)) return row();
+  const isDone = (): boolean => isSettled(node, row()?.certificate ?? null);
+  if (!isPatient || isDone()) return row();
   context.progress(`HTTP is available on ${row()?.balancers.join(', ')}; ordering a certificate`);
-  const endMs = clock.monotonicMs() + certificateMsMax;
-  await until(context, {
-    timeoutMs: 2 * certificateMsMax,
-    check: () =>
-      isSettled(node, row()?.certificate ?? null) || clock.monotonicMs() >= endMs ? true : null,
-    timedOut: () =>
-      new ClusterError('INTERNAL', {
-        reason: 'timed out waiting for the certificate',
-      }),
-  });
+  await waitAtMost(context, certificateMsMax, () => isDone() || null);
   return row();
 }
 

@@ -30,7 +30,7 @@ import { queryFirewall } from '../../firewall/service.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { commit, editAndPlan, propose } from '../../../daemon/sdk/edits.ts';
-import type { BalancerLook, BalancerRow, BalancerConfig } from './site-answers.ts';
+import type { BalancerLook, BalancerRow } from './site-answers.ts';
 import { balancerReports, type BalancerReport } from './site-rows.ts';
 import { balancerKey } from '../host/plugin.ts';
 import type { HostView } from '../../../crdt/model.ts';
@@ -71,7 +71,17 @@ export function balancerOperations(tools: HostTools): readonly Operation[] {
       params: lookParams,
       run: (context, given) => inspectLocalBalancer(nodeOf(context), tools, given),
     }),
-    handle(commands['lb config'], (context, given) => configuration(context, tools, given)),
+    handle(commands['lb config'], async (context, given) => {
+      const node = nodeOf(context, given);
+      const asked = given.host === undefined ? selfHost(node) : findHost(node, given.host);
+      if (asked.id !== node.self.host) return await runOn(context, asked, callOf('lb/config', {}));
+      const found = await tools.plugin(balancerKey).configuration();
+      if (found !== null) return { host: asked.name, ...found };
+      refuse(
+        `${asked.name} is not a load balancer`,
+        'use --host to select one of the hosts listed by `trellis lb show`',
+      );
+    }),
     handle(commands['lb try'], {
       params: tryParams,
       privilege: ({ sites = [], adopted }) =>
@@ -192,22 +202,6 @@ export async function waitForBalancers(
       todo: 'the change was saved; run `trellis lb show` to check its progress',
     }),
   });
-}
-
-async function configuration(
-  context: OperationContext,
-  tools: HostTools,
-  given: { readonly env?: string | undefined; readonly host?: string | undefined },
-): Promise<BalancerConfig> {
-  const node = nodeOf(context, given);
-  const asked = given.host === undefined ? selfHost(node) : findHost(node, given.host);
-  if (asked.id !== node.self.host) return await runOn(context, asked, callOf('lb/config', {}));
-  const found = await tools.plugin(balancerKey).configuration();
-  if (found !== null) return { host: asked.name, ...found };
-  refuse(
-    `${asked.name} is not a load balancer`,
-    'use --host to select one of the hosts listed by `trellis lb show`',
-  );
 }
 
 /**

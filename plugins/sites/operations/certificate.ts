@@ -7,7 +7,7 @@ import { certificatePointer } from '../schema/site-settings.ts';
 import { covers, readCertificate, type SiteCertificate } from '../certificates/pem.ts';
 import { needsOf } from '../certificates/status.ts';
 import { formatUtcMinute } from '../certificates/alerts.ts';
-import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
+import { invalid, refuse } from '../../../daemon/errors.ts';
 import {
   callOf,
   handle,
@@ -17,6 +17,7 @@ import {
   until,
   type HostTools,
   type ParamsOf,
+  notFound,
 } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
@@ -159,7 +160,7 @@ function remove(context: OperationContext, given: EditOptions & Named): Promise<
       'set `tls: off` on the site, or remove the site',
     );
   if (!Object.hasOwn(siteSettings?.certificates ?? {}, name))
-    throw new ClusterError('NOT_FOUND', { kind: 'certificate', name, list: 'trellis cert ls' });
+    throw notFound('certificate', name, 'trellis cert ls');
   const users = [...sites.values()].filter(({ tls }) => tls === name).map((site) => site.name);
   if (users.length > 0)
     refuse(
@@ -180,12 +181,7 @@ async function renew(
   const name = readDomain(given.name) ?? given.name;
   const id = certificateId('acme', name);
   const need = needsOf(node.committedPlan()?.inputs).get(id);
-  if (need === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'ACME certificate',
-      name,
-      list: 'trellis cert ls',
-    });
+  if (need === undefined) throw notFound('ACME certificate', name, 'trellis cert ls');
   if (need.hosts.includes(node.self.host)) {
     context.progress(`renewing the certificate for ${name}`);
     await tools.plugin(certificatesKey).renew(id);

@@ -7,7 +7,7 @@ import { balancerRole } from '../schema/resolve.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
 import type { ImageHints } from '../../container-runtime.ts';
 import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
-import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { firstRoleName } from '../../../daemon/sdk/edits.ts';
 import { pushImage } from '../../../daemon/sdk/images.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
@@ -101,8 +101,7 @@ function portOf(
 }
 
 function roleOf(node: NodeApi, preferred: string | undefined): string {
-  const hosts = node.hosts().filter(({ liveness }) => liveness !== 'left');
-  const all = [...new Set(hosts.flatMap(({ roles }) => roles))].toSorted();
+  const all = [...new Set(envMembers(node).flatMap(({ roles }) => roles))].toSorted();
   if (all.length === 0 && node.envView().roles.size === 0) return firstRoleName;
   const others = all.filter((role) => role !== balancerRole);
   const only = others.length === 1 ? others[0] : all.length === 1 ? all[0] : undefined;

@@ -21,12 +21,12 @@ export function plannedSites(
   });
 }
 
-interface ServedSite extends ResolvedSite {
+export interface ServedSite extends ResolvedSite {
   /** The names of the site's load balancer hosts. */
   readonly hosts: readonly string[];
 }
 
-function servedSites(inputs: PlanInputs | null): ReadonlyMap<string, ServedSite> {
+export function servedSites(inputs: PlanInputs | null): ReadonlyMap<string, ServedSite> {
   if (inputs === null) return new Map();
   return new Map(
     resolveSites(inputs).map((one) => {

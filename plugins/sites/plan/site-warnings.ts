@@ -11,6 +11,7 @@ import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../sc
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { listed } from '../../../crdt/listed.ts';
+import { type ServedSite, servedSites } from './planned-sites.ts';
 
 export function siteWarnings(inputs: PlanInputs): readonly string[] {
   const own = resolveSites(inputs).flatMap((one) => {
@@ -85,45 +86,41 @@ export function hostTakenBy(
   return balancers.find((host) => reach === 'cluster' || isEligible(service, host));
 }
 
-type Sites = ReadonlyMap<string, ResolvedSite>;
+type Sites = ReadonlyMap<string, ServedSite>;
 
 /**
  * Warns about side effects of a plan on site clients: hosts that stop serving a site, and paths that lose their access
  * restrictions.
  */
 export function siteSideEffects(before: PlanInputs | null, after: PlanInputs): readonly string[] {
-  const [was, is] = [sitesOf(before), sitesOf(after)];
-  return [...(before === null ? [] : hostsLeft(before, after)), ...opened(was, is)];
-}
-
-function sitesOf(inputs: PlanInputs | null): Sites {
-  return new Map((inputs === null ? [] : resolveSites(inputs)).map((one) => [one.site.name, one]));
+  const [was, is] = [servedSites(before), servedSites(after)];
+  return [...hostsLeft(was, is), ...opened(was, is)];
 }
 
 /**
  * Warns about hosts that stop serving a site although its `lb` setting is unchanged. For example, the first host with
  * the role lb takes sites over from all other hosts.
  */
-function hostsLeft(before: PlanInputs, after: PlanInputs): readonly string[] {
-  const was = sitesOf(before);
+function hostsLeft(was: Sites, is: Sites): readonly string[] {
   const moves = new Map<string, string[]>();
-  for (const [name, one] of sitesOf(after)) {
+  for (const [name, one] of is) {
     const previous = was.get(name);
     if (previous === undefined || previous.site.lb !== one.site.lb) continue;
-    const now = balancersOf(one, after.hosts).map((host) => host.name);
-    const left = balancersOf(previous, before.hosts).flatMap((host) =>
-      now.includes(host.name) ? [] : host.name,
-    );
-    if (left.length === 0 || now.length === 0) continue;
-    const words = `no longer served by ${listed(left)}: DNS must point to ${listed(now)} (role ${one.role})`;
-    const names = moves.get(words) ?? [];
-    names.push(name);
-    moves.set(words, names);
+    const left = previous.hosts.filter((host) => !one.hosts.includes(host));
+    if (left.length === 0 || one.hosts.length === 0) continue;
+    const words = `no longer served by ${listed(left)}: DNS must point to ${listed(one.hosts)} (role ${one.role})`;
+    moves.set(words, [...(moves.get(words) ?? []), name]);
   }
   return [...moves].map(([words, names]) =>
     names.length === 1 ? `site ${names[0]} is ${words}` : `sites ${listed(names)} are ${words}`,
   );
 }
+
+const restrictions = [
+  { field: 'allow', title: 'allow list', without: 'is open to everyone' },
+  { field: 'forwardAuth', title: 'forwardAuth', without: 'requires no login' },
+  { field: 'basicAuth', title: 'basicAuth', without: 'requires no password' },
+] as const;
 
 /**
  * Warns about paths that become unrestricted. Access rules are per site, so adding or removing a path site shifts
@@ -132,25 +129,14 @@ function hostsLeft(before: PlanInputs, after: PlanInputs): readonly string[] {
 function opened(was: Sites, is: Sites): readonly string[] {
   const come = [...is.values()].flatMap(({ site }) => {
     const above = was.has(site.name) ? undefined : siteAbove(site.name, is);
-    if (above === undefined) return [];
-    if (site.allow === undefined && above.allow !== undefined)
-      return `site ${site.name} is open to everyone: the allow list of ${above.name} does not apply to it`;
-    if (site.forwardAuth === undefined && above.forwardAuth !== undefined)
-      return `site ${site.name} requires no login: the forwardAuth of ${above.name} does not apply to it`;
-    return site.basicAuth === undefined && above.basicAuth !== undefined
-      ? `site ${site.name} requires no password: the basicAuth of ${above.name} does not apply to it`
-      : [];
+    const lost = above && restrictions.find(({ field }) => above[field] && !site[field]);
+    if (lost === undefined) return [];
+    return `site ${site.name} ${lost.without}: the ${lost.title} of ${above?.name} does not apply to it`;
   });
   const gone = [...was.values()].flatMap(({ site }) => {
     const above = is.has(site.name) ? undefined : siteAbove(site.name, is);
-    if (above === undefined) return [];
-    if (site.allow !== undefined && above.allow === undefined)
-      return `${site.name} will be served by site ${above.name}, which is open to everyone`;
-    if (site.forwardAuth !== undefined && above.forwardAuth === undefined)
-      return `${site.name} will be served by site ${above.name}, which requires no login`;
-    return site.basicAuth !== undefined && above.basicAuth === undefined
-      ? `${site.name} will be served by site ${above.name}, which requires no password`
-      : [];
+    const lost = above && restrictions.find(({ field }) => site[field] && !above[field]);
+    return lost ? `${site.name} will be served by site ${above.name}, which ${lost.without}` : [];
   });
   return [...come, ...gone];
 }

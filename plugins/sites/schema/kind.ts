@@ -19,7 +19,16 @@ import {
 } from '../../../crdt/addresses/site-name.ts';
 import { siteProtocols, type Site, type SiteProtocol } from './site.ts';
 import type { Form, Kind, Named, ObjectSpec } from '../../../crdt/kinds/field.ts';
-import { isText, isTexts, mark, nameOf, oneLeaf, oneOf, time } from '../../../crdt/kinds/forms.ts';
+import {
+  isText,
+  isTexts,
+  mark,
+  nameOf,
+  oneLeaf,
+  oneOf,
+  time,
+  checkedText,
+} from '../../../crdt/kinds/forms.ts';
 import { listForm, networksForm } from '../../../crdt/kinds/lists.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
 
@@ -94,21 +103,12 @@ const basicAuth = oneLeaf<readonly string[]>({
   fault: basicAuthError,
 });
 
-function authUrlError(text: string): string | null {
-  return parseAuthUrl(text) === null ? 'must have the form http://SERVICE:PORT/path' : null;
-}
-
-const forwardAuth: Form<string> = oneLeaf({
-  type: 'a URL with the name of a service',
+const forwardAuth: Form<string> = {
+  ...checkedText('a URL with the name of a service', (text) =>
+    parseAuthUrl(text) === null ? 'must have the form http://SERVICE:PORT/path' : null,
+  ),
   schema: { type: 'string' },
-  read: (node, path, errors) => {
-    const text = String(valueOf(node)).trim();
-    const fault = authUrlError(text);
-    return fault === null ? text : reportInvalid(node, path, errors, fault);
-  },
-  isGood: isText,
-  fault: authUrlError,
-});
+};
 
 function readHeaderName(text: string): string | null {
   const isFraming = /^(connection|content.length|host|transfer.encoding)$/i.test(text);
@@ -301,10 +301,9 @@ function checkCombinations(spec: Partial<SiteSpec>, { fields, path, errors }: Fi
     if (at !== undefined) errors.add(at, join(path, field), `${path}.${field} ${words}`);
   };
   const place = placeOfSite(spec.name ?? '');
-  if (place.kind === 'tcp' && spec.tls !== 'off')
-    report('tls', 'only applies to domains: a TCP site forwards traffic unchanged');
+  const tlsField = spec.tls === 'off' ? [] : ['tls'];
   if (place.kind === 'tcp')
-    for (const field of ['protocol', 'basicAuth', 'forwardAuth'])
+    for (const field of [...tlsField, 'protocol', 'basicAuth', 'forwardAuth'])
       report(field, 'only applies to domains: a TCP site forwards traffic unchanged');
   if (spec.isPrefixStripped === true && (place.kind === 'tcp' || place.path === ''))
     report('stripPrefix', 'only applies to a site with a path, such as example.com/tool');

@@ -7,6 +7,7 @@ import type { LeafValue } from '../../../crdt/document/leaves.ts';
 import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import type { SiteSettings } from './site.ts';
+import { settingPointer } from '../../../crdt/plugin-schema.ts';
 
 export const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 const directories: Readonly<Record<string, string>> = {
@@ -77,10 +78,6 @@ function areNetworks(value: LeafValue): boolean {
   return (
     Array.isArray(value) && value.length > 0 && value.length <= trustedMax && value.every(isNetwork)
   );
-}
-
-export function settingPointer(key: SiteSettingKey): string {
-  return pointerOf(...key.split('.'));
 }
 
 export function adoptedPointer(host: string): string {

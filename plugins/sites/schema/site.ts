@@ -1,14 +1,13 @@
 /** Types for sites and for the environment-wide site settings. */
-import type { HostId, ObjectId } from '../../../crdt/ids.ts';
+import type { Named } from '../../../crdt/kinds/field.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 
 export const siteProtocols = ['http', 'https', 'h2c'] as const;
 export type SiteProtocol = (typeof siteProtocols)[number];
 
-export interface Site {
-  readonly id: ObjectId;
+export interface Site extends Named {
   /** The site's domain, domain and path, or TCP port; see `site-name.ts`. */
   readonly name: string;
-  readonly source: string;
   readonly service: string;
   /** The service port, by name or container port number. See `portOfSite` for the default. */
   readonly port?: string;
@@ -38,7 +37,6 @@ export interface Site {
   readonly isPrefixStripped?: true;
   /** Custom configuration lines for the site's haproxy backend. */
   readonly include?: string;
-  readonly needs?: number;
 }
 
 export const siteTimeoutMsDefault = 60_000;

@@ -1,5 +1,5 @@
 /** The site list, with each site's status, service, load balancers and certificate. */
-import { formatCertificateStatus } from '../operations/format-certificate.ts';
+import { formatCertificateStatus } from '../operations/format.ts';
 import type { SiteRow } from '../operations/site-answers.ts';
 import { at, nowMs, route, useSites } from '../../../daemon/sdk/ui-data.ts';
 import {

@@ -1,6 +1,5 @@
 /** The page of one site, with its load balancers, request counts, certificates and DNS records. */
-import { formatCertificateStatus } from '../operations/format-certificate.ts';
-import { formatDnsStatus } from '../operations/format-dns.ts';
+import { formatCertificateStatus, formatDnsStatus } from '../operations/format.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { at, go, nowMs, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';

@@ -3,7 +3,8 @@ import { expect, test } from 'vitest';
 import type { Described } from '../../../crdt/kinds/field.ts';
 import { objectKinds, tableOf } from '../../../crdt/kinds/kinds.ts';
 import { isDeclaredSetting } from '../../../crdt/privileges/settings.ts';
-import { settingPointer, siteSettingKeys } from '../../../plugins/sites/schema/site-settings.ts';
+import { settingPointer } from '../../../crdt/plugin-schema.ts';
+import { siteSettingKeys } from '../../../plugins/sites/schema/site-settings.ts';
 import { allOperations } from '../../../daemon/operations/all-operations.ts';
 import type { OperationsDeps } from '../../../daemon/operations/all-operations.ts';
 
