@@ -97,7 +97,8 @@ export async function layOutPrograms(dir: string, version: string): Promise<void
   for (const file of runtimeFiles)
     await copyFile(path.join(root, file), path.join(lib, path.basename(file)));
   for (const place of await layOutPage(path.join(lib, 'ui'))) packages.add(place);
-  await copyFile(wasmFile(), path.join(lib, 'automerge_wasm_bg.wasm'));
+  const wasm = fileURLToPath(import.meta.resolve('@automerge/automerge/automerge.wasm'));
+  await copyFile(wasm, path.join(lib, 'automerge_wasm_bg.wasm'));
   await copyFile(path.join(root, 'bootstrap/trellis.sh'), path.join(dir, 'bin/trellis'));
   await chmod(path.join(dir, 'bin/trellis'), 0o755);
   for (const file of shareFiles.filter((one) => existsSync(path.join(root, one))))
@@ -267,12 +268,6 @@ function packagesOf(metafile: Metafile): string[] {
     if (place !== undefined) found.add(place);
   }
   return [...found];
-}
-
-function wasmFile(): string {
-  const entry = fileURLToPath(import.meta.resolve('@automerge/automerge'));
-  const dist = entry.slice(0, entry.lastIndexOf(`${path.sep}dist${path.sep}`) + '/dist'.length);
-  return path.join(dist, 'automerge.wasm');
 }
 
 const licenseFileNames = [

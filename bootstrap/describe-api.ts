@@ -10,6 +10,6 @@ import { documentFile, sourceStamp, typesFile } from './api-files.ts';
 const stamp = await sourceStamp();
 /** The operations never run here, so their dependencies can be stubs. */
 const operations = allOperations({ clock: { monotonicMs: () => 0 } } as unknown as OperationsDeps);
-const document = describeApi({ operations, commands, types: typeSchemas() });
+const document = describeApi(operations, commands, typeSchemas());
 await writeFileAtomic(documentFile, JSON.stringify(document), 0o644);
 await writeFileAtomic(typesFile, stamp + clientTypes(document), 0o644);

@@ -3,7 +3,7 @@
 // what is missing.
 import { spawn, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, openSync } from 'node:fs';
-import net from 'node:net';
+import http from 'node:http';
 import { setTimeout as pause } from 'node:timers/promises';
 import { enginePackages, installPackages, missingPackages, onPath } from './packages.mjs';
 import { say } from './setup.mjs';
@@ -67,15 +67,8 @@ async function startEngine(socket) {
 /** Whether a container engine on this unix socket responds to a ping within two seconds. */
 function respondsToPing(socket) {
   return new Promise((resolve) => {
-    const connection = net.connect(socket);
-    const done = (isThere) => {
-      connection.destroy();
-      resolve(isThere);
-    };
-    connection.setTimeout(2000, () => done(false));
-    connection.on('error', () => done(false));
-    connection.on('connect', () => connection.write('GET /_ping HTTP/1.0\r\n\r\n'));
-    connection.on('data', (bytes) => done(bytes.includes(' 200 ')));
-    connection.on('end', () => done(false));
+    const request = http.get({ socketPath: socket, path: '/_ping', agent: false, timeout: 2000 });
+    request.on('response', (response) => resolve(response.resume().statusCode === 200));
+    request.on('timeout', () => request.destroy()).on('error', () => resolve(false));
   });
 }

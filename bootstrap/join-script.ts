@@ -207,14 +207,8 @@ export function renderCloudInit(target: LineTarget): string {
 }
 
 export function renderInvitation(target: LineTarget, form: InvitationForm): string {
-  switch (form) {
-    case 'curl':
-      return renderJoinCommand(target);
-    case 'openssl':
-      return renderJoinCommandWithoutCurl(target);
-    case 'cloud-init':
-      return renderCloudInit(target);
-  }
+  if (form === 'cloud-init') return renderCloudInit(target);
+  return form === 'curl' ? renderJoinCommand(target) : renderJoinCommandWithoutCurl(target);
 }
 
 function checked<T extends JoinTarget>(target: T): T {

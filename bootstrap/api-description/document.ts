@@ -18,13 +18,11 @@ export interface ApiDocument {
   readonly components: Readonly<Record<string, Readonly<Record<string, Schema>>>>;
 }
 
-export interface Described {
-  readonly operations: readonly Operation[];
-  readonly commands: readonly Command[];
-  readonly types: TypeSchemas;
-}
-
-export function describeApi({ operations, commands, types }: Described): ApiDocument {
+export function describeApi(
+  operations: readonly Operation[],
+  commands: readonly Command[],
+  types: TypeSchemas,
+): ApiDocument {
   const served = operations
     .filter((operation) => operation.isSocketOnly !== true)
     .map((operation) => {

@@ -43,7 +43,7 @@ export interface LocalHostOptions extends Pick<HostRecord, 'index' | 'name' | 'i
    */
   readonly hasTrellis: boolean;
   /** A root file system to use as the overlay's lower layer. Defaults to the machine's own root. */
-  readonly lower: string | undefined;
+  readonly lower?: string;
   readonly lanSwitch: LanSwitch;
   readonly cgroup: string;
   /** Whether the simulated host is killed when the process that created it exits or is killed. */

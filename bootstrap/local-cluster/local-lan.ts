@@ -145,15 +145,13 @@ export class LocalLan {
   ): LocalHost {
     const name = `h${index + 1}`;
     const host = new (options.hostClass ?? LocalHost)({
+      ...options,
       index,
       name,
       ip: hostAddress(index),
       dir: join(this.dir, name),
-      hasTrellis: options.hasTrellis,
-      lower: options.lower,
       lanSwitch: this.switch,
       cgroup: cgroupName(this.dir, name),
-      diesWithParent: options.diesWithParent,
       onProcesses: () => this.#record(),
     });
     this.hosts.push(host);
