@@ -1,6 +1,6 @@
 /** Implements `service move` and `service split`. */
 import commands from './commands.ts';
-import { findHost, handle, until, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { findHost, handle, until, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import {
@@ -35,8 +35,7 @@ function findInstance(node: NodeApi, name: string): Placement {
   const own = exact ? [exact] : all.filter(({ serviceName }) => serviceName === name);
   if (own.length > 1)
     throw new ClusterError('AMBIGUOUS', { name, kind: 'instance', choices: own.map(instanceOf) });
-  if (own[0] === undefined)
-    throw new ClusterError('NOT_FOUND', { kind: 'instance', name, list: 'trellis ps' });
+  if (own[0] === undefined) throw notFound('instance', name, 'trellis ps');
   return own[0];
 }
 

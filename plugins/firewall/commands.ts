@@ -9,7 +9,7 @@ import {
   stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import type { FirewallAnswer, FirewallKeptAnswer } from './operations/firewall-answers.ts';
+import type { FirewallAnswer, FirewallKeptAnswer } from './host/report-types.ts';
 import {
   formatKeepOutcome,
   formatCounters,

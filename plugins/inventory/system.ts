@@ -1,10 +1,11 @@
 /** Reads the host's kernel, operating system, boot and machine IDs, privileges and load. */
-import { constants } from 'node:fs';
-import { access } from 'node:fs/promises';
+import { parseEnv } from 'node:util';
 import os from 'node:os';
 import { bootIdFile } from '../../crdt/facts/boot-id.ts';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { readSourceFile, readValue, type Source } from './source.ts';
+import { hasNetAdmin } from '../shared/network-rules.ts';
+import { isWritable } from '../shared/system-calls.ts';
 
 export async function readKernel(source: Source): Promise<InventoryFact['kernel']> {
   const release = (await readSourceFile(source, 'proc/sys/kernel/osrelease')) ?? os.release();
@@ -20,14 +21,8 @@ export async function readOs(source: Source): Promise<InventoryFact['os']> {
     (await readSourceFile(source, 'etc/os-release')) ??
     (await readSourceFile(source, 'usr/lib/os-release', true)) ??
     '';
-  const value = (key: string): string | undefined =>
-    new RegExp(`^${key}=(?:"([^"]*)"|'([^']*)'|(.*))$`, 'm')
-      .exec(text)
-      ?.slice(1)
-      .find((part) => part !== undefined);
-  const id = value('ID') ?? os.platform();
-  const version = value('VERSION_ID') ?? '';
-  return { id, version, name: value('PRETTY_NAME') ?? `${id} ${version}`.trim() };
+  const { ID: id = os.platform(), VERSION_ID: version = '', PRETTY_NAME: name } = parseEnv(text);
+  return { id, version, name: name ?? `${id} ${version}`.trim() };
 }
 
 /**
@@ -47,28 +42,18 @@ export async function readHostname(source: Source): Promise<string> {
   return (await readValue(source, 'etc/hostname')) || 'unknown';
 }
 
-const capNetAdminBit = 12n;
-
 export async function readPrivileges(
   source: Source,
   engineSocket: string | null,
 ): Promise<InventoryFact['privileges']> {
   const uid = process.getuid?.() ?? -1;
   const status = (await readSourceFile(source, 'proc/self/status')) ?? '';
-  const effective = BigInt(`0x${/^CapEff:\s*([0-9a-f]+)$/m.exec(status)?.[1] ?? '0'}`);
   return {
     uid,
     isRoot: uid === 0,
-    isNetAdmin: ((effective >> capNetAdminBit) & 1n) === 1n,
-    mayUseEngine: uid === 0 || (engineSocket !== null && (await isWritable(engineSocket))),
+    isNetAdmin: hasNetAdmin(status),
+    mayUseEngine: uid === 0 || (engineSocket !== null && isWritable(engineSocket)),
   };
-}
-
-async function isWritable(file: string): Promise<boolean> {
-  return access(file, constants.R_OK | constants.W_OK).then(
-    () => true,
-    () => false,
-  );
 }
 
 export async function readLoad(source: Source): Promise<InventoryFact['load']> {

@@ -180,9 +180,8 @@ export default section('experimental', {
       'trellis hw install --next 20 --role web',
     ],
     confirm: async (run) => {
-      const { plan, machines } = (await (
-        await import('../../daemon/cli/confirm.ts')
-      ).dryRun(run)) as InstallAnswer;
+      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const { plan, machines } = await dryRun<InstallAnswer>(run);
       // A MAC address could belong to another boot, with other disks, by the time that the user confirms.
       return { lines: plan, params: { ids: machines.map(({ id }) => id) } };
     },

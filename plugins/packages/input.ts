@@ -13,7 +13,7 @@ import {
   type DesiredInput,
 } from '../../daemon/sdk/apply.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { callOf, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { callOf, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';
@@ -68,8 +68,7 @@ export async function inputOf(context: OperationContext, given: Given): Promise<
 
 /** Selects a package from `data-services.yaml`. The group leaves out the packages that were imported separately. */
 function shippedText(name: string, { services }: EnvView): string {
-  if (!shippedNames.includes(name))
-    throw new ClusterError('NOT_FOUND', { kind: 'package', name, list: 'trellis help import' });
+  if (!shippedNames.includes(name)) throw notFound('package', name, 'trellis help import');
   const text = readFileSync(`${import.meta.dirname}/data-services.yaml`, 'utf8');
   const { apiVersion, ...sections } = parse(text) as Record<string, Record<string, unknown>>;
   const isWanted = ([owner = '']: readonly string[]): boolean =>

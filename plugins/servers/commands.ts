@@ -1,7 +1,20 @@
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import { reads } from '../../daemon/cli/flags.ts';
 import { listView } from '../../daemon/cli/layout.ts';
-import type { NetworkServerRow } from './answers.ts';
+
+export interface NetworkServerRow {
+  readonly kind: 'dns' | 'time' | 'mail';
+  readonly role: string | null;
+  readonly upstream: readonly string[];
+  readonly local: readonly string[];
+  /** The addresses that hosts use. */
+  readonly addresses: readonly string[];
+  readonly hosts: readonly {
+    readonly name: string;
+    readonly state: 'installing' | 'starting' | 'running' | 'failed' | 'unknown';
+    readonly reason: string;
+  }[];
+}
 
 export default section('sites', {
   'server ls': command({

@@ -2,7 +2,7 @@
 import type { Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
-import type { NetworkServerRow } from './answers.ts';
+import type { NetworkServerRow } from './commands.ts';
 import { serverSettings } from './settings.ts';
 import { serverRows } from './status.ts';
 

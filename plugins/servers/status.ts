@@ -1,6 +1,6 @@
 /** Reads the state of each server from the hosts' published status. */
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { NetworkServerRow } from './answers.ts';
+import type { NetworkServerRow } from './commands.ts';
 import { formatUpstream } from './schema.ts';
 import { serversTopic } from './schema/status.ts';
 import { serverAddresses } from './service.ts';

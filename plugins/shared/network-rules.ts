@@ -5,8 +5,7 @@ import { readTextOrEmpty } from './system-calls.ts';
 /** CAP_NET_ADMIN, from capabilities(7). */
 const netAdmin = 1n << 12n;
 
-export function hasNetAdmin(): boolean {
-  const status = readTextOrEmpty('/proc/self/status');
+export function hasNetAdmin(status: string = readTextOrEmpty('/proc/self/status')): boolean {
   return (BigInt(`0x${/^CapEff:\s*([0-9a-f]+)/m.exec(status)?.[1] ?? '0'}`) & netAdmin) !== 0n;
 }
 

@@ -135,8 +135,7 @@ export class TaskRunner implements Tasks {
     await this.#until(() => !task.isLaunching(), 5_000);
     signalStop(task);
     if (await this.#until(() => task.status().state !== 'running', 10_000)) return;
-    const reason = 'the command is still running after SIGKILL';
-    throw new ClusterError('CONFLICT', { reason, todo: 'check the host for a hung disk or mount' });
+    refuse('the command is still running after SIGKILL', 'check the host for a hung disk or mount');
   }
 
   #record(command: TaskCommand, by: string, id: string): SavedTask {

@@ -4,16 +4,17 @@ import commands, { type TokenRow } from './commands.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { defineFact } from '../../crdt/facts/topic.ts';
 import { hex } from '../../crdt/ids.ts';
-import { ClusterError, reasonOf } from '../../daemon/errors.ts';
+import { reasonOf } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { isoOf, regularMembers } from '../../daemon/sdk/cluster.ts';
-import { handle } from '../../daemon/sdk/operations.ts';
+import { handle, notFound } from '../../daemon/sdk/operations.ts';
 import { hostFactOf } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { defineState, StateFile } from '../shared/state.ts';
 import { createToken, hasToken, localMember, members, revokeToken } from './records.ts';
+import { addressPort } from '../../daemon/sdk/network.ts';
 
 /** The wall-clock time of each token's last use, by the start of its public key. */
 const usesShape = z.object({ used: z.record(z.string(), z.int().min(0).max(8e15)) });
@@ -37,9 +38,7 @@ export default definePlugin({
       const token = await createToken(context, name, flags, expiresAt);
       const addresses = regularMembers(node).flatMap((host) => {
         const { advertise, apiPort } = hostFactOf(node, host) ?? {};
-        return advertise && apiPort
-          ? `${advertise.includes(':') ? `[${advertise}]` : advertise}:${apiPort}`
-          : [];
+        return advertise && apiPort ? addressPort(advertise, apiPort) : [];
       });
       return {
         name,
@@ -50,8 +49,7 @@ export default definePlugin({
     }),
     handle(commands['token ls'], tokenRows),
     handle(commands['token rm'], async (context, { name }) => {
-      if (!hasToken(context, name))
-        throw new ClusterError('NOT_FOUND', { kind: 'token', name, list: 'trellis token ls' });
+      if (!hasToken(context, name)) throw notFound('token', name);
       await revokeToken(context, name);
       return { name };
     }),

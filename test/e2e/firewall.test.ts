@@ -5,7 +5,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { EditAnswer } from '../../daemon/operations/edit-answers.ts';
-import type { FirewallAnswer } from '../../plugins/firewall/operations/firewall-answers.ts';
+import type { FirewallAnswer } from '../../plugins/firewall/host/report-types.ts';
 import type { NameRow } from '../../daemon/operations/services/service-answers.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';

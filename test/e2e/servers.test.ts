@@ -3,7 +3,7 @@
  * run the servers, and h3 uses them. The hosts lack CAP_SYS_TIME, and the LAN has no route to other networks.
  */
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import type { FirewallAnswer } from '../../plugins/firewall/operations/firewall-answers.ts';
+import type { FirewallAnswer } from '../../plugins/firewall/host/report-types.ts';
 import { eventually } from '../await.ts';
 import { makeImage } from '../testbed/image.ts';
 import {

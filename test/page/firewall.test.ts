@@ -4,7 +4,7 @@
  */
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { FirewallAnswer } from '../../plugins/firewall/operations/firewall-answers.ts';
+import type { FirewallAnswer } from '../../plugins/firewall/host/report-types.ts';
 import { launch, pageOf } from './browser.ts';
 import { PageWorld } from './world.ts';
 

@@ -1,6 +1,5 @@
 /** Gathers the host data for a firewall report, either for the active rules or for a preview of a policy. */
 import type { DesiredFirewall } from '../schema/desired.ts';
-import { reasonOf } from '../../shared/reason.ts';
 import { connectionsOf } from './connections.ts';
 import type { ActiveRules, Parts } from './reconciler.ts';
 import { listenersOf, sshPortsOf } from './listeners.ts';
@@ -10,6 +9,7 @@ import { blockedCallerRows, rowsOf, type ReportInput, refusedRows } from './repo
 import type { FirewallReport } from './report-types.ts';
 import { filterOf } from './verdict.ts';
 import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
+import { orNone } from './machine.ts';
 
 type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others' | 'sshPorts'>;
 
@@ -18,8 +18,8 @@ export async function describeActive(
   desired: DesiredFirewall,
   active: ActiveRules | null,
 ): Promise<Listed> {
-  const { machine, state, table } = parts;
-  const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const { context, machine, state, table } = parts;
+  const sshPorts = await orNone(context, sshPortsOf(machine));
   const local = active?.local ?? { ...parts.inspector.known(desired), sshPorts };
   const policy = active?.policy ?? policyOf(desired, local);
   const isTried = active?.trial != null && active.trial.leftMs() > 0;
@@ -34,11 +34,11 @@ export async function describeActive(
     allowlist: (isTried ? active.trial?.allowlist : active?.kept) ?? null,
     isClosing: active !== null,
     taken: state.now.taken ?? [],
-    listeners: await orNone(parts, listenersOf(machine)),
+    listeners: await orNone(context, listenersOf(machine)),
     opened: state.now.opened,
     counts: active === null ? {} : await countsOf(machine, table.name),
   };
-  const others = machine.hasRight ? await orNone(parts, droppingChains(machine)) : [];
+  const others = machine.hasRight ? await orNone(context, droppingChains(machine)) : [];
   return { rows: rowsOf(found), refused: blockedCallerRows(found), others };
 }
 
@@ -47,8 +47,8 @@ export async function describeActive(
  * incomplete, misleading preview.
  */
 export async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
-  const { machine, state } = parts;
-  const sshPorts = await orNone(parts, sshPortsOf(machine));
+  const { context, machine, state } = parts;
+  const sshPorts = await orNone(context, sshPortsOf(machine));
   const local = { ...parts.inspector.known(desired), sshPorts };
   const policy = policyOf(desired, local);
   const listeners = await listenersOf(machine);
@@ -56,27 +56,9 @@ export async function describePreview(parts: Parts, desired: DesiredFirewall): P
   const allowlist = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
   const isClosing = desired.policy !== 'off';
   const { opened } = state.now;
-  const found = {
-    desired,
-    policy,
-    local,
-    allowlist,
-    isClosing,
-    taken,
-    listeners,
-    opened,
-    counts: {},
-  };
+  const found = { desired, policy, local, allowlist, isClosing, taken, listeners, opened };
   const admits = filterOf(policy, allowlist, local.interfaces);
   const seen = isClosing ? await connectionsOf(machine, null) : [];
   const blocked = seen.filter((one) => !admits(one));
   return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };
-}
-
-/** Falls back to an empty list, so that a report still shows everything else when a tool is missing. */
-function orNone<T>({ context }: Parts, list: Promise<readonly T[]>): Promise<readonly T[]> {
-  return list.catch((error: unknown) => {
-    context.log.debug('firewall.unseen', { error: reasonOf(error) });
-    return [];
-  });
 }

@@ -9,7 +9,7 @@ import { bridgeNameOf } from '../../shared/bridge.ts';
 import type { State } from './files.ts';
 import { listeningMark, sshPortsOf } from './listeners.ts';
 import type { Machine } from './machine.ts';
-import type { HostState } from './policy.ts';
+import { type HostState, restrictsPorts } from './policy.ts';
 import type { FirewallPorts } from './ports.ts';
 import type { StateFile } from '../../shared/state.ts';
 
@@ -67,10 +67,7 @@ export class HostInspector {
    * closed while the SSH ports are unknown.
    */
   async look(desired: DesiredFirewall): Promise<HostState> {
-    const mayCloseSsh =
-      desired.policy === 'closed' ||
-      desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined);
-    if (mayCloseSsh) await this.#detectSshPorts();
+    if (desired.policy === 'closed' || restrictsPorts(desired)) await this.#detectSshPorts();
     await this.#state.save({
       members: this.#members(desired),
       sharedBridges: this.#sharedBridges(),

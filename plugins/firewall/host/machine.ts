@@ -1,10 +1,11 @@
 /** The firewall plugin's access to the host: its tools, its interfaces, and the privilege to change its network. */
 import { networkInterfaces } from 'node:os';
-import { PluginError } from '../../api.ts';
+import { PluginError, type PluginContext } from '../../api.ts';
 import { checkVersion } from '../../shared/installation.ts';
 import { toolMissing, runTool, type ToolResult } from '../../shared/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
+import { reasonOf } from '../../../daemon/errors.ts';
 
 export interface Machine {
   /** A command prefix for every tool, for example to enter another network namespace. */
@@ -47,4 +48,15 @@ export function errorOf(tool: string, ended: ToolResult): PluginError {
   const firstLine = (ended.stderr.trim() || ended.stdout.trim()).split('\n')[0] ?? '';
   const reason = firstLine.slice(0, reasonCharsMax) || `exit code ${ended.code}`;
   return new PluginError('COMMAND_FAILED', { command: tool, reason }, `${tool} failed: ${reason}`);
+}
+
+/** Falls back to an empty list, so that a report still shows everything else when a tool is missing. */
+export function orNone<T>(
+  { log }: PluginContext,
+  list: Promise<readonly T[]>,
+): Promise<readonly T[]> {
+  return list.catch((error: unknown) => {
+    log.debug('firewall.unseen', { error: reasonOf(error) });
+    return [];
+  });
 }

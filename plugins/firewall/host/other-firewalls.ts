@@ -68,7 +68,7 @@ function openingCommands({ tool, port, zone }: Opening): readonly (readonly stri
 async function revertOpening(machine: Machine, { tool, port, zone }: Opening): Promise<void> {
   if (tool === 'ufw') {
     const added = await run(machine, ['ufw', 'show', 'added']);
-    if (ufwRuleFor(added.stdout, port)?.isOurs === true)
+    if (ufwRuleFor(added.stdout, port).isOurs)
       await mustRun(machine, ['ufw', 'delete', 'allow', `${port}/tcp`]);
     return;
   }
@@ -90,25 +90,20 @@ async function closedByUfw(
   const isOpenAnyway = /^Default: allow \(incoming\)/m.test(stdout);
   return {
     closed: ports
-      .filter((port) => !isOpenAnyway && ufwRuleFor(added, port) === null)
+      .filter((port) => !isOpenAnyway && ufwRuleFor(added, port).action === '')
       .map((port) => ({ tool: 'ufw', port, zone: '' })),
-    denied: ports.filter((port) => /^(deny|reject)$/.test(ufwRuleFor(added, port)?.action ?? '')),
+    denied: ports.filter((port) => /^(deny|reject)$/.test(ufwRuleFor(added, port).action)),
   };
 }
 
 /**
  * Finds the first rule for this port and all clients in the output of `ufw show added`. Adding a Trellis rule would
- * replace it.
+ * replace it. Without such a rule, the action is ''.
  */
-function ufwRuleFor(
-  added: string,
-  port: number,
-): { readonly action: string; readonly isOurs: boolean } | null {
+function ufwRuleFor(added: string, port: number): { action: string; isOurs: boolean } {
   const pattern = `^ufw (allow|deny|reject|limit) (?:log(?:-all)? )?${port}(?:/tcp)?(?: comment '(.*)')?$`;
-  const [, action, ruleComment] = new RegExp(pattern, 'm').exec(added) ?? [];
-  return action === undefined
-    ? null
-    : { action, isOurs: action === 'allow' && ruleComment === comment };
+  const [, action = '', ruleComment] = new RegExp(pattern, 'm').exec(added) ?? [];
+  return { action, isOurs: action === 'allow' && ruleComment === comment };
 }
 
 async function closedByFirewalld(

@@ -5,7 +5,6 @@
  * Start reading at `policy.ts` and `table-text.ts`. `reconciler.ts` loads the table, `trial.ts` and `witness.ts` prevent
  * lockouts, and `report.ts` builds the report for users.
  */
-import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { PluginError, type PluginKey } from '../../api.ts';
 import type {
@@ -18,7 +17,7 @@ import type {
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { describeActive, describePreview } from './describe.ts';
-import { bootRulesName, firewallState, type State } from './files.ts';
+import { firewallState, type State } from './files.ts';
 import { FirewallReconciler, type Parts } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
 import { HostInspector } from './host-inspector.ts';
@@ -32,6 +31,8 @@ import { conflict } from '../../shared/network-rules.ts';
 import { blocksMore } from './outgoing.ts';
 import { StateFile } from '../../shared/state.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { hostError } from '../../shared/host-error.ts';
+import { restrictsPorts } from './policy.ts';
 
 export const firewallName: PluginKey<RunningFirewall> = 'firewall';
 
@@ -47,13 +48,12 @@ const openEveryMs = 60_000;
 /** `trialMs` is how long new rules stay active without being confirmed before they are reverted. */
 export function firewallPlugin(
   ports: FirewallPorts,
-  given?: Machine,
+  machine: Machine = thisMachine(),
   trialMs = 60_000,
 ): Plugin<RunningFirewall> {
   return {
     name: firewallName,
     async start(context) {
-      const machine = given ?? thisMachine();
       const state = new StateFile<State>(firewallState, context);
       const parts = {
         context,
@@ -64,7 +64,7 @@ export function firewallPlugin(
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
       };
-      return new RunningFirewall(parts, existsSync(join(context.stateDir, bootRulesName)));
+      return new RunningFirewall(parts);
     },
   };
 }
@@ -87,9 +87,9 @@ export class RunningFirewall implements RunningPlugin {
   /** The nftables tables that this machine created under previous host IDs. */
   readonly #previousTables = new Set<string>();
 
-  constructor(parts: Parts, hasKeptRules: boolean) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#reconciler = new FirewallReconciler(parts, hasKeptRules);
+    this.#reconciler = new FirewallReconciler(parts);
     parts.context.timers.every(tickMs, () => this.#tick());
   }
 
@@ -163,11 +163,10 @@ export class RunningFirewall implements RunningPlugin {
       if (context.timers.stopped.aborted || (trials.running === null && !trials.hasLapsed))
         return 'nothing';
       if (await this.#reconciler.isEverySessionCut()) {
-        const reason =
-          'cannot confirm the new rules because every SSH session on this host uses a port that they close';
-        const todo =
-          'log in again and run this command in the new session; if that fails, keep the port open with `trellis firewall allow PORT`';
-        throw new PluginError('CONFLICT', { reason, todo }, reason);
+        throw hostError(
+          'cannot confirm the new rules because every SSH session on this host uses a port that they close',
+          'log in again and run this command in the new session; if that fails, keep the port open with `trellis firewall allow PORT`',
+        );
       }
       const isKept = await trials.confirm();
       if (!isKept) trials.forget();
@@ -331,11 +330,7 @@ export class RunningFirewall implements RunningPlugin {
 
 function hasCustomRules(desired: DesiredFirewall | undefined): boolean {
   if (desired === undefined || desired.policy === 'off') return false;
-  return (
-    desired.policy !== 'own' ||
-    desired.outgoing !== undefined ||
-    desired.rules.some(({ kind, from }) => kind !== 'number' && from !== undefined)
-  );
+  return desired.policy !== 'own' || desired.outgoing !== undefined || restrictsPorts(desired);
 }
 
 const unprivileged = {

@@ -236,3 +236,7 @@ export function callersByDestination(callees: readonly Callee[]): {
 export function closesAnything({ serviceAddresses, rules, callees }: Policy): boolean {
   return serviceAddresses.length > 0 || callees !== null || rules.some(({ from }) => from !== null);
 }
+
+export function restrictsPorts({ rules }: DesiredFirewall): boolean {
+  return rules.some(({ kind, from }) => kind !== 'number' && from !== undefined);
+}

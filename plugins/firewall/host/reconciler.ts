@@ -9,7 +9,7 @@ import { connectionsOf, closeConnection, closedMax, type Connection } from './co
 import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';
 import type { HostInspector } from './host-inspector.ts';
-import type { Machine } from './machine.ts';
+import { type Machine, orNone } from './machine.ts';
 import { closesAnything, policyOf, type Policy, type HostState } from './policy.ts';
 import { tableOf, type Table } from './table-text.ts';
 import type { LockoutRisk, Trial, Trials } from './trial.ts';
@@ -19,7 +19,9 @@ import type { Witness } from './witness.ts';
 import { blocksMore, outgoingChains } from './outgoing.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import type { StateFile } from '../../shared/state.ts';
-import type { State } from './files.ts';
+import { type State, bootRulesName } from './files.ts';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 
 export interface Parts {
   readonly context: PluginContext;
@@ -52,9 +54,9 @@ export class FirewallReconciler {
   /** How many rounds of closing forbidden connections have run since the table was last loaded. */
   #sweeps = 0;
 
-  constructor(parts: Parts, hasKeptRules: boolean) {
+  constructor(parts: Parts) {
     this.#parts = parts;
-    this.#mayHaveTable = hasKeptRules;
+    this.#mayHaveTable = existsSync(join(parts.context.stateDir, bootRulesName));
   }
 
   async restore(): Promise<void> {
@@ -184,10 +186,7 @@ export class FirewallReconciler {
     if (this.activeRules === null || trials.running === null) return false;
     const { policy, local } = this.activeRules;
     const admits = filterOf(policy, trials.running.allowlist, local.interfaces);
-    const all = await connectionsOf(machine, null).catch((error: unknown) => {
-      context.log.debug('firewall.unseen', { error: reasonOf(error) });
-      return [];
-    });
+    const all = await orNone(context, connectionsOf(machine, null));
     const sessions = all.filter(({ isOpen }) => isOpen).filter(isSshOf(local));
     return sessions.length > 0 && !sessions.some(admits);
   }

@@ -1,4 +1,5 @@
 /** The firewall's status report. These types are part of the public API: add fields, but never change or remove one. */
+
 export interface FirewallReport {
   /**
    * The firewall's state. `in-force`: the rules are active. `none`: no ports need to be closed. `trial`: new `closed`
@@ -73,3 +74,21 @@ export interface RefusedRow {
  * and are now active again and waiting for confirmation.
  */
 export type Kept = 'kept' | 'again' | 'nothing';
+
+export interface FirewallAnswer extends FirewallReport {
+  readonly host: string;
+  /** The environment's firewall policy or, when the state is `supposed`, the policy being previewed. */
+  readonly policy: 'own' | 'declared' | 'closed' | 'off';
+  /**
+   * Which hosts a service's firewall rules cover: all hosts that may run it (`potential`), or only those that do
+   * (`actual`).
+   */
+  readonly hosts: 'potential' | 'actual';
+  /** The ports from which `host: auto` allocates, such as '30000-30999'. */
+  readonly portRange?: string;
+}
+
+export interface FirewallKeptAnswer {
+  readonly host: string;
+  readonly outcome: Kept;
+}

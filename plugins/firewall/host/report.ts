@@ -12,6 +12,7 @@ import { filterOf, type Attempt } from './verdict.ts';
 import { unmanagedListeners, rangeOf } from './allowlist.ts';
 import type { AllowlistEntry, Listener, Allowlist } from './allowlist.ts';
 import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 export interface ReportInput {
   readonly desired: DesiredFirewall;
@@ -23,7 +24,7 @@ export interface ReportInput {
   readonly taken: readonly Listener[];
   readonly listeners: readonly Listener[];
   readonly opened: readonly Opening[];
-  readonly counts: Counts;
+  readonly counts?: Counts;
 }
 
 const everybody = ['everybody'];
@@ -122,7 +123,7 @@ function programOf(listener: Listener | undefined): string {
 }
 
 /** Returns a function that adds counters to a row. Rows that the table does not count get none. */
-function countedOf({ counts }: ReportInput): (row: FirewallRow) => FirewallRow {
+function countedOf({ counts = {} }: ReportInput): (row: FirewallRow) => FirewallRow {
   if (counts.let_in === undefined) return (row) => row;
   const byPort = (...sets: (readonly Counted[] | undefined)[]): ReadonlyMap<string, Counted[]> =>
     Map.groupBy(
@@ -138,14 +139,11 @@ function countedOf({ counts }: ReportInput): (row: FirewallRow) => FirewallRow {
       row.port.includes('-')
         ? [...all].flatMap(([port, some]) => (isWithin(port, row.port) ? some : []))
         : (all.get(row.port) ?? []);
-    const [last, visitor] = [latestOf(of(lastRefused)), latestOf(of(visitors))];
-    return {
-      ...row,
-      letIn: sumOf(of(letIn)),
-      refused: sumOf(of(refused)),
-      ...(last === undefined ? {} : { lastRefused: last }),
-      ...(visitor === undefined ? {} : { lastVisitor: visitor }),
-    };
+    const latest = definedFields({
+      lastRefused: latestOf(of(lastRefused)),
+      lastVisitor: latestOf(of(visitors)),
+    });
+    return { ...row, letIn: sumOf(of(letIn)), refused: sumOf(of(refused)), ...latest };
   };
 }
 
@@ -169,7 +167,7 @@ function latestOf(all: readonly Counted[]): string | undefined {
  */
 export function blockedCallerRows(found: ReportInput): readonly RefusedRow[] {
   const admits = filterOf(found.policy, found.allowlist, found.local.interfaces);
-  const held = (found.counts.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
+  const held = (found.counts?.held ?? []).flatMap(({ port, addresses, packets: tries }) => {
     const [source = '', destination = ''] = addresses;
     const protocol = port.endsWith('/udp') ? 'udp' : 'tcp';
     const attempt = { protocol, source, destination, port: Number.parseInt(port), tries } as const;

@@ -36,7 +36,8 @@ export class Trials {
   readonly #clock: PluginContext['clock'];
   readonly #state: StateFile<State>;
   readonly #trialMs: number;
-  #trial: Trial | null = null;
+  /** The new rules that are waiting for confirmation, as of the last call to `want`. */
+  running: Trial | null = null;
   #lapsed: { readonly allowlist: string; readonly atMs: number } | null = null;
   /** Why the current or most recently reverted new rules might lock someone out, or null if no risk is known yet. */
   risk: LockoutRisk | null = null;
@@ -45,11 +46,6 @@ export class Trials {
     this.#clock = clock;
     this.#state = state;
     this.#trialMs = trialMs;
-  }
-
-  /** The new rules that are waiting for confirmation, as of the last call to `want`. */
-  get running(): Trial | null {
-    return this.#trial;
   }
 
   get hasLapsed(): boolean {
@@ -64,19 +60,19 @@ export class Trials {
       ...(!deniesMore && { outgoing }),
     });
     if (!closesMore && !deniesMore) {
-      this.#trial = this.#lapsed = this.risk = null;
+      this.running = this.#lapsed = this.risk = null;
       return;
     }
     const [text, nowMs] = [JSON.stringify([allowlist, outgoing]), this.#clock.monotonicMs()];
-    if (JSON.stringify([this.#trial?.allowlist, this.#trial?.outgoing]) === text) {
-      if (this.#trial?.leftMs() !== 0) return;
-      this.#trial = null;
+    if (JSON.stringify([this.running?.allowlist, this.running?.outgoing]) === text) {
+      if (this.running?.leftMs() !== 0) return;
+      this.running = null;
       this.#lapsed = { allowlist: text, atMs: nowMs };
     }
     const isDue = nowMs - (this.#lapsed?.atMs ?? 0) > this.#trialMs * repeatFactor;
     if (this.#lapsed?.allowlist === text && !(isDue && this.risk?.mayPass !== false)) return;
     const leftMs = (): number => Math.max(0, nowMs + this.#trialMs - this.#clock.monotonicMs());
-    this.#trial = { id: randomBytes(8).toString('hex'), allowlist, outgoing, leftMs };
+    this.running = { id: randomBytes(8).toString('hex'), allowlist, outgoing, leftMs };
     this.#lapsed = this.risk = null;
   }
 
@@ -85,14 +81,14 @@ export class Trials {
    * out.
    */
   async confirm(): Promise<boolean> {
-    if (this.#trial === null || this.#trial.leftMs() === 0) return false;
-    await this.#state.save({ kept: this.#trial.allowlist, outgoing: this.#trial.outgoing });
-    this.#trial = this.risk = null;
+    if (this.running === null || this.running.leftMs() === 0) return false;
+    await this.#state.save({ kept: this.running.allowlist, outgoing: this.running.outgoing });
+    this.running = this.risk = null;
     return true;
   }
 
   /** Discards the current or expired confirmation period, so that the next call to `want` starts a new one. */
   forget(): void {
-    this.#trial = this.#lapsed = null;
+    this.running = this.#lapsed = null;
   }
 }

@@ -21,7 +21,7 @@ import {
 import { liveInstances } from '../../../daemon/sdk/services.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { FirewallAnswer } from './firewall-answers.ts';
+import type { FirewallAnswer } from '../host/report-types.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
 import { declaredListeners } from '../../../daemon/sdk/member.ts';

@@ -1,7 +1,7 @@
 /** Pure functions that format firewall information for both the CLI and the web UI. */
 import { firstOf } from '../../../crdt/listed.ts';
 import type { FirewallRow, RefusedRow } from '../host/report-types.ts';
-import type { FirewallAnswer, FirewallKeptAnswer } from './firewall-answers.ts';
+import type { FirewallAnswer, FirewallKeptAnswer } from '../host/report-types.ts';
 import { takenOverProgram } from '../../../crdt/older-reasons.ts';
 
 const namesShown = 6;

@@ -12,14 +12,14 @@ import {
 } from '../schema/settings.ts';
 import type { PortRange, PortSetting } from '../schema/settings.ts';
 import { usualPorts } from '../host/policy.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { callOf, findHost, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
-import { editSettings } from '../../../daemon/sdk/edits.ts';
+import { editSettings, assertRole } from '../../../daemon/sdk/edits.ts';
 
 type PortGiven = ParamsOf<(typeof commands)['firewall close']>;
 
@@ -84,9 +84,8 @@ function scopeOf(
     return { scope: `host ${id}`, words: name, includes: () => false };
   }
   if (role === undefined) return { scope: 'all', words: 'all hosts', includes: () => true };
+  assertRole(node, role);
   const hosts = node.hosts().filter(({ roles }) => roles.includes(role));
-  if (hosts.length === 0 && !node.envView().roles.has(role))
-    throw new ClusterError('NOT_FOUND', { kind: 'role', name: role, list: 'trellis role ls' });
   const includes = (scope: string): boolean => hosts.some(({ id }) => scope === `host ${id}`);
   return { scope: `role ${role}`, words: `hosts with role ${role}`, includes };
 }

@@ -20,7 +20,7 @@ import { callOf, runOn } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { editSettings, type EditOptions } from '../../../daemon/sdk/edits.ts';
-import type { FirewallAnswer } from './firewall-answers.ts';
+import type { FirewallAnswer } from '../host/report-types.ts';
 import { takenOverProgram } from '../../../crdt/older-reasons.ts';
 
 const counted = ['potential', 'actual'] as const;

@@ -142,20 +142,18 @@ function numberRules(
   const hostsOf = hostsOfServices(input);
   const isDeclared = ['declared', 'closed'].includes(input.settings.policy);
   const declaredFor = isDeclared ? declaredClients(input, hostsOf) : null;
-  return numberedPorts(input.inputs).flatMap((one): DesiredRule[] => {
+  return numberedPorts(input.inputs).flatMap((one): DesiredRule | [] => {
     if (isChosen(one) || others.hasNumber(one)) return [];
     if (!hostsOf(one.service.name).includes(input.self)) return [];
     const clients = declaredFor?.(one) ?? null;
-    return [
-      {
-        kind: 'number',
-        protocol: one.port.protocol,
-        port: one.number,
-        at: input.advertise,
-        from: { group: clients === null ? membersGroup : groupOf(clients.hosts), networks: [] },
-        askedBy: `${one.key}${clients === null ? '' : `, ${clients.words}`}`,
-      },
-    ];
+    return {
+      kind: 'number',
+      protocol: one.port.protocol,
+      port: one.number,
+      at: input.advertise,
+      from: { group: clients === null ? membersGroup : groupOf(clients.hosts), networks: [] },
+      askedBy: `${one.key}${clients === null ? '' : `, ${clients.words}`}`,
+    };
   });
 }
 

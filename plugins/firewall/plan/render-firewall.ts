@@ -136,21 +136,20 @@ function hostPortsOf({ settings, hosts, self }: FirewallInputs): readonly Desire
   const rankOf = ({ scope }: PortSetting): number =>
     ['all', 'role', 'host'].findIndex((kind) => scope.startsWith(kind));
   const declared = settings.ports.filter(({ scope }) => scopes.has(scope));
-  return [...Map.groupBy(declared, portRangeText).values()].flatMap((all) => {
+  return [...Map.groupBy(declared, portRangeText).values()].map((all) => {
     const rank = Math.max(...all.map(rankOf));
     const nearest = all.filter((one) => rankOf(one) === rank);
     const allowing = nearest.filter(({ from }) => from !== false);
     const counting = allowing.length > 0 ? allowing : nearest;
-    const lists = allowing.flatMap(({ from }) => (typeof from === 'boolean' ? [] : [from]));
+    const networks = new Set(
+      allowing.flatMap(({ from }) => (typeof from === 'boolean' ? [] : from)),
+    );
     const from =
-      lists.length === allowing.length && lists.length > 0
-        ? [...new Set(lists.flat())]
-        : allowing.length > 0;
+      allowing.length > 0 && (allowing.some((one) => one.from === true) || [...networks]);
     const where = counting.map(({ scope }) => formatScope(scope)).join(', ');
     const askedBy = `${from === false ? 'closed' : 'allowed'} for ${where}`;
-    return counting
-      .slice(0, 1)
-      .map(({ protocol, first, last }) => ({ protocol, first, last, from, askedBy }));
+    const { protocol, first, last } = all[0]!;
+    return { protocol, first, last, from, askedBy };
   });
 }
 

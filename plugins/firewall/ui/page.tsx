@@ -3,7 +3,7 @@
  * counters.
  */
 import type { FirewallRow } from '../host/report-types.ts';
-import type { FirewallAnswer } from '../operations/firewall-answers.ts';
+import type { FirewallAnswer } from '../host/report-types.ts';
 import {
   formatCounters,
   formatSources,

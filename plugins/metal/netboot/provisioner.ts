@@ -193,8 +193,6 @@ async function readHostNetwork({ netboot }: ProvisionerPlace): Promise<HostNetwo
     gateways: [netboot.gateway ?? '', ...routers]
       .filter((one) => isInSpan(subnetSpan(netboot.subnet), one))
       .slice(0, 1),
-    resolvers: (resolver.match(/(?<=^nameserver\s+)(?!127\.)\S+/gm) ?? []).filter((one) =>
-      isIPv4(one),
-    ),
+    resolvers: (resolver.match(/(?<=^nameserver\s+)(?!127\.)\S+/gm) ?? []).filter(isIPv4),
   };
 }

@@ -42,8 +42,9 @@ import {
 import { metalFactOf, metalRecords, recordPut } from '../records.ts';
 import { netbootError, subnetError, provisionerRole } from '../schema.ts';
 import { rangeSpan, subnetSpan, isInSpan } from '../schema/addresses.ts';
-import type { MetalAnswer } from '../answers.ts';
+import type { MetalAnswer, MachineList } from '../answers.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 type OpenParams = ParamsOf<(typeof commands)['hw open']>;
 
@@ -58,7 +59,7 @@ export function bootOperations(tools: HostTools): readonly Operation[] {
       ]);
       return { plan: ['Network boot is closed. Approved machines finish their installation.'] };
     }),
-    machineList(tools),
+    handle(commands['hw ls'], (context) => listMachines(tools, context)),
     handle(commands['hw show'], (context, { id }) =>
       rowWithJoin(tools, context, findMachine(nodeOf(context), id)),
     ),
@@ -131,12 +132,7 @@ function setupOf(
     given.subnet ?? known?.subnet ?? readNetwork(`${own?.address}/${own?.prefixBits}`) ?? '';
   const range = given.range === 'off' ? undefined : (given.range ?? known?.range);
   const isPrivate = given.isPrivate || (subnet === known?.subnet && known.isPrivate) || undefined;
-  const spec = {
-    name: 'lan',
-    subnet,
-    ...(range !== undefined && { range }),
-    ...(isPrivate && { isPrivate }),
-  };
+  const spec = { name: 'lan', subnet, ...definedFields({ range, isPrivate }) };
   const reason =
     subnetError(subnet) === null ? netbootError(spec) : `--subnet ${subnetError(subnet)}`;
   if (reason !== null) throw invalid(reason);
@@ -201,7 +197,11 @@ async function open(
       `run \`trellis role add ${provisionerRole}\` on a host in the subnet`,
     );
   context.progress('looking for DHCP servers');
-  await untilPlanned(context);
+  await until(context, {
+    timeoutMs: 60_000,
+    check: () => online(node).every(({ host }) => metalFactOf(node, host).provisioner) || null,
+    timedOut: () => ({ what: 'setting up the provisioners', todo: 'check `trellis status`' }),
+  });
   const plan = await Promise.all(
     online(node).map((place) => checkSegment(context, place, macs.length > 0)),
   );
@@ -213,15 +213,6 @@ async function open(
   const hosts = await untilServing(context, untilMs);
   const next = `${listed(macs) || 'Unknown machines'} can boot from ${hosts} for ${formatDuration(given.forMs)}. Follow them with \`trellis hw ls\`.`;
   return { plan: [...new Set(plan), next] };
-}
-
-function untilPlanned(context: OperationContext): Promise<true> {
-  const node = nodeOf(context);
-  return until(context, {
-    timeoutMs: 60_000,
-    check: () => online(node).every(({ host }) => metalFactOf(node, host).provisioner) || null,
-    timedOut: () => ({ what: 'setting up the provisioners', todo: 'check `trellis status`' }),
-  });
 }
 
 /** Throws CONFLICT if answering would disturb another server or be of no use. Otherwise says who assigns addresses. */
@@ -310,22 +301,20 @@ async function rescue(
   return { plan: [next] };
 }
 
-function machineList(tools: HostTools): Operation {
-  return handle(commands['hw ls'], (context) => {
-    const node = nodeOf(context);
-    const { windows } = metalRecords(node.envView());
-    const untilMs = Math.max(...windows.values().map((one) => one.untilMs));
-    const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
-    return {
-      openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
-      provisioners: online(node).map(({ host }) => host.name),
-      warnings: online(node).flatMap(({ host }) => {
-        const { error, warning } = metalFactOf(node, host).provisioner ?? {};
-        return error || warning ? `${host.name}: ${error || warning}` : [];
-      }),
-      machines: machines.toSorted(
-        (a, b) => a.name.localeCompare(b.name) || a.mac.localeCompare(b.mac),
-      ),
-    };
-  });
+function listMachines(tools: HostTools, context: OperationContext): MachineList {
+  const node = nodeOf(context);
+  const { windows } = metalRecords(node.envView());
+  const untilMs = Math.max(...windows.values().map((one) => one.untilMs));
+  const machines = knownMachines(node).map((one) => rowWithJoin(tools, context, one));
+  return {
+    openUntil: untilMs > context.clock.wallMs() ? isoOf(untilMs) : null,
+    provisioners: online(node).map(({ host }) => host.name),
+    warnings: online(node).flatMap(({ host }) => {
+      const { error, warning } = metalFactOf(node, host).provisioner ?? {};
+      return error || warning ? `${host.name}: ${error || warning}` : [];
+    }),
+    machines: machines.toSorted(
+      (a, b) => a.name.localeCompare(b.name) || a.mac.localeCompare(b.mac),
+    ),
+  };
 }

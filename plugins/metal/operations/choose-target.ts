@@ -1,16 +1,17 @@
 /** Decides what a machine is installed on: one of its disks, or a volume. */
+import type commands from '../commands.ts';
 import { listed } from '../../../crdt/listed.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { findHost, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { planRootVolume, type RootVolumePlan } from '../../block/service.ts';
-import type commands from '../commands.ts';
 import type { KnownMachine } from '../netboot/machines.ts';
 import type { MachineApproval } from '../records.ts';
 import { isInSpan, subnetSpan } from '../schema/addresses.ts';
+import type { InspectedDisk } from '../../shared/block-devices.ts';
+import { formatDisk } from '../format.ts';
 import { provisionerOf } from './choose-address.ts';
-import { chooseDisk } from './choose-disk.ts';
 
 export type InstallParams = ParamsOf<(typeof commands)['hw install']>;
 
@@ -70,4 +71,50 @@ export function chooseTarget(
   });
   const disk = { id: volume.name, fingerprint: '' };
   return { disk, volume, pools: [], text: volume.text, untouched: untouched([]), notes: [] };
+}
+
+const diskBytesMin = 16 * 2 ** 30;
+
+export function isDefaultDisk({ isEmpty, isRemovable, sizeBytes }: InspectedDisk): boolean {
+  return isEmpty && !isRemovable && sizeBytes >= diskBytesMin;
+}
+
+/** A disk with data is chosen only if `erase` names it. */
+export function chooseDisk(
+  machine: string,
+  disks: readonly InspectedDisk[],
+  given: { readonly disk?: string | undefined; readonly erase?: string | undefined },
+): InspectedDisk {
+  const all = disks.map(formatDisk).join('; ') || 'none';
+  const find = (name: string | undefined): InspectedDisk | undefined => {
+    if (name === undefined) return undefined;
+    const wanted = name.trim().toLowerCase();
+    const found = disks.filter((one) =>
+      [one.id, one.name, `/dev/${one.name}`].some((text) => text.toLowerCase() === wanted),
+    );
+    if (found.length === 1) return found[0];
+    refuse(`${machine} has ${found.length || 'no'} disks named ${name}`, `choose one of: ${all}`);
+  };
+  const [named, erased] = [find(given.disk), find(given.erase)];
+  if (named && erased && named !== erased)
+    refuse(
+      '--disk and --erase name different disks',
+      'omit one; only the disk for the system is written',
+    );
+  const [smallest] = disks
+    .filter(isDefaultDisk)
+    .toSorted((a, b) => a.sizeBytes - b.sizeBytes || a.id.localeCompare(b.id));
+  const disk = named ?? erased ?? smallest;
+  if (disk === undefined)
+    refuse(
+      `${machine} has no empty internal disk of at least 16 GiB (its disks: ${all})`,
+      'name a disk with --disk, or with --erase to destroy its data',
+    );
+  if (disk.sizeBytes < diskBytesMin)
+    refuse(`disk ${disk.id} is smaller than 16 GiB`, 'choose another disk');
+  if (disk.fingerprint === '')
+    refuse(`disk ${disk.id} is ${disk.contents}`, 'replace it, or choose another disk');
+  if (!disk.isEmpty && disk !== erased)
+    refuse(`disk ${disk.id} holds data: ${disk.contents}`, `to destroy it, use --erase ${disk.id}`);
+  return disk;
 }

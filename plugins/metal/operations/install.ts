@@ -1,6 +1,6 @@
 /** `trellis hw install`: approves machines by signing an invitation for the key that each has generated. */
 import commands from '../commands.ts';
-import { isDefaultDisk } from './choose-disk.ts';
+import { isDefaultDisk } from './choose-target.ts';
 import { chooseTarget, type InstallParams, type Target } from './choose-target.ts';
 import { callOf, handle, until, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -59,10 +59,8 @@ async function install(
   }
   const all: Installation[] = [];
   const batch = { tools, all, planned: new Map<string, number>() };
-  for (const machine of new Map(
-    ids.map((id) => findMachine(node, id)).map((one) => [one.id, one]),
-  ).values())
-    all.push(await prepare(context, given, machine, batch));
+  const named = new Map(ids.map((id) => findMachine(node, id)).map((one) => [one.id, one]));
+  for (const machine of named.values()) all.push(await prepare(context, given, machine, batch));
   if (!given.dryRun) for (const one of all) await approve(tools, context, one);
   while (all.length < (next ?? 0)) {
     context.progress(`waiting for machine ${all.length + 1} of ${next}`);

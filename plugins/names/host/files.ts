@@ -4,7 +4,7 @@ import { chown, open, readFile, realpath, stat } from 'node:fs/promises';
 import { selinuxDir } from '../../shared/selinux.ts';
 import { runTool } from '../../shared/tools.ts';
 import { writeDurably } from '../../shared/atomic-file.ts';
-import { orNull } from '../../shared/system-calls.ts';
+import { orNull, isCode } from '../../shared/system-calls.ts';
 
 /** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
 const sharedEncoding = 'latin1';
@@ -31,15 +31,10 @@ export async function replaceShared(path: string, text: string): Promise<void> {
         await runTool('chcon', ['--reference', real, temporary]);
     });
   } catch (error) {
-    const code = (error as NodeJS.ErrnoException).code ?? '';
-    if (old === null || !['EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS'].includes(code)) throw error;
-    await rewriteInPlace(real, bytes);
+    if (old === null || !isCode(error, 'EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS')) throw error;
+    await using file = await open(real, constants.O_WRONLY);
+    await file.write(bytes, 0, bytes.length, 0);
+    await file.truncate(bytes.length);
+    await file.sync();
   }
-}
-
-async function rewriteInPlace(path: string, bytes: Uint8Array): Promise<void> {
-  await using file = await open(path, constants.O_WRONLY);
-  await file.write(bytes, 0, bytes.length, 0);
-  await file.truncate(bytes.length);
-  await file.sync();
 }

@@ -19,15 +19,13 @@ export async function readInterfaces(signal?: AbortSignal): Promise<Interface[]>
     addr_info?: { local?: string; prefixlen?: number }[];
   }[];
   // iproute2 prints an empty object for every interface that the filter excludes.
-  return raw
-    .filter((link) => link.ifname !== undefined)
-    .map((link) => ({
-      name: link.ifname ?? '',
-      addresses: (link.addr_info ?? []).map(({ local = '', prefixlen = 32 }) => ({
-        address: local,
-        prefixLength: prefixlen,
-      })),
+  return raw.flatMap(({ ifname: name, addr_info: all = [] }) => {
+    const addresses = all.map(({ local = '', prefixlen = 32 }) => ({
+      address: local,
+      prefixLength: prefixlen,
     }));
+    return name === undefined ? [] : { name, addresses };
+  });
 }
 
 export function addressesIn(interfaces: readonly Interface[]): readonly string[] {

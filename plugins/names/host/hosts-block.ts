@@ -66,10 +66,8 @@ function findBlock(
   while (end < text.length) {
     const next = lineEnd(text, end);
     const line = text.slice(end, next).trimEnd();
-    if (line === endOf(hostId))
-      return { before: text.slice(0, start), after: text.slice(next), hasBreak };
+    if (line === endOf(hostId) || isOurLine(line)) end = next;
     if (!isOurLine(line)) break;
-    end = next;
   }
   return { before: text.slice(0, start), after: text.slice(end), hasBreak };
 }

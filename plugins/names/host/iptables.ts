@@ -132,13 +132,8 @@ export function parseTables(text: string): Tables {
 }
 
 export function parseTable(text: string): Table {
-  const chains = new Set<string>();
-  const rules: string[] = [];
-  for (const line of text.split('\n')) {
-    if (line.startsWith(':')) chains.add(line.slice(1, line.indexOf(' ')));
-    else if (line.startsWith('-A ')) rules.push(line.trimEnd());
-  }
-  return { chains, rules };
+  const rules = (text.match(/^-A .*/gm) ?? []).map((rule) => rule.trimEnd());
+  return { chains: new Set(text.match(/(?<=^:)\S+/gm)), rules };
 }
 
 /**

@@ -50,8 +50,5 @@ async function readNameServers(): Promise<readonly string[]> {
 }
 
 export function serversIn(text: string): readonly string[] {
-  return text.split('\n').flatMap((line) => {
-    const server = /^\s*nameserver\s+(\S+)/.exec(line)?.[1] ?? '';
-    return isIpv4(server) ? [server] : [];
-  });
+  return (text.match(/(?<=^[ \t]*nameserver[ \t]+)\S+/gm) ?? []).filter(isIpv4);
 }

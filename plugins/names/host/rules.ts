@@ -89,8 +89,12 @@ export function renderRules(inputs: RuleInputs): RuleSet {
   const tunneled = inputs.tunnel === undefined ? [] : numberRules(inputs.tunnel, inboundTargetsOf);
   const nat = [...numberRules(virtualAddress, targetsOf), ...tunneled];
   const origin = inputs.isAdvertiseLocal ? ` --ctorigdst ${advertise}` : '';
+  const inbound = inputs.isAdvertiseLocal
+    ? { destination: `-d ${advertise}/32` }
+    : { destination: '', match: '-m addrtype --dst-type LOCAL' };
   for (const route of routes.filter((one) => hasInbound(inputs, one))) {
-    nat.push(...inboundRules(chains.nat, inputs, route));
+    const entrance = { chain: chains.nat, port: route.port.number, ...inbound };
+    nat.push(...balance(entrance, route, inboundTargetsOf(route.port)));
     forward.push(
       `-A ${chains.forward} -p ${route.port.protocol} -m conntrack --ctstate DNAT${origin} --ctorigdstport ${route.port.number} -j ACCEPT`,
     );
@@ -170,14 +174,6 @@ function egressRules(chain: string, { name, isLetOut }: Bridge): string[] {
   ];
 }
 
-function inboundRules(chain: string, inputs: RuleInputs, route: UsableRoute): string[] {
-  const entrance = inputs.isAdvertiseLocal
-    ? { destination: `-d ${inputs.advertise}/32` }
-    : { destination: '', match: '-m addrtype --dst-type LOCAL' };
-  const { number } = route.port;
-  return balance({ chain, port: number, ...entrance }, route, inboundTargetsOf(route.port));
-}
-
 /** Whether other hosts can reach this host's instances through the port's cluster-wide number. */
 function hasInbound(inputs: RuleInputs, { port }: UsableRoute): boolean {
   if (!isIpv4(inputs.advertise) || inputs.advertise.startsWith('127.')) return false;
@@ -203,9 +199,7 @@ export function restoreText(
     ...edits.filter,
     'COMMIT',
     '*nat',
-    `:${chains.nat} - [0:0]`,
-    `:${chains.post} - [0:0]`,
-    ...[...more, ...former].map((chain) => `:${chain} - [0:0]`),
+    ...[chains.nat, chains.post, ...more, ...former].map((chain) => `:${chain} - [0:0]`),
     ...rules.nat,
     ...edits.nat,
     ...former.map((chain) => `-X ${chain}`),

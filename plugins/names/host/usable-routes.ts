@@ -110,8 +110,8 @@ export function sanitizeComment(text: string): string {
 }
 
 function unusable({ port }: UsableRoute): string | null {
-  if (!isPort(port.number)) return `${port.number} is not a valid port number`;
-  const invalid = [port.container, ...Object.values(port.inside ?? {})].find((one) => !isPort(one));
+  const numbers = [port.number, port.container, ...Object.values(port.inside ?? {})];
+  const invalid = numbers.find((one) => !isPort(one));
   if (invalid !== undefined) return `${invalid} is not a valid port number`;
   if (port.protocol !== 'tcp' && port.protocol !== 'udp')
     return `unknown protocol ${String(port.protocol)}`;
@@ -162,8 +162,7 @@ export function withVirtualAddress(
     addresses.map((address) => (address === advertise ? virtualAddress : address));
   return routes.map((route) => {
     const { local, inbound } = route.port;
-    if (![...local, ...(inbound ?? [])].includes(advertise)) return route;
-    const port = { ...route.port, local: here(local) };
-    return { ...route, port: inbound === undefined ? port : { ...port, inbound: here(inbound) } };
+    const port = { ...route.port, local: here(local), ...(inbound && { inbound: here(inbound) }) };
+    return { ...route, port };
   });
 }

@@ -4,7 +4,7 @@ import { firstOf } from '../../../crdt/listed.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';
 import { ClusterError, invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { askHosts, callOf, until } from '../../../daemon/sdk/operations.ts';
+import { askHosts, callOf, until, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
@@ -127,7 +127,9 @@ async function setEncryption(
     answer = await set(stage);
     try {
       await waitForStage(context, stage, target, options.timeoutMs);
-      if (isSetup) await waitForPaths(context, node);
+      const isConnected = (): true | null => networkProblems(node).length === 0 || null;
+      if (isSetup && !(await waitAtMost(context, connectMsMax, isConnected)))
+        throw stillOff(networkProblems(node)[0]!);
     } catch (error) {
       if (isSetup && error instanceof ClusterError && error.code === 'CONFLICT') await set('off');
       throw error;
@@ -190,14 +192,6 @@ async function waitForStage(
     todo: `check \`trellis network show\`, and continue with \`trellis env set network.encrypt ${target}\``,
   });
   await until(context, { timeoutMs, check, timedOut });
-}
-
-async function waitForPaths(context: OperationContext, node: NodeApi): Promise<void> {
-  await until(context, {
-    timeoutMs: connectMsMax,
-    check: () => (networkProblems(node).length === 0 ? true : null),
-    timedOut: () => stillOff(networkProblems(node)[0]!),
-  });
 }
 
 async function drain(context: OperationContext, node: NodeApi, timeoutMs: number): Promise<void> {

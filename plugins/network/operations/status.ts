@@ -11,8 +11,8 @@ import { pathMtu } from '../host/probe.ts';
 import { isRemote, membersOf, mtuOf, rangeOf, type Member } from '../mesh.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import { until } from '../../../daemon/sdk/operations.ts';
 import type { Timers } from '../../timers.ts';
+import { waitAtMost } from '../../../daemon/sdk/operations.ts';
 
 const pairsMax = 500;
 const connectMs = 15_000;
@@ -155,15 +155,8 @@ export async function waitForTunnels(context: OperationContext, timeoutMs: numbe
       ...networkProblems(node).map(({ text }) => text),
     ];
   };
-  const endMs = context.clock.monotonicMs() + Math.min(timeoutMs, connectMs);
-  const problems = await until(context, {
-    timeoutMs: 2 * connectMs,
-    check: () => {
-      const found = pending();
-      return found.length === 0 || context.clock.monotonicMs() >= endMs ? found : null;
-    },
-    timedOut: () => ({ what: 'creating the tunnels', todo: 'run `trellis network show`' }),
-  });
+  await waitAtMost(context, Math.min(timeoutMs, connectMs), () => pending().length === 0 || null);
+  const problems = pending();
   if (problems.length > 0)
     context.progress(
       `warning: services may not reach each other: ${firstOf(problems)}; run \`trellis network show\``,

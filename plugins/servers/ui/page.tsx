@@ -17,7 +17,7 @@ import {
   Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { FloatingAddressRow } from '../../address/service.ts';
-import type { NetworkServerRow } from '../answers.ts';
+import type { NetworkServerRow } from '../commands.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const pollIntervalMs = 3_000;

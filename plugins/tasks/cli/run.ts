@@ -7,7 +7,7 @@ import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { TaskRunAnswer } from '../answers.ts';
 import { hasSucceeded } from '../format.ts';
-import { callWithOutput } from './output.ts';
+import { callWithOutput } from './log.ts';
 import { runResult } from './views.ts';
 
 const scriptBytesMax = 64 << 10;

@@ -4,7 +4,7 @@ import { hasMeta } from '../../../crdt/files/model.ts';
 import { count, listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { asClusterError, ClusterError } from '../../../daemon/errors.ts';
-import { callOf, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { callOf, type HostTools, type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
 import { authorsOf, isApprovalOn } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
@@ -104,8 +104,7 @@ async function storedScript(
 ): Promise<{ text: string; author: string }> {
   const node = nodeOf(context);
   const file = node.envView().configFiles.get(name);
-  if (file === undefined)
-    throw new ClusterError('NOT_FOUND', { kind: 'file', name, list: 'trellis file ls' });
+  if (file === undefined) throw notFound('file', name);
   if (!file.content || file.variants !== undefined)
     refuse(
       `${name} cannot be run: a script must be plain text of at most 64 KiB, without a template or variants`,

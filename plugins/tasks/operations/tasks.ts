@@ -32,10 +32,8 @@ export function taskOperations(tools: HostTools): readonly Operation[] {
     handle(commands['task log'], async (context, given) => {
       const { found, warnings } = await findTasks(context, tools, given);
       const read = async ({ host, task: known, report }: FoundTask): Promise<HostTask> => {
-        const task =
-          report === null ? known : await streamOutput(context, host, known, given.follow);
-        const lines =
-          report === null ? await loggedLines(context, tools, host, `task/${task.id}`) : [];
+        const task = report ? await streamOutput(context, host, known, given.follow) : known;
+        const lines = report ? [] : await loggedLines(context, tools, host, `task/${task.id}`);
         await sendOutput(context, { host: host.name, lines, task });
         return task;
       };

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/archive.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { readText } from '../../shared/atomic-file.ts';
 import { requireProgram } from '../../shared/installation.ts';
@@ -29,11 +29,10 @@ export async function downloadRelease(
 ): Promise<string[]> {
   const source = await readText(join(home, 'share/release.json'));
   if (source === null)
-    throw new ClusterError('CONFLICT', {
-      reason:
-        'this host does not run a published release, so it knows no address or key for releases',
-      todo: 'download or build a bundle, and name it with --to',
-    });
+    refuse(
+      'this host does not run a published release, so it knows no address or key for releases',
+      'download or build a bundle, and name it with --to',
+    );
   await requireProgram({ program: 'curl', purpose: 'download a release' });
   const { url, publicKey } = JSON.parse(source) as Record<'url' | 'publicKey', string>;
   const wanted = release.replace(/^v/, '');
@@ -79,8 +78,8 @@ async function download(
   const options = { signal, timeoutMs: 540_000, charsMax: 4_096 };
   const { code, stderr } = await runTool('curl', args, options);
   if (code === 0) return file;
-  throw new ClusterError('CONFLICT', {
-    reason: `cannot download ${url}: ${stderr.trim()}`,
-    todo: 'check the version and the connection, or copy the bundle to this host and name it with --to',
-  });
+  refuse(
+    `cannot download ${url}: ${stderr.trim()}`,
+    'check the version and the connection, or copy the bundle to this host and name it with --to',
+  );
 }

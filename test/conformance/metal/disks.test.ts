@@ -2,7 +2,7 @@
 import { execSync } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { approvedDisk } from '../../../plugins/metal/live/install.ts';
-import { chooseDisk } from '../../../plugins/metal/operations/choose-disk.ts';
+import { chooseDisk } from '../../../plugins/metal/operations/choose-target.ts';
 import {
   cleanSerial,
   inspectDisk,

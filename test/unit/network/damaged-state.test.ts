@@ -9,7 +9,7 @@ import { firewallState, type State } from '../../../plugins/firewall/host/files.
 import { keepOpened } from '../../../plugins/firewall/host/other-firewalls.ts';
 import { namesState } from '../../../plugins/names/host/state.ts';
 import { readState, StateFile } from '../../../plugins/shared/state.ts';
-import { sysctlsPlugin } from '../../../plugins/sysctls/host/plugin.ts';
+import { sysctlsPlugin } from '../../../plugins/sysctls/daemon.ts';
 
 /** Null puts a directory in the place of the file. */
 function placeWith(name: string, text: string | null) {

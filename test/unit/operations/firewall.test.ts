@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import type { EditAnswer } from '../../../daemon/operations/edit-answers.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
-import type { FirewallAnswer } from '../../../plugins/firewall/operations/firewall-answers.ts';
+import type { FirewallAnswer } from '../../../plugins/firewall/host/report-types.ts';
 import { firewallOperations } from '../../../plugins/firewall/operations/firewall.ts';
 import { shownFirewall } from '../../../plugins/firewall/operations/policy-setting.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import type { Hash } from '../../../crdt/ids.ts';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
-import { namesOperations } from '../../../plugins/names/operations.ts';
+import { namesOperations } from '../../../plugins/names/daemon.ts';
 import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 

@@ -7,7 +7,7 @@ import type { AuditLine } from '../../../daemon/operations/audit/audit-line.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { conflictsOperations } from '../../../daemon/operations/history/conflicts.ts';
 import { imageOperations } from '../../../daemon/operations/images/image.ts';
-import { namesOperations } from '../../../plugins/names/operations.ts';
+import { namesOperations } from '../../../plugins/names/daemon.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import { volumeOperations } from '../../../daemon/operations/images/volume.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
