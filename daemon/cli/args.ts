@@ -242,13 +242,8 @@ function parseFlag(
   word: string,
   next: string | undefined,
 ): number {
-  const equals = word.startsWith('--') ? word.indexOf('=') : -1;
-  let name = equals < 0 ? word : word.slice(0, equals);
-  let inline = equals < 0 ? undefined : word.slice(equals + 1);
-  if (!word.startsWith('--') && word.length > 2) {
-    name = word.slice(0, 2);
-    inline = word.slice(2);
-  }
+  const form = word.startsWith('--') ? /^([^=]*)(?:=(.*))?$/s : /^(..)(.+)?$/s;
+  const [, name = word, inline] = form.exec(word) ?? [];
   const found = findFlag(flags, name);
   if (found === undefined) throw unknownFlag(command, flags, name);
   const isPair = (inline ?? next ?? '').includes('=');
@@ -281,7 +276,6 @@ function parseFlag(
 }
 
 const expectedValueHints = {
-  boolean: 'the flag does not take a value',
   string: 'expected a string',
   strings: 'expected a string',
   integer: 'expected an integer',
@@ -291,32 +285,21 @@ const expectedValueHints = {
 } as const;
 
 function flagValue(flag: Flag, text: string, before: FlagValue | undefined): FlagValue | null {
-  switch (flag.kind) {
-    case 'boolean':
-      return true;
-    case 'string':
-      return text;
-    case 'strings': {
-      // Host and role names cannot contain commas, so one flag can take a comma-separated list. Some operations split
-      // the list themselves.
-      const isNames =
-        (flag.complete === 'host' || flag.complete === 'role') && flag.value !== 'H,…';
-      const values = isNames ? text.split(',').filter((name) => name !== '') : [text];
-      return [...((before as string[] | undefined) ?? []), ...values];
-    }
-    case 'integer':
-      return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
-    case 'duration':
-      return parseDurationMs(text);
-    case 'pairs':
-    case 'variables': {
-      const equals = text.indexOf('=');
-      const pairs = (before as Record<string, string | null> | undefined) ?? {};
-      if (flag.kind === 'variables' && equals < 0 && text !== '') return { ...pairs, [text]: null };
-      if (equals < 1) return null;
-      return { ...pairs, [text.slice(0, equals)]: text.slice(equals + 1) };
-    }
+  if (flag.kind === 'string') return text;
+  if (flag.kind === 'integer') return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
+  if (flag.kind === 'duration') return parseDurationMs(text);
+  if (flag.kind === 'strings') {
+    // Host and role names cannot contain commas, so one flag can take a comma-separated list. Some operations split
+    // the list themselves.
+    const isNames = (flag.complete === 'host' || flag.complete === 'role') && flag.value !== 'H,…';
+    const values = isNames ? text.split(',').filter((name) => name !== '') : [text];
+    return [...((before as string[] | undefined) ?? []), ...values];
   }
+  const equals = text.indexOf('=');
+  const pairs = (before as Record<string, string | null> | undefined) ?? {};
+  if (flag.kind === 'variables' && equals < 0 && text !== '') return { ...pairs, [text]: null };
+  if (equals < 1) return null;
+  return { ...pairs, [text.slice(0, equals)]: text.slice(equals + 1) };
 }
 
 /**
@@ -370,4 +353,20 @@ export function usageError(reason: string, command: string): ClusterError {
 
 export function camelCase(name: string): string {
   return name.replaceAll(/-([a-z])/g, (_, letter: string) => letter.toUpperCase());
+}
+
+/** Command names that people may expect, with what to use instead. */
+const replacements = new Map<string, readonly [command: string, advice: string]>([
+  ['branch', ['change', 'label edits with --change NAME, or collect them with --draft NAME']],
+  ['release', ['change', 'bundle changes with `trellis change publish NAME`']],
+  ['recommend', ['plan advise', 'get recommendations with `trellis plan advise`']],
+]);
+
+/** Throws a usage error if `argv` names one of these commands. */
+export function rejectForeignCommand(argv: readonly string[]): void {
+  const name = argv.find((word) => !word.startsWith('-')) ?? '';
+  const replacement = replacements.get(name);
+  if (replacement === undefined) return;
+  const [command, advice] = replacement;
+  throw usageError(`there is no \`trellis ${name}\`: ${advice}`, command);
 }

@@ -2,17 +2,13 @@
 import { ClusterError } from '../errors.ts';
 import type { CallHooks, Client, Params } from './client.ts';
 import { plainText } from './plain-text.ts';
+import type { Parsed } from './args.ts';
 import type { Terminal } from './terminal.ts';
-
-interface Answers {
-  readonly isConfirmed: boolean;
-  readonly confirmedEnv?: string | undefined;
-}
 
 export function withChainWarnings(
   client: Client,
   terminal: Terminal,
-  { isConfirmed, confirmedEnv }: Answers,
+  { isConfirmed, confirmedEnv }: Parsed['globals'],
 ): Client {
   const ask = async (question: string): Promise<string> =>
     terminal.isInTty ? (await terminal.ask(question)).trim() : '';

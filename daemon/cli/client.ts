@@ -70,13 +70,10 @@ export interface DuplexCall {
   close(): void;
 }
 
-/** An error reported by the daemon. It keeps the daemon's message instead of formatting one locally. */
-class RemoteError extends ClusterError {
-  constructor(error: WireError) {
-    const isKnown = Object.hasOwn(errorTable, error.code);
-    super(isKnown ? (error.code as ErrorCode) : 'INTERNAL', error.details);
-    this.message = error.message;
-  }
+/** Rebuilds an error that the daemon reported. It keeps the daemon's message instead of formatting one locally. */
+function remoteError({ code, details, message }: WireError): ClusterError {
+  const known = Object.hasOwn(errorTable, code) ? (code as ErrorCode) : 'INTERNAL';
+  return Object.assign(new ClusterError(known, details), { message });
 }
 
 /**
@@ -194,7 +191,7 @@ async function readJsonResponse(response: IncomingMessage): Promise<unknown> {
   const isError = (response.statusCode ?? 500) >= 400;
   if (!isError) return body;
   const { error } = (body ?? {}) as { error?: WireError | null };
-  if (error?.code !== undefined && error.message !== undefined) throw new RemoteError(error);
+  if (error?.code !== undefined && error.message !== undefined) throw remoteError(error);
   throw protocolError(`the daemon responded with HTTP status ${response.statusCode}`);
 }
 
@@ -220,7 +217,7 @@ async function* responseLines(
   try {
     for await (const text of splitLines(source, { bytesMax: wireLineBytesMax, tooLong })) {
       const line = JSON.parse(text) as ServerLine;
-      if (line.type === 'error') throw new RemoteError(line.error);
+      if (line.type === 'error') throw remoteError(line.error);
       yield line;
       if (line.type === 'result') return;
     }

@@ -145,15 +145,8 @@ async function composeProjectInput(
       fileName: name,
     })),
   );
-  const made = await composeInput(run, {
-    text,
-    fileName,
-    directory,
-    isPipe,
-    isChosen,
-    more: shown,
-    ...(envFiles.length === 0 ? {} : { envFiles }),
-  });
+  const source = { text, fileName, directory, isPipe, isChosen, more: shown };
+  const made = await composeInput(run, envFiles.length === 0 ? source : { ...source, envFiles });
   return { ...made, params: { ...params, ...made.params } };
 }
 

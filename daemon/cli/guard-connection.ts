@@ -3,10 +3,11 @@
  * is in `lease/guard-api.ts`.
  */
 import { connect, type Socket } from 'node:net';
-import { ClusterError, reasonOf } from '../errors.ts';
+import { ClusterError } from '../errors.ts';
 import { LineSplitter } from '../guard/lines.ts';
 import type { FromGuard, ToGuard } from '../lease/guard-api.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
+import { isCode } from '../../plugins/shared/system-calls.ts';
 
 /** Large enough for a status message with thousands of leases. */
 const lineBytesMax = 8 << 20;
@@ -60,12 +61,9 @@ export class GuardConnection {
   }
 }
 
-function unreachable(error: NodeJS.ErrnoException): ClusterError {
-  const reason =
-    error.code === 'EACCES' || error.code === 'EPERM'
-      ? 'permission denied, run the command as root'
-      : error.code === 'ENOENT' || error.code === 'ECONNREFUSED'
-        ? 'the guard process is not running'
-        : reasonOf(error);
+function unreachable(error: Error): ClusterError {
+  let reason = error.message;
+  if (isCode(error, 'EACCES', 'EPERM')) reason = 'permission denied, run the command as root';
+  if (isCode(error, 'ENOENT', 'ECONNREFUSED')) reason = 'the guard process is not running';
   return new ClusterError('GUARD_UNREACHABLE', { host: 'here', reason }, error);
 }

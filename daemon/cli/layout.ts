@@ -136,52 +136,41 @@ export function when(iso: string): string {
   return iso.replace('T', ' ').replace(/\.\d+Z$/, 'Z');
 }
 
-const colors: Readonly<Record<string, 'good' | 'warn' | 'bad' | 'dim'>> = {
-  ready: 'good',
-  active: 'good',
-  primary: 'good',
-  running: 'good',
-  healthy: 'good',
-  ok: 'good',
-  alive: 'good',
-  there: 'good',
-  opening: 'warn',
-  frozen: 'warn',
-  'handing-over': 'warn',
-  parked: 'warn',
-  acquiring: 'warn',
-  joining: 'warn',
-  suspect: 'warn',
-  draining: 'warn',
-  drained: 'warn',
-  starting: 'warn',
-  waiting: 'warn',
-  pulling: 'warn',
-  created: 'warn',
-  stopping: 'warn',
-  outdated: 'warn',
-  replacing: 'warn',
-  warn: 'warn',
-  dead: 'bad',
-  failed: 'bad',
-  exited: 'bad',
-  failing: 'bad',
-  down: 'bad',
-  missing: 'bad',
-  refused: 'bad',
-  unhealthy: 'bad',
-  degraded: 'warn',
-  'waiting-secrets': 'warn',
-  fail: 'bad',
-  alarm: 'bad',
-  unknown: 'dim',
-  left: 'dim',
-  stopped: 'dim',
-  standby: 'dim',
-  free: 'dim',
-  none: 'dim',
-  info: 'dim',
-};
+const goodStates = ['ready', 'active', 'primary', 'running', 'healthy', 'ok', 'alive', 'there'];
+const warnStates = [
+  'opening',
+  'frozen',
+  'handing-over',
+  'parked',
+  'acquiring',
+  'joining',
+  'suspect',
+  'draining',
+  'drained',
+  'starting',
+  'waiting',
+  'pulling',
+  'created',
+  'stopping',
+  'outdated',
+  'replacing',
+  'warn',
+  'degraded',
+  'waiting-secrets',
+];
+const badStates = [
+  'dead',
+  'failed',
+  'exited',
+  'failing',
+  'down',
+  'missing',
+  'refused',
+  'unhealthy',
+  'fail',
+  'alarm',
+];
+const dimStates = ['unknown', 'left', 'stopped', 'standby', 'free', 'none', 'info'];
 
 /** Display names for API status values that are not self-explanatory. */
 const stateLabels: ReadonlyMap<string, string> = new Map([
@@ -197,9 +186,11 @@ export function stateLabel(word: string): string {
 }
 
 export function state(word: string, style: Style): string {
-  const color = colors[word];
   const label = stateLabel(word);
-  return color === undefined ? label : style[color](label);
+  if (goodStates.includes(word)) return style.good(label);
+  if (warnStates.includes(word)) return style.warn(label);
+  if (badStates.includes(word)) return style.bad(label);
+  return dimStates.includes(word) ? style.dim(label) : label;
 }
 
 export function value(leaf: unknown): string {

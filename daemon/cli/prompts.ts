@@ -63,19 +63,9 @@ export function readSecret(
 
 /** Applies one key press to the text typed so far. */
 export function editSecret(typed: string, key: string): 'done' | 'break' | { typed: string } {
-  switch (key) {
-    case '\r':
-    case '\n':
-      return 'done';
-    case '\u0003':
-    case '\u0004':
-      return 'break';
-    case '\u007f':
-    case '\b':
-      return { typed: typed.slice(0, -1) };
-    case '\u0015':
-      return { typed: '' };
-    default:
-      return { typed: key < ' ' || typed.length >= secretCharsMax ? typed : typed + key };
-  }
+  if (key === '\r' || key === '\n') return 'done';
+  if (key === '\u0003' || key === '\u0004') return 'break';
+  if (key === '\u007f' || key === '\b') return { typed: typed.slice(0, -1) };
+  if (key === '\u0015') return { typed: '' };
+  return { typed: key < ' ' || typed.length >= secretCharsMax ? typed : typed + key };
 }

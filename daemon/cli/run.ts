@@ -9,7 +9,7 @@ import { plainText } from './plain-text.ts';
 import { show, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from './spec.ts';
-import { rejectForeignCommand } from './foreign-commands.ts';
+import { rejectForeignCommand } from './args.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';

@@ -19,6 +19,7 @@ import type { Params } from '../client.ts';
 import type { Run } from '../spec.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../errors.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 export async function run(run: Run): Promise<void> {
   const input = await desiredInput(run, { isNeeded: true });
@@ -34,13 +35,9 @@ export async function run(run: Run): Promise<void> {
 
 async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const { params: file, project, send } = input;
-  const directory = project?.directory ?? null;
-  const plain: Params = {
-    ...file,
-    ...(directory === null ? {} : { directory }),
-    ...(project?.profiles === undefined ? {} : { profiles: project.profiles }),
-    ...(project?.secretChoices === undefined ? {} : { secretChoices: project.secretChoices }),
-  };
+  const { directory, profiles, secretChoices } = project ?? {};
+  const ofProject = definedFields({ directory: directory ?? undefined, profiles, secretChoices });
+  const plain: Params = { ...file, ...ofProject };
   if (plain['dryRun'] === true) return await previewFile(run, input, plain);
   const isOthers = project?.isOthers === true;
   const params = { ...plain, ...(await withImages(run, input, plain)) };

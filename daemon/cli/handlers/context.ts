@@ -11,7 +11,7 @@ import {
 } from '../contexts/saved.ts';
 import { relay } from '../contexts/ssh.ts';
 import { readFileText } from '../desired-input.ts';
-import { recordTable } from '../layout.ts';
+import { listView } from '../layout.ts';
 import { show } from '../show.ts';
 import type { Run } from '../spec.ts';
 
@@ -89,18 +89,15 @@ function list(run: Run): void {
       addresses: hosts.map(({ url }) => url),
     }),
   );
-  const cells = rows.map((row) => ({
+  const empty = 'no contexts; add one with `trellis context add NAME root@HOST`';
+  const view = listView<(typeof rows)[number]>(empty, (row) => ({
     NAME: row.name,
     DEFAULT: row.isDefault ? 'yes' : '',
     ENVIRONMENT: row.env,
     OPERATOR: row.operator,
     ADDRESSES: row.addresses.join(' '),
   }));
-  show(run, rows, () =>
-    rows.length === 0
-      ? 'no contexts; add one with `trellis context add NAME root@HOST`'
-      : recordTable(cells, run.terminal.style),
-  );
+  show(run, rows, view);
 }
 
 function use(run: Run, name: string): void {

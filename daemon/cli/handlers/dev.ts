@@ -3,6 +3,7 @@
  * than the CLI loads.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { ClusterError } from '../../errors.ts';
@@ -23,8 +24,6 @@ export async function run(run: Run): Promise<number> {
   if (run.options.isJson) args.push('--json');
   if (run.options.isConfirmed) args.push('--yes');
   const child = spawn(process.execPath, args, { stdio: 'inherit' });
-  return new Promise((resolve, reject) => {
-    child.on('error', reject);
-    child.on('exit', (code) => resolve(code ?? 1));
-  });
+  const [code] = (await once(child, 'exit')) as [number | null];
+  return code ?? 1;
 }

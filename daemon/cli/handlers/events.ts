@@ -2,7 +2,6 @@
  * Implements `trellis events`. With `--json` it prints one array, or one event per line when following. `--around`
  * shows everything that happened near a given time.
  */
-import { ClusterError } from '../../errors.ts';
 import type { EventRow } from '../../operations/overview/overview-answers.ts';
 import { plainData } from '../plain-text.ts';
 import { progressHooks, show } from '../show.ts';
@@ -11,6 +10,7 @@ import { count } from '../../../crdt/listed.ts';
 import { maxFlag } from '../flags.ts';
 import { state, when } from '../layout.ts';
 import type { Style } from '../terminal.ts';
+import { usageError } from '../args.ts';
 
 export async function run(run: Run): Promise<void> {
   const { terminal, options } = run;
@@ -47,10 +47,8 @@ async function showEventsAround(run: Run): Promise<void> {
   const { terminal, options, client } = run;
   const { around: at, env, verbose: _, ...others } = run.params;
   const [other] = Object.keys(others);
-  if (other !== undefined) {
-    const reason = `--around cannot be combined with --${other}`;
-    throw new ClusterError('USAGE', { reason, command: 'events' });
-  }
+  if (other !== undefined)
+    throw usageError(`--around cannot be combined with --${other}`, 'events');
   const answer = await client.call('cluster/moment', { at: String(at), env }, progressHooks(run));
   if (options.isJson) return show(run, answer);
   const { rows, leftOut, unheard } = plainData(answer);

@@ -5,12 +5,13 @@
  * With a TTY, the local terminal is put into raw mode so that every key reaches the command, and is always restored
  * afterwards.
  */
-import type { OutputChunk, ServerLine, ExecAnswer } from '../../operations/wire.ts';
+import type { OutputChunk, ExecAnswer } from '../../operations/wire.ts';
 import { ClusterError } from '../../errors.ts';
 import type { DuplexCall } from '../client.ts';
 import type { Run } from '../spec.ts';
 import { terminalSize } from '../terminal.ts';
 import type { CallParams } from '../../operations/call.ts';
+import { show } from '../show.ts';
 
 const scripts: Readonly<Record<string, string>> = {
   shell: 'command -v bash >/dev/null && exec bash; exec sh',
@@ -68,8 +69,11 @@ async function passOutput(run: Run, link: DuplexCall): Promise<number> {
   const kept = { stdout: new KeptOutput(), stderr: new KeptOutput() };
   for await (const line of link.lines) {
     if (line.type === 'progress') run.terminal.note(run.terminal.style.dim(line.text));
-    if (line.type === 'data') await passChunk(run, line.data as OutputChunk, kept);
-    if (line.type === 'result') return finish(run, line, kept);
+    if (line.type === 'result') return finish(run, line.data as ExecAnswer, kept);
+    if (line.type !== 'data') continue;
+    const { stream, bytes } = line.data as OutputChunk;
+    if (run.options.isJson) kept[stream].push(Buffer.from(bytes, 'base64'));
+    else await run.terminal.write(stream, Buffer.from(bytes, 'base64'));
   }
   throw new ClusterError('INTERNAL', {
     reason: 'the command finished without reporting an exit code',
@@ -97,20 +101,10 @@ class KeptOutput {
 
 type Kept = Readonly<Record<'stdout' | 'stderr', KeptOutput>>;
 
-async function passChunk(run: Run, chunk: OutputChunk, kept: Kept): Promise<void> {
-  const bytes = Buffer.from(chunk.bytes, 'base64');
-  if (!run.options.isJson) return run.terminal.write(chunk.stream, bytes);
-  kept[chunk.stream].push(bytes);
-}
-
-function finish(run: Run, line: ServerLine & { type: 'result' }, kept: Kept): number {
-  const { exitCode, host, instance } = line.data as ExecAnswer;
-  if (run.options.isJson) {
-    const { stdout, stderr } = kept;
-    const output = { stdout: stdout.text, stderr: stderr.text };
-    const isCut = stdout.isCut || stderr.isCut;
-    run.terminal.out(`${JSON.stringify({ host, instance, exitCode, ...output, isCut })}\n`);
-  }
+function finish(run: Run, { exitCode, host, instance }: ExecAnswer, kept: Kept): number {
+  const output = { stdout: kept.stdout.text, stderr: kept.stderr.text };
+  const isCut = kept.stdout.isCut || kept.stderr.isCut;
+  if (run.options.isJson) show(run, { host, instance, exitCode, ...output, isCut });
   return exitCode;
 }
 

@@ -107,24 +107,19 @@ const changes = { nothing: 'containers keep running', restart: 'containers are r
 
 function explain(same: readonly FieldReference[], style: Style): string {
   const [field] = same as [FieldReference];
-  const rows: readonly (readonly [string, string | null])[] = [
-    ['type', field.type],
-    ['default', field.isRequired ? 'none (required)' : field.default],
-    ['when changed', field.change === null ? null : changes[field.change]],
-    [
-      'feature level',
-      field.level > 1
-        ? `${field.level}; \`trellis env show\` shows the active feature level`
-        : null,
-    ],
-    ['example', field.example],
-  ];
-  const shownRows = rows.filter((row): row is [string, string] => row[1] !== null);
+  const level = `${field.level}; \`trellis env show\` shows the active feature level`;
+  const rows = Object.entries({
+    type: field.type,
+    default: field.isRequired ? 'none (required)' : field.default,
+    'when changed': field.change === null ? null : changes[field.change],
+    'feature level': field.level > 1 ? level : null,
+    example: field.example,
+  }).filter((row): row is [string, string] => row[1] !== null);
   const parts = field.fields.map((part) => [part.name, firstSentence(part.about)] as const);
   return [
     `${style.bold(same.map(({ path }) => path).join(', '))}: ${field.about}`,
     '',
-    ...columns(shownRows),
+    ...columns(rows),
     ...(parts.length === 0
       ? []
       : ['', style.bold(field.isList ? 'Fields of each item' : 'Fields')]),

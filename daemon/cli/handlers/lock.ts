@@ -19,6 +19,7 @@ import type { Run } from '../spec.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../clock.ts';
 import { unlessFailing } from '../../../plugins/shared/system-calls.ts';
+import { show } from '../show.ts';
 
 const waitMsDefault = 30_000;
 /** Upper limit for `--wait`, because a timer longer than 2^31 ms would fire immediately. */
@@ -141,7 +142,9 @@ class Lock {
    */
   async runCommand(granted: Granted, cmd: readonly string[]): Promise<number> {
     const { gateProcs = [], leaseDir = '', epoch = 0 } = granted;
-    const { options, terminal } = this.#run;
+    const { options } = this.#run;
+    const { name, title } = this.#ticket.lease;
+    const lost = (reason: string): Error => new ClusterError('LEASE_LOST', { name: title, reason });
     if (gateProcs.length === 0)
       throw new ClusterError('GATE_FAULT', {
         host: 'here',
@@ -168,22 +171,14 @@ class Lock {
     const code = await ended;
     this.#child = null;
     const reason = typeof first === 'string' ? first : await this.#lossReason(code);
-    if (reason !== null)
-      throw new ClusterError('LEASE_LOST', { name: this.#ticket.lease.title, reason });
-    if (code === notEntered && !isInside(gateProcs))
+    if (reason !== null) throw lost(reason);
+    if (code === notEntered && gateProcs.some((file) => read(file) === null))
       throw new ClusterError('GATE_FAULT', {
         host: 'here',
         reason: 'the command could not be moved into the cgroup that stops it if the lock is lost',
       });
-    if (code === notEntered && !isOurs())
-      throw new ClusterError('LEASE_LOST', {
-        name: this.#ticket.lease.title,
-        reason: 'it expired before the command started',
-      });
-    if (options.isJson) {
-      const { name } = this.#ticket.lease;
-      terminal.out(`${JSON.stringify({ name, epoch, exitCode: code, ...kept })}\n`);
-    }
+    if (code === notEntered && !isOurs()) throw lost('it expired before the command started');
+    if (options.isJson) show(this.#run, { name, epoch, exitCode: code, ...kept });
     return code;
   }
 
@@ -196,12 +191,8 @@ class Lock {
     // If the lease was never granted, there is no release to wait for.
     if (!this.#isGranted) return this.#guard.destroy();
     const { name } = this.#ticket.lease;
-    const reason = 'the command exited';
-    this.#guard.send({
-      kind: 'command',
-      id: releaseId,
-      command: { kind: 'release', name, reason },
-    });
+    const command = { kind: 'release', name, reason: 'the command exited' } as const;
+    this.#guard.send({ kind: 'command', id: releaseId, command });
     const released = Promise.race([this.#released.promise, this.#guard.closed]);
     await this.#timers.within(releaseMsMax, released, () => null);
     this.#guard.destroy();
@@ -347,10 +338,6 @@ async function killAll(
     for (const pid of others()) unlessFailing(() => process.kill(pid, 'SIGKILL'), false);
     if (await Promise.race([isOver, sleep(100, false)])) return;
   }
-}
-
-function isInside(gateProcs: readonly string[]): boolean {
-  return gateProcs.every((file) => read(file) !== null);
 }
 
 function pidsIn(gateProcs: readonly string[]): number[] {

@@ -37,15 +37,13 @@ const leaseList = listView<LeaseRow>('no leases', (row, style) => ({
   '': [...row.trouble, ...(row.frozen ? ['frozen by an operator'] : [])].join('; '),
 }));
 
-export function leaseReport(data: LeaseDetails, { style }: ViewContext): string {
+export function leaseReport(data: LeaseDetails, context: ViewContext): string {
   return [
-    pairs(headRows(data, style), style).trimEnd(),
-    '',
-    candidateTable(data.candidates, style),
-    '',
-    quorumText(data.quorum, style),
-    ...(data.history.length === 0 ? [] : ['', historyTable(data, style)]),
-  ].join('\n');
+    pairs(headRows(data, context.style), context.style).trimEnd(),
+    candidateTable(data.candidates, context).trimEnd(),
+    quorumText(data.quorum, context.style),
+    ...(data.history.length === 0 ? [] : [historyTable(data.history, context).trimEnd()]),
+  ].join('\n\n');
 }
 
 export function moveSummary(data: MoveAnswer): string {
@@ -163,26 +161,20 @@ function formatTimeLeft(ms: number | null): string {
   return ms === null ? '' : `${(ms / 1_000).toFixed(1)} s`;
 }
 
-function candidateTable(rows: readonly CandidateRow[], style: Style): string {
-  const lines = rows.map((row) => [
-    row.place === null ? '' : String(row.place),
-    row.host,
-    row.isHolder ? style.good('holder') : row.mayTake ? 'eligible' : style.warn('ineligible'),
-    row.reasons.map(({ text }) => text).join('; '),
-  ]);
-  return table(['', 'CANDIDATE', 'STATUS', 'REASON'], lines, style).trimEnd() || 'no candidates';
-}
+const candidateTable = listView<CandidateRow>('no candidates', (row, style) => ({
+  '': row.place === null ? '' : String(row.place),
+  CANDIDATE: row.host,
+  STATUS: row.isHolder ? style.good('holder') : row.mayTake ? 'eligible' : style.warn('ineligible'),
+  REASON: row.reasons.map(({ text }) => text).join('; '),
+}));
 
-function historyTable(data: LeaseDetails, style: Style): string {
-  const rows = data.history.map((entry) => [
-    when(entry.at),
-    String(entry.epoch),
-    entry.host,
-    entry.what,
-    entry.why,
-  ]);
-  return table(['TIME', 'EPOCH', 'HOST', 'EVENT', 'REASON'], rows, style).trimEnd();
-}
+const historyTable = listView<LeaseDetails['history'][number]>('', (entry) => ({
+  TIME: when(entry.at),
+  EPOCH: String(entry.epoch),
+  HOST: entry.host,
+  EVENT: entry.what,
+  REASON: entry.why,
+}));
 
 function quorumText(quorum: QuorumAnswer, style: Style): string {
   const rows = quorum.voters.map((voter) => [

@@ -158,9 +158,7 @@ function servicesText({ services }: StatusAnswer): string {
 function flat(data: Readonly<Record<string, unknown>>, prefix: string): [string, string][] {
   return Object.entries(data).flatMap(([key, entry]): [string, string][] => {
     if (entry === null || entry === undefined) return [];
-    if (Array.isArray(entry)) {
-      return [[prefix + key, entry.map((item) => value(item)).join(', ')]];
-    }
+    if (Array.isArray(entry)) return [[prefix + key, entry.map(value).join(', ')]];
     if (typeof entry === 'object')
       return flat(entry as Record<string, unknown>, `${prefix}${key}.`);
     return [[prefix + key, value(entry)]];

@@ -3,7 +3,7 @@ import { findCommand, parseArgs, parseDurationMs } from '../../../daemon/cli/arg
 import { dockerCommands, dockerEquivalent } from '../../../daemon/cli/docker-equivalents.ts';
 import { suggest } from '../../../daemon/cli/suggest.ts';
 import { socketPath } from '../../../daemon/cli/socket.ts';
-import { rejectForeignCommand } from '../../../daemon/cli/foreign-commands.ts';
+import { rejectForeignCommand } from '../../../daemon/cli/args.ts';
 import { commands } from '../../../daemon/cli/table.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { editDistance } from '../../../crdt/text.ts';
