@@ -4,7 +4,7 @@ import type { ComponentType } from 'preact';
 import { hasEnded, session } from './data/session.ts';
 import { cluster } from './data/store.ts';
 import { ActionDialog } from './actions/action-dialog.tsx';
-import { NoticeBar } from './actions/notice-bar.tsx';
+import { NoticeBar } from './actions/undo.tsx';
 import { Connection } from './frame/connection.tsx';
 import { Header } from './frame/header.tsx';
 import { Login, Enrollment } from './frame/login.tsx';

@@ -106,8 +106,7 @@ export function notifyFailure(title: string, reason: string): void {
 export function planIn(answer: ActionAnswer): PlanAnswer | null {
   if (answer.steps !== undefined) return answer as PlanAnswer;
   const { planned, plan } = answer;
-  if (planned !== undefined && planned !== null) return planned;
-  return plan !== undefined && plan !== null && 'steps' in plan ? plan : null;
+  return planned ?? (plan && 'steps' in plan ? plan : null);
 }
 
 /**

@@ -1,10 +1,12 @@
-/** The Undo button for a configuration change. It is shown only if the change can be undone. */
+/** The Undo button for a configuration change that can be undone, and the notification that offers it. */
+import { useEffect, useRef } from 'preact/hooks';
 import undo from 'icon:undo-2';
 import type { HistoryRow } from '../../operations/history/history-answers.ts';
 import { useAnswer } from '../data/requests.ts';
 import { Icon } from '../parts/icon.tsx';
-import { isUndoable, type Action } from './action.ts';
-import { ActionButton } from '../parts/buttons.tsx';
+import { isUndoable, type Action, notice, scheduleDismissal } from './action.ts';
+import { ActionButton, CloseButton } from '../parts/buttons.tsx';
+import { StatusIcon } from '../parts/status.tsx';
 
 interface UndoProps {
   readonly edit: HistoryRow;
@@ -36,9 +38,32 @@ export function Undo({ edit, what = edit.message }: UndoProps) {
 const newestAsked = 10;
 
 /** The Undo button for a change that was just made, which is looked up by its hash. */
-export function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
+function UndoNow({ hash, what }: { readonly hash: string; readonly what: string }) {
   const asked = { values: true, max: newestAsked };
   const { answer } = useAnswer('history/ls', asked, hash);
   const edit = answer.value?.find((row) => row.hash === hash);
   return edit === undefined ? null : <Undo edit={edit} what={what} />;
+}
+
+/** Shows the result of the most recent action, with an Undo button if it can be undone. */
+export function NoticeBar() {
+  const shown = notice.value;
+  const element = useRef<HTMLDivElement>(null);
+  const isHeld = (): boolean =>
+    document.hidden || element.current?.matches(':hover, :focus-within') === true;
+  useEffect(() => (shown === null ? undefined : scheduleDismissal(shown, isHeld)), [shown]);
+  return (
+    <div ref={element} class={shown === null ? 'notice none' : 'notice'} role="status">
+      {shown !== null && (
+        <>
+          <StatusIcon tone={shown.isProblem === true ? 'bad' : 'ok'} />
+          <p>{shown.text}</p>
+          <div class="buttons">
+            {shown.hash !== null && <UndoNow hash={shown.hash} what={shown.text} />}
+            <CloseButton onClick={() => (notice.value = null)} />
+          </div>
+        </>
+      )}
+    </div>
+  );
 }

@@ -13,19 +13,15 @@ import { ChangedFields } from '../parts/edits.tsx';
 
 export function MinuteList({ rows }: { readonly rows: readonly ActivityEntry[] }) {
   const minutes = groupByMinute(rows);
-  return (
-    <>
-      {minutes.map((minute, i) => (
-        <section key={minute.at} class="minute">
-          {dayOf(minute.at) !== dayOf(minutes[i - 1]?.at ?? new Date().toISOString()) && (
-            <h2 class="day">{formatDay(minute.at)}</h2>
-          )}
-          <h2>{formatTime(minute.at).slice(0, 5)}</h2>
-          <MinuteRows minute={minute} />
-        </section>
-      ))}
-    </>
-  );
+  return minutes.map((minute, i) => (
+    <section key={minute.at} class="minute">
+      {dayOf(minute.at) !== dayOf(minutes[i - 1]?.at ?? new Date().toISOString()) && (
+        <h2 class="day">{formatDay(minute.at)}</h2>
+      )}
+      <h2>{formatTime(minute.at).slice(0, 5)}</h2>
+      <MinuteRows minute={minute} />
+    </section>
+  ));
 }
 
 function MinuteRows({ minute: { told, routine } }: { readonly minute: Minute }) {

@@ -135,12 +135,8 @@ function dryRun(brought: PreparedFile): Promise<ApplyAnswer> {
   return inFile(brought, call(brought.operation ?? 'desired/apply', params));
 }
 
-async function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {
-  try {
-    return await answer;
-  } catch (error) {
-    throw brought.inFile?.(error) ?? error;
-  }
+function inFile<T>(brought: PreparedFile, answer: Promise<T>): Promise<T> {
+  return answer.catch((error: unknown) => Promise.reject(brought.inFile?.(error) ?? error));
 }
 
 /** Converts an API or validation error for display. Any other error is a bug in the web UI and is rethrown. */

@@ -64,13 +64,10 @@ export function PlanPart({ plan, of, not, look, title, done, forget, leave }: Pl
       notice.value = { text: done, hash: answer.hash };
       forget();
       if (!lifetime.aborted) leave(answer);
-    } else if (lifetime.aborted)
-      notifyFailure(
-        title,
-        replaceCliFlags(
-          plan.refusal.peek()?.text ?? 'The cluster has changed since the plan was computed.',
-        ),
-      );
+    } else if (lifetime.aborted) {
+      const changed = 'The cluster has changed since the plan was computed.';
+      notifyFailure(title, replaceCliFlags(plan.refusal.peek()?.text ?? changed));
+    }
   };
   const isEmpty = looked !== null && hasNoChanges(looked.answer);
   const notNow = missingPermission('operator') ?? not;

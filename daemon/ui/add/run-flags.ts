@@ -15,21 +15,27 @@ export type Flag =
 const text = (field: string): Flag => ({ as: 'text', field });
 const many = (field: string): Flag => ({ as: 'many', field });
 const flag = (field: string): Flag => ({ as: 'flag', field });
-const special: Flag = { as: 'special', hasValue: true };
-const specialAlone: Flag = { as: 'special', hasValue: false };
-const nothing: Flag = { as: 'nothing', hasValue: true };
-const nothingAlone: Flag = { as: 'nothing', hasValue: false };
-const lostAlone: Flag = { as: 'lost', hasValue: false };
+
+function group(
+  as: 'special' | 'nothing',
+  hasValue: boolean,
+  names: readonly string[],
+): Record<string, Flag> {
+  return Object.fromEntries(names.map((name) => [name, { as, hasValue }]));
+}
 
 export const runFlags: Readonly<Record<string, Flag>> = {
+  ...group('nothing', true, ['annotation', 'attach', 'cidfile', 'detach-keys', 'pull']),
+  ...group('nothing', false, ['detach', 'disable-content-trust', 'quiet', 'rm', 'sig-proxy']),
+  ...group('special', true, ['name', 'network', 'network-alias', 'mount', 'volume']),
+  ...group('special', true, ['log-driver', 'log-opt', 'stop-timeout', 'ulimit']),
+  ...group('special', true, ['health-cmd', 'health-interval', 'health-retries', 'health-timeout']),
+  ...group('special', true, ['health-start-interval', 'health-start-period']),
   'add-host': many('extra_hosts'),
-  annotation: nothing,
-  attach: nothing,
   'cap-add': many('cap_add'),
   'cap-drop': many('cap_drop'),
   'cgroup-parent': text('cgroup_parent'),
   cgroupns: text('cgroup'),
-  cidfile: nothing,
   'cpu-period': text('cpu_period'),
   'cpu-quota': text('cpu_quota'),
   'cpu-rt-period': text('cpu_rt_period'),
@@ -37,11 +43,8 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   'cpu-shares': text('cpu_shares'),
   cpus: text('cpus'),
   'cpuset-cpus': text('cpuset'),
-  detach: nothingAlone,
-  'detach-keys': nothing,
   device: many('devices'),
   'device-cgroup-rule': many('device_cgroup_rules'),
-  'disable-content-trust': nothingAlone,
   dns: many('dns'),
   'dns-option': many('dns_opt'),
   'dns-search': many('dns_search'),
@@ -52,12 +55,6 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   expose: many('expose'),
   gpus: text('gpus'),
   'group-add': many('group_add'),
-  'health-cmd': special,
-  'health-interval': special,
-  'health-retries': special,
-  'health-start-interval': special,
-  'health-start-period': special,
-  'health-timeout': special,
   hostname: text('hostname'),
   init: flag('init'),
   interactive: flag('stdin_open'),
@@ -65,18 +62,12 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   isolation: text('isolation'),
   label: many('labels'),
   link: many('links'),
-  'log-driver': special,
-  'log-opt': special,
   'mac-address': text('mac_address'),
   memory: text('mem_limit'),
   'memory-reservation': text('mem_reservation'),
   'memory-swap': text('memswap_limit'),
   'memory-swappiness': text('mem_swappiness'),
-  mount: special,
-  name: special,
-  network: special,
-  'network-alias': special,
-  'no-healthcheck': specialAlone,
+  'no-healthcheck': { as: 'special', hasValue: false },
   'oom-kill-disable': flag('oom_kill_disable'),
   'oom-score-adj': text('oom_score_adj'),
   pid: text('pid'),
@@ -84,26 +75,19 @@ export const runFlags: Readonly<Record<string, Flag>> = {
   platform: text('platform'),
   privileged: flag('privileged'),
   publish: many('ports'),
-  'publish-all': lostAlone,
-  pull: nothing,
-  quiet: nothingAlone,
+  'publish-all': { as: 'lost', hasValue: false },
   'read-only': flag('read_only'),
   restart: text('restart'),
-  rm: nothingAlone,
   runtime: text('runtime'),
   'security-opt': many('security_opt'),
   'shm-size': text('shm_size'),
-  'sig-proxy': nothingAlone,
   'stop-signal': text('stop_signal'),
-  'stop-timeout': special,
   sysctl: many('sysctls'),
   tmpfs: many('tmpfs'),
   tty: flag('tty'),
-  ulimit: special,
   user: text('user'),
   userns: text('userns_mode'),
   uts: text('uts'),
-  volume: special,
   'volumes-from': many('volumes_from'),
   workdir: text('working_dir'),
 };

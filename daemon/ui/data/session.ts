@@ -12,7 +12,9 @@ const place = 'trellis.session';
 const displayPlace = 'trellis.display';
 const namePlace = 'trellis.operator';
 
-export const session = signal<Session | null>(read());
+export const session = signal(
+  JSON.parse(sessionStorage.getItem(place) ?? 'null') as Session | null,
+);
 /** Whether the session ended while the page was open. Form input is preserved while the user logs in again. */
 export const hasEnded = signal(false);
 
@@ -57,9 +59,4 @@ export function forget(): void {
 
 export function lastOperator(): string {
   return localStorage.getItem(namePlace) ?? '';
-}
-
-function read(): Session | null {
-  const text = sessionStorage.getItem(place);
-  return text === null ? null : (JSON.parse(text) as Session);
 }

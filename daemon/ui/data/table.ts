@@ -46,10 +46,7 @@ export class Table<Row> {
   }
 
   #signal(id: string): Signal<Row | undefined> {
-    const known = this.#rows.get(id);
-    if (known !== undefined) return known;
-    const made = signal<Row | undefined>(undefined);
-    this.#rows.set(id, made);
-    return made;
+    if (!this.#rows.has(id)) this.#rows.set(id, signal<Row | undefined>(undefined));
+    return this.#rows.get(id)!;
   }
 }

@@ -105,7 +105,7 @@ function matchingActions(wanted: string, known: Known): readonly SearchResult[] 
   if (verb.length < verbCharsMin) return [];
   const { not } = known;
   const actions = [
-    ...known.services.flatMap((service) => serviceActions(service)),
+    ...known.services.flatMap(serviceActions),
     ...[...new Set(known.services.map(projectOf))].flatMap((source) => projectActions(source)),
     ...known.hosts.flatMap((host) => hostActions(host)),
   ];

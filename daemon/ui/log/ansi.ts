@@ -76,8 +76,7 @@ function applyCodes(pen: TextStyle, codes: string): void {
 function applyCode(pen: TextStyle, code: number): void {
   const [tens, ones] = [Math.floor(code / 10), code % 10];
   if (code === 0) Object.assign(pen, { ink: null, ground: null, isBold: false, isReversed: false });
-  else if (code === 1) pen.isBold = true;
-  else if (code === 22) pen.isBold = false;
+  else if (code === 1 || code === 22) pen.isBold = code === 1;
   else if (code === 7 || code === 27) pen.isReversed = code === 7;
   else if (tens === 3 && ones < 8) pen.ink = ones;
   else if (tens === 9 && ones < 8) pen.ink = ones + 8;

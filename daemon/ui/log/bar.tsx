@@ -5,7 +5,7 @@ import { Icon } from '../parts/icon.tsx';
 import { Problem } from '../parts/status.tsx';
 import { FindBar } from './find-bar.tsx';
 import { inOrder, isEnd, formatExit } from './rows.ts';
-import { areTimesShown, isWrapped } from './settings.ts';
+import { areTimesShown, isWrapped } from './lines.tsx';
 import { readPast, type LogChoice } from './source.ts';
 import { Check, Switch, Select } from '../parts/forms.tsx';
 import { save } from '../data/bytes.ts';

@@ -7,10 +7,10 @@ import { LogBlock, type LogViewState } from './block.tsx';
 import type { LogFeed, FeedState } from './feed.ts';
 import type { LogRow } from './rows.ts';
 import { useLogScroll } from './scroll.ts';
-import { areTimesShown, isWrapped } from './settings.ts';
 import { dayOf } from './times.ts';
 import { Warning } from '../parts/status.tsx';
 import { Button } from '../parts/buttons.tsx';
+import { preference } from '../data/browser-storage.ts';
 
 export function LogLines({ look }: { readonly look: LogViewState }) {
   const { feed, active, at, current } = look;
@@ -169,3 +169,7 @@ export function LogState({ feed }: { readonly feed: LogFeed }) {
     </div>
   );
 }
+
+/** The user's log display preferences, which are saved in the browser. */
+export const isWrapped = preference('log.wrap', (text) => text !== 'false');
+export const areTimesShown = preference('log.times', (text) => text !== 'false');
