@@ -19,8 +19,8 @@ import { listenOnSocket } from './unix-socket.ts';
 import { serveUpgrades } from './upgrade.ts';
 import { once } from 'node:events';
 import type { SecureContextOptions } from 'node:tls';
-import { clientAddress } from './client-address.ts';
-import { isDisabled } from './disabled.ts';
+import { clientAddress } from './routes.ts';
+import { isDisabled } from './routes.ts';
 import { JoinRateLimits } from '../trust/limits.ts';
 import { isCode } from '../../plugins/shared/system-calls.ts';
 
@@ -224,18 +224,14 @@ function boundConnections(
   counts: { connectionsRefused: number; handshakesFailed: number },
 ): void {
   server.maxConnections = limits.httpsConnectionsMax;
-  const perAddress = new Map<string, number>();
+  const addresses = new Map<Socket, string>();
   server.on('drop', () => counts.connectionsRefused++);
   server.on('tlsClientError', () => counts.handshakesFailed++);
   server.on('connection', (connection: Socket) => {
     const address = addressGroup(connection.remoteAddress ?? '');
-    const count = (perAddress.get(address) ?? 0) + 1;
-    perAddress.set(address, count);
-    connection.once('close', () => {
-      const left = (perAddress.get(address) ?? 1) - 1;
-      if (left === 0) perAddress.delete(address);
-      else perAddress.set(address, left);
-    });
+    addresses.set(connection, address);
+    connection.once('close', () => addresses.delete(connection));
+    const count = [...addresses.values()].filter((one) => one === address).length;
     if (count <= limits.connectionsPerAddressMax) return;
     counts.connectionsRefused++;
     connection.destroy();

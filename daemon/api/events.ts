@@ -57,14 +57,9 @@ export class EventFollowers {
       seen = new Set(events.map(({ id }) => id));
       const names = hostNames(node);
       for (const { event, id } of fresh.toSorted((a, b) => a.event.atWallMs - b.event.atWallMs)) {
-        const row = {
-          ...event,
-          hostName: names.get(event.host) ?? event.host,
-          at: isoOf(event.atWallMs),
-        };
-        send(
-          `id: ${id}\nevent: ${event.kind}\ndata: ${JSON.stringify(row satisfies FollowedEvent)}\n\n`,
-        );
+        const hostName = names.get(event.host) ?? event.host;
+        const row: FollowedEvent = { ...event, hostName, at: isoOf(event.atWallMs) };
+        send(`id: ${id}\nevent: ${event.kind}\ndata: ${JSON.stringify(row)}\n\n`);
       }
     };
     const stopKeepAlive = this.#timers.every(keepAliveMs, () => send(': still here\n\n'));

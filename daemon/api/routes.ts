@@ -3,13 +3,14 @@
  * control access. Over HTTPS, only the routes needed to join or log in work without a token, and the token is checked
  * before the body is read.
  */
+import { isIP } from 'node:net';
 import { isUtf8 } from 'node:buffer';
 import { createReadStream } from 'node:fs';
 import { open, type FileHandle } from 'node:fs/promises';
 import type { IncomingMessage } from 'node:http';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { addressGroup } from '../address-group.ts';
-import { asClusterError, ClusterError, errorTable } from '../errors.ts';
+import { asClusterError, ClusterError, errorTable, refuse, invalid } from '../errors.ts';
 import type { Caller } from '../operations/operation.ts';
 import { toWireError } from '../operations/wire-error.ts';
 import { introduceBodyBytesMax, introducePath } from '../trust/introduce.ts';
@@ -22,12 +23,13 @@ import { describedApi } from './description.ts';
 import type { EventFollowers } from './events.ts';
 import { metricsContentType, renderMetrics } from './metrics.ts';
 import { addWebUi, pagePath } from './web-ui.ts';
-import { routeCall } from './linked-calls.ts';
-import { clientAddress } from './client-address.ts';
-import { isDisabled } from './disabled.ts';
 import type { Bus } from '../operations/bus.ts';
 import { notFound } from '../operations/only-match.ts';
 import { tokenPrefix } from '../trust/token-text.ts';
+import { apiDomains } from '../../crdt/addresses/api-site.ts';
+import { linkNames } from '../../crdt/environments.ts';
+import { type Call, callOf } from '../operations/call.ts';
+import { parseJson } from '../operations/wire-lines.ts';
 
 /**
  * Maximum request body size for authenticated callers. `trellis apply` uploads large files separately, in requests that
@@ -93,7 +95,8 @@ const operationRoutes: ReadonlySet<unknown> = new Set([
 ]);
 
 export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
-  addParser(app);
+  app.removeAllContentTypeParsers();
+  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, parseBody);
   addErrors(app, options);
   app.addHook('onRequest', async (request, reply) => {
     reply.headers(securityHeaders);
@@ -217,20 +220,12 @@ export function pathOf(url: string | undefined): string {
   return (url ?? '').split('?', 1)[0] ?? '';
 }
 
-function addParser(app: FastifyInstance): void {
-  app.removeAllContentTypeParsers();
-  app.addContentTypeParser('application/json', { parseAs: 'buffer' }, (_request, body, done) => {
-    try {
-      const bytes = body as Buffer;
-      // Reject bodies that are not UTF-8, because decoding them anyway would silently corrupt characters in the stored
-      // configuration.
-      if (!isUtf8(bytes)) throw new Error('not UTF-8');
-      done(null, bytes.length === 0 ? {} : (JSON.parse(bytes.toString('utf8')) as unknown));
-    } catch (error) {
-      const reason = 'the request body is not valid UTF-8 JSON';
-      done(new ClusterError('INVALID', { reason }, error), undefined);
-    }
-  });
+async function parseBody(_request: FastifyRequest, bytes: Buffer): Promise<unknown> {
+  const reason = 'the request body is not valid UTF-8 JSON';
+  // Reject bodies that are not UTF-8, because decoding them anyway would silently corrupt characters in the stored
+  // configuration.
+  if (!isUtf8(bytes)) throw invalid(reason);
+  return bytes.length === 0 ? {} : parseJson(bytes.toString('utf8'), reason);
 }
 
 function addErrors(app: FastifyInstance, options: RouteOptions): void {
@@ -413,4 +408,44 @@ function wrongMethod({ method, url, server }: FastifyRequest, bus: Bus): Cluster
   });
   if (allow.length === 0) return null;
   return new ClusterError('WRONG_METHOD', { method, path: path.slice(0, 200), allow });
+}
+
+type Request = Pick<IncomingMessage, 'socket' | 'headers'>;
+
+/** Returns the address for rate limits and the audit log. While a site publishes the API, members may report it. */
+export function clientAddress(context: ApiContext, request: Request): string {
+  const direct = request.socket.remoteAddress ?? 'socket';
+  const reported = String(request.headers['x-forwarded-for']);
+  const node = isIP(reported) === 0 ? null : context.node();
+  if (node === null || apiDomains(node.committedPlan()?.inputs).length === 0) return direct;
+  const sender = node.hosts().find(({ address }) => address === direct.replace(/^::ffff:/, ''));
+  return sender === undefined || sender.liveness === 'left' ? direct : reported;
+}
+
+/** The paths that hosts and joining machines use. */
+const hostPaths =
+  /^\/(healthz|join(\/script)?|peers|(bundle|netboot)(\/.*)?|api\/v1\/(join(\/check)?|machine\/report))$/;
+
+/** Implements the daemon's flags `--no-ui` and `--no-api`. */
+export function isDisabled({ https }: Pick<ApiContext, 'https'>, url = ''): boolean {
+  const [path = ''] = url.split('?', 1);
+  if (https === 'no-api') return !hostPaths.test(path) && path !== introducePath;
+  return https === 'no-ui' && /^\/(ui(\/.*)?)?$/.test(path);
+}
+
+/**
+ * Redirects the calls of a command whose `--env` names a link to another cluster.
+ *
+ * Returns the call to run for a request. The link is named in a header, because a command may make several calls, and
+ * not all of them have an `env` parameter.
+ */
+export function routeCall(context: ApiContext, { headers }: IncomingMessage, call: Call): Call {
+  const link = headers['trellis-env'];
+  const node = context.node();
+  if (typeof link !== 'string' || node === null || node.environments().includes(link)) return call;
+  if (!linkNames(node.reader('cluster')).includes(link)) return call;
+  if (context.bus.find(call.group, call.command)?.isSocketOnly === true)
+    refuse('this command cannot run through a link', `run it on a host in ${link}`);
+  const isDuplex = headers.upgrade !== undefined;
+  return callOf('link/forward', { ...call, link, isDuplex });
 }

@@ -10,7 +10,7 @@ import { toWireError } from '../operations/wire-error.ts';
 import { LineWriter, readJsonLines, disconnectedError } from './lines.ts';
 import { callerOf, pathOf, securityHeaders, type RouteOptions } from './routes.ts';
 import type { CallControl } from '../operations/bus.ts';
-import { routeCall } from './linked-calls.ts';
+import { routeCall } from './routes.ts';
 import type { Call } from '../operations/call.ts';
 import { notFound } from '../operations/only-match.ts';
 import { parseJson } from '../operations/wire-lines.ts';

@@ -237,15 +237,11 @@ export class Bus {
     const limitMs =
       operation.timeLimitMs ?? (operation.isStream === true ? null : operationTimeLimitMs);
     if (limitMs === null) return null;
-    return this.#options.clock.setTimer(limitMs, () =>
-      limit.abort(
-        new ClusterError('TIMED_OUT', {
-          what: `${operation.group} ${operation.command}`,
-          seconds: limitMs / 1_000,
-          todo: 'run `trellis status` to see what was done',
-        }),
-      ),
-    );
+    return this.#options.clock.setTimer(limitMs, () => {
+      const what = `${operation.group} ${operation.command}`;
+      const todo = 'run `trellis status` to see what was done';
+      limit.abort(new ClusterError('TIMED_OUT', { what, seconds: limitMs / 1_000, todo }));
+    });
   }
 
   /**
@@ -443,13 +439,13 @@ function parseParams(operation: Operation, params: unknown): unknown {
   const parsed = operation.params.safeParse(params ?? {});
   if (parsed.success) return parsed.data;
   const { error } = parsed;
-  const command =
-    operation.group === 'cluster' ? operation.command : `${operation.group} ${operation.command}`;
+  const name = `${operation.group} ${operation.command}`;
+  const command = operation.group === 'cluster' ? operation.command : name;
   const unknown = error.issues.flatMap((issue) =>
     issue.code === 'unrecognized_keys' ? issue.keys : [],
   );
   if (unknown.length > 0) {
-    const reason = `${operation.group} ${operation.command} has no parameter ${unknown.slice(0, 5).join(', ').slice(0, 200)}`;
+    const reason = `${name} has no parameter ${unknown.slice(0, 5).join(', ').slice(0, 200)}`;
     throw new ClusterError('USAGE', { reason, command, fields: unknown.slice(0, 5) });
   }
   throw invalidParams(error, params);

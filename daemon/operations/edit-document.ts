@@ -108,17 +108,14 @@ export function splitIntoParts(
   puts: readonly LeafPut[],
   size: number = putsPerPiece,
 ): readonly (readonly LeafPut[])[] {
-  const pieces: LeafPut[][] = [];
-  let piece: LeafPut[] = [];
+  const pieces: LeafPut[][] = [[]];
   for (const [index, put] of puts.entries()) {
+    const piece = pieces.at(-1)!;
     const isFull = piece.length >= size && mayEndBefore(put, puts[index - 1]);
-    if (isFull || piece.length >= Math.max(size, putsPerPieceMax)) {
-      pieces.push(piece);
-      piece = [];
-    }
-    piece.push(put);
+    if (isFull || piece.length >= Math.max(size, putsPerPieceMax)) pieces.push([put]);
+    else piece.push(put);
   }
-  return piece.length > 0 || pieces.length === 0 ? [...pieces, piece] : pieces;
+  return pieces;
 }
 
 function mayEndBefore(next: LeafPut, last: LeafPut | undefined): boolean {

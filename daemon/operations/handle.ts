@@ -82,23 +82,15 @@ export function handle<Spec extends AnySpec, More extends Shape = Record<never, 
       `${spec.call} needs a privilege function if and only if its privilege is 'depends'`,
     );
   const [group = '', command = ''] = spec.call.split('/');
-  const { summary, access, isMutation, isSocketOnly, endsLogin, timeLimitMs } = spec;
   let schema: ZodType | undefined;
   return {
+    ...spec,
     group,
     command,
-    summary,
-    access,
-    isClusterWide: spec.isClusterWide,
-    isOwnLogin: spec.isOwnLogin,
     get publicParams() {
       return publicParamsOf(spec);
     },
-    isMutation,
-    isSocketOnly,
-    otherEnv: spec.otherEnv ?? (isSocketOnly === true ? 'refuse' : undefined),
-    endsLogin,
-    timeLimitMs,
+    otherEnv: spec.otherEnv ?? (spec.isSocketOnly === true ? 'refuse' : undefined),
     isStream: spec.messages !== undefined,
     privilege: privilege === undefined ? 'none' : { of: privilege },
     // Built on first use, because the schemas of all commands take several megabytes.

@@ -3,16 +3,12 @@ import type { InvitedHost } from './invite-answers.ts';
 
 export function formatInviteProgress({ host, address, step, reason, todo }: InvitedHost): string {
   const from = host === null ? address : address === '' ? host : `${host} (${address})`;
-  switch (step) {
-    case 'asked':
-      return `${from} requested the installer`;
-    case 'checked':
-      return `${from} has a valid code and is installing Trellis`;
-    case 'refused':
-      return `${from} could not join: ${reason ?? 'reason unknown'}; ${todo ?? 'try again'}`;
-    case 'joined':
-      return `${from} joined the cluster and is starting up`;
-    case 'ready':
-      return `${from} is ready`;
-  }
+  const steps: Readonly<Record<InvitedHost['step'], string>> = {
+    asked: 'requested the installer',
+    checked: 'has a valid code and is installing Trellis',
+    refused: `could not join: ${reason ?? 'reason unknown'}; ${todo ?? 'try again'}`,
+    joined: 'joined the cluster and is starting up',
+    ready: 'is ready',
+  };
+  return `${from} ${steps[step]}`;
 }

@@ -316,10 +316,8 @@ function publish(cluster: ClusterAccess, record: Uint8Array): void {
 function peersOf(cluster: ClusterAccess, addrs: readonly string[]): readonly string[] {
   const known = cluster.apiPeers();
   const port = Number(/:(\d+)$/.exec(known[0] ?? '')?.[1] ?? apiPortDefault);
-  return [...new Set([...addrs.map((address) => withPort(address, port)), ...known])].slice(
-    0,
-    commandPeersMax,
-  );
+  const requested = addrs.map((address) => withPort(address, port));
+  return [...new Set([...requested, ...known])].slice(0, commandPeersMax);
 }
 
 const hostsMax = 32;
@@ -342,15 +340,14 @@ export function invitedHosts(
   const ever = roster.membersEver();
   const live = ever.filter((member) => roster.isRemoved('member', member.node) === null);
   const members = Map.groupBy(live, ({ record }) => record.invite ?? '');
-  const [everNodes, liveNodes] = [ever, live].map(
-    (all) => new Set<string>(all.map((member) => member.node)),
-  );
+  const everNodes = new Set<string>(ever.map((member) => member.node));
+  const liveNodes = new Set<string>(live.map((member) => member.node));
   /**
    * Hide the join attempts of current members, which are already listed. A host that has left is listed again only if
    * its installer reported why it could not rejoin.
    */
   const isShown = ({ node: key, step }: HostAttempt): boolean =>
-    key === null || (step === 'joined' ? everNodes : liveNodes)?.has(key) !== true;
+    key === null || !(step === 'joined' ? everNodes : liveNodes).has(key);
   const names = hostNames(node);
   const memberRow = ({ node: key, host, record }: RosterMember): InvitedHost => {
     const fact = node.fact(hostTopic, key)?.value;

@@ -2,7 +2,7 @@
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { DrainOptions, HostView } from '../../../crdt/model.ts';
-import { ClusterError, refuse } from '../../errors.ts';
+import { refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withMovesCanceled } from '../../plan/moves/canceled-moves.ts';
 import { zoneOffset } from '../../time-zones.ts';
@@ -14,7 +14,7 @@ import { editAndPlan, type RequestedMoves } from '../planning/planning.ts';
 import { assertNothingBound } from '../services/host-bound-services.ts';
 import { waitForServices } from '../services/waiting.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
-import { countdown, until } from '../until.ts';
+import { countdown, until, waitAtMost } from '../until.ts';
 import type { DrainAnswer, LeftWork } from './host-answers.ts';
 import { hostFactOf, hostState, instancesOf } from './host-rows.ts';
 import {
@@ -212,10 +212,8 @@ async function waitUntilDrained(
   // them.
   const homeless = left.filter(hasNoTarget);
   if (homeless.length === 0) return left;
-  throw new ClusterError('CONFLICT', {
-    reason: `${host.name} is drained but not empty: ${formatRemaining(homeless)}`,
-    todo: todosOf(homeless).join('; '),
-  });
+  const reason = `${host.name} is drained but not empty: ${formatRemaining(homeless)}`;
+  refuse(reason, todosOf(homeless).join('; '));
 }
 
 /** Waits until the services have all of their healthy instances, whichever version those run. Throws TIMED_OUT. */
@@ -239,7 +237,7 @@ async function untilHealthy(
 }
 
 /** Follows a drain until it finishes, stalls or times out, and returns the instances that remain on the host. */
-function untilNothingMoves(
+async function untilNothingMoves(
   context: OperationContext,
   { id }: HostView,
   timeoutMs: number,
@@ -263,8 +261,6 @@ function untilNothingMoves(
     const isOver = nowMs - beganMs >= timeoutMs || isStalled;
     return isDone || isOver ? left : null;
   };
-  // This timeout is only a fallback, because `check` returns a result when the caller's slightly shorter timeout
-  // expires.
-  const timedOut = (): ClusterError => new ClusterError('TIMED_OUT', { what: 'draining' });
-  return until(context, { timeoutMs: timeoutMs + quietMs, check, timedOut });
+  // `check` enforces the timeout itself, because it must still return the remaining instances.
+  return (await waitAtMost(context, Infinity, check))!;
 }

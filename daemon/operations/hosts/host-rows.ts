@@ -29,6 +29,7 @@ import { inventoryTopic } from '../../../crdt/facts/inventory-fact.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { alertsOfAll, objectsOf } from '../../health/alerts/alert.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 export function hostFactOf(node: NodeApi, host: HostView): HostFact | null {
   return node.fact(hostTopic, host.node)?.value ?? null;
@@ -261,15 +262,11 @@ function rowsOfHost(host: HostView, inputs: RowInputs): readonly InstanceRow[] {
 
 /** Returns the instances that a rollout is replacing or has yet to replace, keyed by '<instance> <host>'. */
 function rolloutSlots(node: NodeApi): ReadonlyMap<string, 'waiting' | 'replacing'> {
-  return new Map(
-    [...activeRollouts(node).values()].flatMap(({ slots }) =>
-      slots.flatMap(({ instance, host, state }) =>
-        state === 'waiting' || state === 'replacing'
-          ? [[`${instance} ${host}`, state] as const]
-          : [],
-      ),
-    ),
-  );
+  const states = new Map<string, 'waiting' | 'replacing'>();
+  for (const { slots } of activeRollouts(node).values())
+    for (const { instance, host, state } of slots)
+      if (state === 'waiting' || state === 'replacing') states.set(`${instance} ${host}`, state);
+  return states;
 }
 
 interface HostReport {
@@ -383,6 +380,7 @@ function instanceRow(
   host: HostView,
   seen: { isGone: boolean; ageMs: number; atMs: number | null; mayEnd: boolean },
 ): Omit<InstanceRow, 'closedPort' | 'ports'> {
+  const { reasonCode, reasonDetails, engineSaid, progress } = fact;
   const isRight = fact.state === 'running' && (fact.health === 'none' || fact.health === 'healthy');
   // Count the uptime from the last exit if that is later than the start time, because a busy host can report an exit
   // before the restart that followed.
@@ -400,10 +398,7 @@ function instanceRow(
     since: fact.sinceMs > 0 ? isoOf(fact.sinceMs) : null,
     restarts: fact.restarts,
     reason: fact.reason ?? null,
-    ...(fact.reasonCode !== undefined && { reasonCode: fact.reasonCode }),
-    ...(fact.reasonDetails !== undefined && { reasonDetails: fact.reasonDetails }),
-    ...(fact.engineSaid === undefined ? {} : { engineSaid: fact.engineSaid }),
-    ...(fact.progress === undefined ? {} : { progress: fact.progress }),
+    ...definedFields({ reasonCode, reasonDetails, engineSaid, progress }),
     ageMs: Math.round(seen.ageMs),
     slot: fact.slot,
     containerId: fact.containerId,

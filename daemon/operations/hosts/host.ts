@@ -3,7 +3,7 @@ import { isAddressList, publicAddressKey } from '../../../crdt/addresses/public-
 import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { ClusterError, invalid, refuse } from '../../errors.ts';
+import { invalid, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
 import type { EditAnswer } from '../edit-answers.ts';
@@ -30,6 +30,7 @@ import { copySources } from '../data/copy-survey.ts';
 import { callOf } from '../call.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { settingPut } from '../edit-document.ts';
+import { usageError } from '../../cli/args.ts';
 
 const metaValueCharsMax = 256;
 
@@ -139,10 +140,7 @@ async function setHost(context: OperationContext, given: Given<'host set'>): Pro
   const puts = given.pairs.map((pair) => metaPut(host, pair));
   if (given.frozen !== undefined)
     puts.push(settingPut(['hosts', host.id, 'frozen'], given.frozen === 'on' || null));
-  if (puts.length === 0) {
-    const reason = 'specify KEY=VALUE or --frozen';
-    throw new ClusterError('USAGE', { reason, command: 'host set' });
-  }
+  if (puts.length === 0) throw usageError('specify KEY=VALUE or --frozen', 'host set');
   const words = given.frozen === undefined ? [] : [`frozen ${given.frozen}`];
   const message = `host ${host.name}: ${[...given.pairs.map(withoutSecret), ...words].join(' ')}`;
   const answer = await editAndPlan(context, given, { message, puts });
@@ -156,10 +154,8 @@ function metaPut(host: HostView, pair: string): LeafPut {
   const equals = pair.indexOf('=');
   const key = equals < 0 ? pair : pair.slice(0, equals);
   const value = equals < 0 ? '' : pair.slice(equals + 1);
-  if (equals < 1 || !/^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/.test(key)) {
-    const reason = `${JSON.stringify(pair)} is not in the form KEY=VALUE`;
-    throw new ClusterError('USAGE', { reason, command: 'host set' });
-  }
+  if (equals < 1 || !/^[A-Za-z0-9][A-Za-z0-9._/-]{0,62}$/.test(key))
+    throw usageError(`${JSON.stringify(pair)} is not in the form KEY=VALUE`, 'host set');
   if (value.length > metaValueCharsMax)
     throw invalid(`the value of ${key} is longer than ${metaValueCharsMax} characters`);
   if (key === publicAddressKey && !isAddressList(value))

@@ -27,6 +27,7 @@ import { stoppedPuts, stoppedRoles } from './stopped-roles.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { notFound } from '../only-match.ts';
 import { envMembers } from '../../exclusive/members.ts';
+import { definedFields } from '../../../plugins/shared/defined.ts';
 
 const createParams = { minHosts: z.int().min(0).max(minHostsMax).optional() };
 
@@ -206,11 +207,8 @@ function create(
   if (node.envView().roles.has(given.role))
     refuse(`role ${given.role} already exists`, 'inspect it with `trellis role show`');
   const id = objectIds(context, node)('role', given.role);
-  const puts = newRolePuts(id, {
-    name: given.role,
-    ...(given.minHosts === undefined ? {} : { minHosts: given.minHosts }),
-    ...(given.isDedicated === undefined ? {} : { isDedicated: given.isDedicated }),
-  });
+  const { role: name, minHosts, isDedicated } = given;
+  const puts = newRolePuts(id, { name, ...definedFields({ minHosts, isDedicated }) });
   return editAndPlan(context, given, { message: `create role ${given.role}`, puts });
 }
 

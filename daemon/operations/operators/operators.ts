@@ -75,15 +75,10 @@ export function operatorsOperations(lifecycle: Lifecycle): readonly Operation[] 
         if (record.isToken)
           refuse(`${name} is a token`, 'create another one with `trellis token create`');
         const more = permissionList(cluster.node, { right, env, projects });
-        await cluster.keep(
-          seal(
-            { ...record, seq: record.seq + 1, isFirst: false, rights: more, signedBy: session.id },
-            sign,
-          ),
-        );
+        const changed = { seq: record.seq + 1, isFirst: false, rights: more, signedBy: session.id };
+        await cluster.keep(seal({ ...record, ...changed }, sign));
         if (right !== 'viewer') reportBypass(context, `gave ${name} the ${right} permission`);
-        const all = cluster.roster.rightsOf(hex(record.publicKey));
-        return { name, rights: all };
+        return { name, rights: cluster.roster.rightsOf(hex(record.publicKey)) };
       },
     }),
     remove(lifecycle),
@@ -216,20 +211,17 @@ function passwd(lifecycle: Lifecycle): Operation {
 async function renewKey(
   cluster: ClusterAccess,
   context: OperationContext,
-  { session, sign, passphrase: next }: Signing & { readonly passphrase: string },
+  { session, sign, passphrase }: Signing & { readonly passphrase: string },
 ): Promise<void> {
   const { roster, node } = cluster;
   const { clusterId } = node;
   const key = roster.session(session.id)?.operatorKey ?? '';
-  const own = roster.rightsOf(key);
-  if (!own.some(({ right, env }) => right === 'admin' && env === null)) {
-    const name = session.operator;
+  const { operator } = session;
+  if (!isAdmin(cluster, key))
     refuse(
       'only an admin can replace their own key',
-      `ask an admin to run \`trellis operator rm ${name}\` and then \`trellis operator add ${name}\``,
+      `ask an admin to run \`trellis operator rm ${operator}\` and then \`trellis operator add ${operator}\``,
     );
-  }
-  const { operator } = session;
   if (context.caller.via !== 'socket' && totpRequirement(node.reader(clusterDoc)) !== 'off')
     refuse(
       'a new key has no second factor, so you could not log in over HTTPS again',
@@ -242,7 +234,7 @@ async function renewKey(
   const made = await createOperator({
     clusterId,
     name: operator,
-    passphrase: next,
+    passphrase,
     isFirst: false,
     rights: [{ right: 'admin' }],
     signedBy: session.id,
@@ -266,8 +258,8 @@ function recover(lifecycle: Lifecycle): Operation {
       const seed = recoverySeed(request.recovery, node.clusterId);
       await cluster.unlocked(seed);
       if (request.check) return { cluster: node.clusterName, operator: null, removed: [] };
-      const chosen = request.passphrase ?? generatePassphrase();
-      assertStrongPassphrase(chosen, [request.name, node.clusterName]);
+      const { name, passphrase = generatePassphrase() } = request;
+      assertStrongPassphrase(passphrase, [request.name, node.clusterName]);
       const authority = systemCrypto.keyPair(seed);
       const sign = (bytes: Uint8Array): Uint8Array => authority.sign(bytes);
       const out = operatorsToRemove(roster, request.without);
@@ -278,14 +270,7 @@ function recover(lifecycle: Lifecycle): Operation {
           `choose another name with --name, or remove the existing operator with --without ${request.name}`,
         );
       const { clusterId } = node;
-      const { name } = request;
-      const made = await createOperator({
-        clusterId,
-        name,
-        passphrase: chosen,
-        isFirst: true,
-        sign,
-      });
+      const made = await createOperator({ clusterId, name, passphrase, isFirst: true, sign });
       await cluster.keep(made.record);
       const ending: RevocationSigner = {
         by: 'authority',
@@ -301,7 +286,7 @@ function recover(lifecycle: Lifecycle): Operation {
         cluster: node.clusterName,
         operator: request.name,
         removed: out.map(({ name }) => name),
-        ...shownOnce(request.passphrase, chosen),
+        ...shownOnce(request.passphrase, passphrase),
       };
     },
   });
@@ -394,13 +379,15 @@ export function operatorNamed(cluster: ClusterAccess, name: string): OperatorRec
 }
 
 /** Throws CONFLICT if no admin would remain, because only the recovery key could then restore access. */
-function assertAdminLeft({ roster }: ClusterAccess, leaving: ReadonlySet<string>): void {
-  const isAdmin = ({ publicKey }: OperatorRecord): boolean =>
-    roster.rightsOf(hex(publicKey)).some(({ right, env }) => right === 'admin' && env === null);
-  const left = roster.operators().filter((one) => !leaving.has(hex(one.publicKey)));
-  if (left.some(isAdmin)) return;
+function assertAdminLeft(cluster: ClusterAccess, leaving: ReadonlySet<string>): void {
+  const keys = cluster.roster.operators().map(({ publicKey }) => hex(publicKey));
+  if (keys.some((key) => !leaving.has(key) && isAdmin(cluster, key))) return;
   refuse(
     'cannot remove the last admin',
     'add another admin first with `trellis operator add NAME --permission admin`',
   );
+}
+
+function isAdmin({ roster }: ClusterAccess, key: string): boolean {
+  return roster.rightsOf(key).some(({ right, env }) => right === 'admin' && env === null);
 }
