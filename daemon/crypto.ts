@@ -4,6 +4,7 @@
  */
 import { createPrivateKey, createPublicKey, hash, sign, verify, type KeyObject } from 'node:crypto';
 import type { Crypto, KeyPair } from './ports.ts';
+import { unlessFailing } from '../plugins/shared/system-calls.ts';
 
 /** DER prefixes that wrap a raw Ed25519 seed as PKCS #8 (RFC 8410) and a raw public key as SPKI. */
 const pkcs8Prefix = Buffer.from('302e020100300506032b657004220420', 'hex');
@@ -21,12 +22,8 @@ export const systemCrypto: Crypto = {
   keyPair: keyPairFromSeed,
   verify: (publicKey, bytes, signature) => {
     if (publicKey.length !== 32 || signature.length !== 64) return false;
-    try {
-      return verify(null, bytes, publicKeyObject(publicKey), signature);
-    } catch {
-      // Peers can send malformed keys, so treat one as a failed verification.
-      return false;
-    }
+    // Peers can send malformed keys, so treat one as a failed verification.
+    return unlessFailing(() => verify(null, bytes, publicKeyObject(publicKey), signature), false);
   },
 };
 

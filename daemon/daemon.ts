@@ -67,6 +67,7 @@ import { reportStep } from './operations/progress.ts';
 import { auditTopic } from './member/audit-heads.ts';
 import { Timers } from '../plugins/timers.ts';
 import { DamagedFiles } from './health/alerts/damaged-files.ts';
+import { oneAtATime } from '../plugins/shared/one-at-a-time.ts';
 
 /**
  * How long `init` and `join` wait for the host to become ready before returning anyway, since the container engine may
@@ -95,7 +96,7 @@ export class Daemon implements Lifecycle, MachineControl {
   /** The functions that stop the plugins' work in quarantine, or null if this machine is not quarantined. */
   #quarantined: readonly (() => void)[] | null = null;
   #departure: Promise<void> | null = null;
-  #transitions: Promise<unknown> = Promise.resolve();
+  readonly #inOrder = oneAtATime();
 
   /** Locks the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
   constructor(settings: DaemonSettings) {
@@ -331,12 +332,10 @@ export class Daemon implements Lifecycle, MachineControl {
 
   /** Runs one change of state at a time. Meanwhile, operations fail with DAEMON_STARTING. */
   #transition(act: () => Promise<void>): Promise<void> {
-    const done = Promise.allSettled([this.#transitions]).then(async () => {
+    return this.#inOrder(async () => {
       this.#isReady = false;
       await act().finally(() => (this.#isReady = true));
     });
-    this.#transitions = done;
-    return done;
   }
 
   #enterQuarantine(): void {
@@ -584,10 +583,7 @@ async function removePreviousMembership(
  */
 async function initEnvironment(node: NodeApi, session: EditSession): Promise<void> {
   const { env } = node;
-  const edit = {
-    message: `create environment ${env}`,
-    puts: newEnvironmentPuts(knownLevel),
-  };
+  const edit = { message: `create environment ${env}`, puts: newEnvironmentPuts(knownLevel) };
   const edited = Promise.withResolvers<void>();
   node.edit(session, `env/${env}`, edit, (result) => {
     if (result instanceof ClusterError) edited.reject(result);

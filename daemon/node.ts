@@ -271,7 +271,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
 
   /** Stops the node and saves the documents to speed up the next start. Nothing is sent or received afterwards. */
   stop(): void {
-    this.replica.saveDocuments(true);
+    this.replica.snapshots.save(true);
     this.#ticks.stop();
     this.parts.eventLog.stop();
   }

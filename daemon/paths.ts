@@ -16,8 +16,7 @@ export function resolvePaths(
   env: Readonly<Record<string, string | undefined>>,
   options: { readonly state: string | null; readonly isRoot: boolean; readonly home: string },
 ): Paths {
-  const given = (name: string): string | null =>
-    env[name] === undefined || env[name] === '' ? null : env[name];
+  const given = (name: string): string | null => env[name] || null;
   const stateHome = given('XDG_STATE_HOME') ?? join(options.home, '.local', 'state');
   const defaultState = options.isRoot ? '/var/lib/trellis' : join(stateHome, 'trellis');
   const state = options.state ?? given('TRELLIS_STATE') ?? defaultState;

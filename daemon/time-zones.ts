@@ -1,6 +1,7 @@
 /** Time zone lookups that use the runtime's built-in time zone data. */
 import { isZoneAbbreviation } from '../crdt/window-text.ts';
 import type { ZoneOffset } from './plan/schedule/local-time.ts';
+import { unlessFailing } from '../plugins/shared/system-calls.ts';
 
 /** Caches one formatter per time zone, because creating one is slow. Null marks an unknown zone. */
 const formats = new Map<string, Intl.DateTimeFormat | null>();
@@ -27,15 +28,8 @@ function formatOf(zone: string): Intl.DateTimeFormat | null {
   const known = formats.get(zone);
   if (known !== undefined) return known;
   if (formats.size >= formatsMax) formats.clear();
-  const made = makeFormat(zone);
+  const options = { timeZone: zone, timeZoneName: 'longOffset' } as const;
+  const made = unlessFailing(() => new Intl.DateTimeFormat('en-US', options), null);
   formats.set(zone, made);
   return made;
-}
-
-function makeFormat(timeZone: string): Intl.DateTimeFormat | null {
-  try {
-    return new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
-  } catch {
-    return null;
-  }
 }

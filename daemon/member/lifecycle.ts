@@ -82,7 +82,7 @@ export class MemberLifecycle {
   /** Throws ROSTER_LOST if the stored list of cluster members is missing or does not include this host. */
   constructor(options: MemberLifecycleOptions) {
     const { settings, store } = options;
-    const { paths, clock, random, log, version, guard, hostsFile } = settings;
+    const { paths, clock, log, version } = settings;
     this.#options = options;
     let leases: Leases | null = null;
     const member = new LocalMember({
@@ -95,15 +95,11 @@ export class MemberLifecycle {
     this.member = member;
     this.cluster = clusterAccess(member, { ...settings.api, port: () => this.#apiPort });
     this.leases = leases = new Leases({
+      ...settings,
       member,
       stateDir: paths.state,
       runDir: paths.run,
       hostKeys: store.identity.keyPair,
-      guard,
-      version,
-      clock,
-      random,
-      log,
     });
     this.#alerts = new AlertWatch({
       node: member.node,
@@ -116,19 +112,15 @@ export class MemberLifecycle {
     this.remote = makeRemoteCaller(settings, member);
     this.askFact = factAsker(member, log);
     this.workload = new Workload({
+      ...settings,
       member,
       store,
       machine: options.machine,
       askFact: this.askFact,
       blobs: this.blobs,
       leases,
-      clock,
-      random,
-      log,
       runDir: paths.run,
       socket: paths.socket,
-      hostsFile,
-      refusesTasks: settings.refusesTasks,
       userData: (invitation) => {
         const { caPem, node } = member;
         return options.renderInvitation(

@@ -10,6 +10,7 @@ import type { Clock } from '../ports.ts';
 import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, type SignedBytes } from '../../crdt/records.ts';
 import { readFact } from '../../crdt/facts/topic.ts';
+import { Timers } from '../../plugins/timers.ts';
 
 /** The daemon settings that determine how this host presents itself to the other members. */
 export interface HostSettings {
@@ -37,7 +38,7 @@ export type HostState = Partial<
 
 export class LocalHostFact {
   readonly #options: LocalHostFactOptions;
-  readonly #onReady: (() => void)[] = [];
+  readonly #ready = Promise.withResolvers<void>();
   readonly #drains = new Set<string>();
   #published: HostFact | null = null;
   #lastAddress: string;
@@ -110,17 +111,13 @@ export class LocalHostFact {
    * ready later.
    */
   whenReady(limitMs: number): Promise<void> {
-    if (this.#isReady) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#options.clock.setTimer(limitMs, resolve);
-      this.#onReady.push(resolve);
-    });
+    return new Timers(this.#options.clock).within(limitMs, this.#ready.promise, () => undefined);
   }
 
   markReady(): void {
     if (this.#isReady) return;
     this.#isReady = true;
-    for (const resolve of this.#onReady.splice(0)) resolve();
+    this.#ready.resolve();
     this.publish();
   }
 }
@@ -133,12 +130,8 @@ export class LocalHostFact {
 export function addressToUse(last: string, local: readonly LocalAddress[]): string {
   const now = local.find(({ address }) => address === last);
   if (now?.family === 'ip4') return last;
-  return (
-    local.find(({ family }) => family === 'ip4')?.address ??
-    now?.address ??
-    local[0]?.address ??
-    last
-  );
+  const best = local.find(({ family }) => family === 'ip4') ?? now ?? local[0];
+  return best?.address ?? last;
 }
 
 /**

@@ -248,9 +248,8 @@ export class LocalMember {
   }
 
   nodeOf(host: HostId): NodeId | null {
-    for (const member of this.node.replica.roster.members().values())
-      if (member.host === host) return member.node;
-    return null;
+    const members = this.node.replica.roster.members().values();
+    return members.find((member) => member.host === host)?.node ?? null;
   }
 
   // ---- Membership and login records ----

@@ -44,11 +44,8 @@ export function writeMembership(stateDir: string, membership: Membership): void 
 }
 
 function parseMembership(bytes: Buffer): Membership | null {
-  const value = jsonOrNull(bytes.toString('utf8')) as
-    | (Partial<Membership> & { check?: unknown })
-    | null;
-  if (value === null) return null;
-  const { v, clusterId, hints, check } = value;
+  const value = jsonOrNull(bytes.toString('utf8')) ?? {};
+  const { v, clusterId, hints, check } = value as Partial<Membership> & { check?: unknown };
   if (v !== 1 || typeof clusterId !== 'string' || !Array.isArray(hints)) return null;
   const membership: Membership = { v, clusterId, hints };
   return check === checksumOf(membership) ? membership : null;

@@ -39,34 +39,26 @@ const clusterFiles = [
 
 export class StateDir {
   readonly #options: StateDirOptions;
-  #store: Store;
-  #audit: AuditLog;
+  /** The current store. `reopen` and `wipe` replace it with a new instance. */
+  store: Store;
+  audit: AuditLog;
 
   /** Opens the state directory. Throws STATE_LOCKED, STATE_NEWER or DISK_FULL. */
   constructor(options: StateDirOptions) {
     this.#options = options;
-    this.#store = openStore(options.path, options);
-    this.#audit = this.#openAudit();
-  }
-
-  /** The current store. `reopen` and `wipe` replace it with a new instance. */
-  get store(): Store {
-    return this.#store;
-  }
-
-  get audit(): AuditLog {
-    return this.#audit;
+    this.store = openStore(options.path, options);
+    this.audit = this.#openAudit();
   }
 
   async keepRecords(records: readonly SignedBytes[]): Promise<void> {
-    const { storage } = this.#store;
+    const { storage } = this.store;
     const append = promisify(storage.append.bind(storage));
     for (const signed of records) await append('roster', signed);
   }
 
   async close(): Promise<void> {
-    this.#audit.close();
-    await this.#store.close();
+    this.audit.close();
+    await this.store.close();
   }
 
   async reopen(): Promise<void> {
@@ -91,15 +83,15 @@ export class StateDir {
   }
 
   #open(): void {
-    this.#store = openStore(this.#options.path, this.#options);
-    this.#audit = this.#openAudit();
+    this.store = openStore(this.#options.path, this.#options);
+    this.audit = this.#openAudit();
   }
 
   #openAudit(): AuditLog {
     const { clock, log, onAuditHead } = this.#options;
     return new AuditLog({
-      dir: join(this.#store.stateDir, 'audit'),
-      host: this.#store.identity.hostId,
+      dir: join(this.store.stateDir, 'audit'),
+      host: this.store.identity.hostId,
       clock,
       log,
       onHead: onAuditHead,

@@ -2,7 +2,6 @@
  * Tracks whether each member is alive, as seen from this node, and contains all rules for changing that status
  * (invariants 1 to 3 in `membership.ts`). Every change is queued to be gossiped to other nodes.
  */
-import { compareText } from '../../crdt/codec.ts';
 import type { NodeId } from '../../crdt/ids.ts';
 import type { Liveness } from '../../crdt/model.ts';
 import type { Config } from '../config.ts';
@@ -72,10 +71,6 @@ export class LivenessTable {
     return this.#members.values();
   }
 
-  sorted(): readonly Member[] {
-    return [...this.#members.values()].sort((a, b) => compareText(a.id, b.id));
-  }
-
   reachable(): Member[] {
     return [...this.#members.values()].filter((member) => isLive(member) && member.isConnected);
   }
@@ -109,21 +104,12 @@ export class LivenessTable {
     }
     const member = this.#members.get(rumor.node);
     if (member === undefined) return;
-    const { incarnation } = rumor;
-    switch (rumor.status) {
-      case 'alive':
-        this.onAlive(member, incarnation);
-        break;
-      case 'suspect':
-        this.#onSuspect(member, { incarnation, by: rumor.from ?? sender, nowMs });
-        break;
-      case 'dead':
-        this.#onDead(member, { incarnation, by: rumor.from ?? sender, nowMs });
-        break;
-      case 'left':
-        if (incarnation >= member.incarnation) this.#setStatus(member, 'left', incarnation, null);
-        break;
-    }
+    const { status, incarnation } = rumor;
+    const claim = { incarnation, by: rumor.from ?? sender, nowMs };
+    if (status === 'alive') this.onAlive(member, incarnation);
+    else if (status === 'suspect') this.#onSuspect(member, claim);
+    else if (status === 'dead') this.#onDead(member, claim);
+    else if (incarnation >= member.incarnation) this.#setStatus(member, 'left', incarnation, null);
   }
 
   /** Handles a claim that a member is alive, whether from the member itself or relayed by another node. */

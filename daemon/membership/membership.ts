@@ -35,6 +35,7 @@ import {
 } from './messages.ts';
 import { Prober, type ProbeMessage } from './prober.ts';
 import { rumorSendsMax } from './rumors.ts';
+import { compareText } from '../../crdt/codec.ts';
 
 export type { StatusChange };
 
@@ -52,15 +53,6 @@ export interface MembershipOptions {
   readonly send: (to: NodeId, body: SwimBody) => void;
   /** Called synchronously when a member's status changes. The callback may read from this object but must not modify it. */
   readonly onChange: (change: StatusChange) => void;
-}
-
-export interface MemberStatus {
-  readonly node: NodeId;
-  readonly status: Liveness;
-  /** The member's SWIM incarnation number (the version of its status), or -1 if nothing is known about the member yet. */
-  readonly incarnation: number;
-  readonly lastHeardMs: number | null;
-  readonly isConnected: boolean;
 }
 
 /** How often, and to how many members, new liveness updates are gossiped. Nothing is sent when there are none. */
@@ -211,14 +203,9 @@ export class Membership {
   }
 
   /** Lists all members except this node, sorted by ID. */
-  list(): readonly MemberStatus[] {
-    return this.#table.sorted().map(({ id, status, incarnation, lastHeardMs, isConnected }) => ({
-      node: id,
-      status,
-      incarnation,
-      lastHeardMs,
-      isConnected,
-    }));
+  list(): readonly Member[] {
+    const copies = [...this.#table.members()].map((member) => ({ ...member }));
+    return copies.toSorted((a, b) => compareText(a.id, b.id));
   }
 
   /**

@@ -80,13 +80,13 @@ export class Prober {
       target,
       q: ++this.#q,
       isIndirect: false,
-      dueMs: 0,
+      dueMs: nowMs + this.#timeoutMs(),
       asked: 0,
       nacks: 0,
       affectsLocalHealth,
     };
     this.#probes.set(target, probe);
-    if (this.#options.isConnected(target)) this.#ping(probe, nowMs);
+    if (this.#options.isConnected(target)) this.#options.send(target, { k: 'ping', q: probe.q });
     else this.#goIndirect(probe, nowMs);
   }
 
@@ -162,11 +162,6 @@ export class Prober {
     for (const probe of this.#probes.values()) nextMs = Math.min(nextMs, probe.dueMs);
     for (const relay of this.#relays.values()) nextMs = Math.min(nextMs, relay.dueMs);
     return nextMs;
-  }
-
-  #ping(probe: Probe, nowMs: number): void {
-    this.#options.send(probe.target, { k: 'ping', q: probe.q });
-    probe.dueMs = nowMs + this.#timeoutMs();
   }
 
   #goIndirect(probe: Probe, nowMs: number): void {

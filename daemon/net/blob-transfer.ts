@@ -14,6 +14,7 @@ import type { BlobPeers } from './blob-peers.ts';
 import type { Blobs, BlobDownload } from '../../plugins/api.ts';
 import type { BlobPart, BlobStore, Collected } from '../store/blobs.ts';
 import { settledOrAborted } from './timeout-signal.ts';
+import { sample } from '../membership/member.ts';
 
 /** The maximum number of concurrent transfers. Others wait in a queue. */
 const transfersMax = 3;
@@ -259,10 +260,7 @@ export class BlobTransfer implements Blobs {
   }
 
   #shuffled(nodes: readonly NodeId[]): NodeId[] {
-    return nodes
-      .map((node) => ({ node, at: this.#options.random.next() }))
-      .toSorted((a, b) => a.at - b.at)
-      .map(({ node }) => node);
+    return sample(nodes, nodes.length, this.#options.random);
   }
 
   async #ask(node: NodeId, hash: Hash, signal: AbortSignal): Promise<Source | null> {

@@ -41,39 +41,33 @@ export class Dialer {
   ): Promise<T> {
     const queue = this.#queues.get(node) ?? oneAtATime();
     this.#queues.set(node, queue);
-    return queue(() => this.#dialAddresses(node, use, isStillWanted));
+    return queue(async () => {
+      let failure: unknown = new Error('no known address');
+      for (const address of this.addresses(node)) {
+        if (!isStillWanted()) throw new Error('no longer needed');
+        const target = dialAddress(node, address);
+        if (target === null) continue;
+        this.#options.counters.dials++;
+        const signal = AbortSignal.timeout(this.#options.limits.dialTimeoutMs);
+        let connection: Connection | undefined;
+        try {
+          connection = await this.#options.connect(target, signal);
+          const result = await use(connection, signal);
+          this.#lastGood.set(node, address);
+          return result;
+        } catch (error) {
+          if (connection !== undefined) abortConnection(connection, error);
+          this.#options.counters.dialsFailed++;
+          failure = error;
+        }
+      }
+      throw failure;
+    });
   }
 
   forget(node: NodeId): void {
     this.#lastGood.delete(node);
     this.#queues.delete(node);
-  }
-
-  async #dialAddresses<T>(
-    node: NodeId,
-    use: (connection: Connection, signal: AbortSignal) => Promise<T>,
-    isStillWanted: () => boolean,
-  ): Promise<T> {
-    let failure: unknown = new Error('no known address');
-    for (const address of this.addresses(node)) {
-      if (!isStillWanted()) throw new Error('no longer needed');
-      const target = dialAddress(node, address);
-      if (target === null) continue;
-      this.#options.counters.dials++;
-      const signal = AbortSignal.timeout(this.#options.limits.dialTimeoutMs);
-      let connection: Connection | undefined;
-      try {
-        connection = await this.#options.connect(target, signal);
-        const result = await use(connection, signal);
-        this.#lastGood.set(node, address);
-        return result;
-      } catch (error) {
-        if (connection !== undefined) abortConnection(connection, error);
-        this.#options.counters.dialsFailed++;
-        failure = error;
-      }
-    }
-    throw failure;
   }
 
   addresses(node: NodeId): string[] {

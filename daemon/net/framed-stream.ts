@@ -163,9 +163,8 @@ export class FramedStream {
     if (this.#handle !== null) {
       this.#handle(frame);
     } else if (this.#waiting !== null) {
-      const waiting = this.#waiting;
+      this.#waiting.resolve(frame);
       this.#waiting = null;
-      waiting.resolve(frame);
     } else {
       this.#frames.push(frame);
       this.#frameBytes += frame.length + frameOverheadBytes;
@@ -197,10 +196,9 @@ export class FramedStream {
     const isCutOff = this.#prefix.bytes > 0 || this.#partial !== null;
     this.#error =
       error ?? (isCutOff ? new Error('the stream ended in the middle of a message') : null);
-    const waiting = this.#waiting;
+    if (this.#error !== null) this.#waiting?.reject(this.#error);
+    else this.#waiting?.resolve(null);
     this.#waiting = null;
-    if (this.#error !== null) waiting?.reject(this.#error);
-    else waiting?.resolve(null);
   }
 }
 

@@ -8,9 +8,9 @@
  */
 import { readFileSync } from 'node:fs';
 import type { Log } from '../ports.ts';
-import { respondsToTcp } from './tcp-probe.ts';
 import { startProgram } from '../../plugins/shared/start-program.ts';
-import { unlessFailing } from '../../plugins/shared/system-calls.ts';
+import { unlessFailing, isCode } from '../../plugins/shared/system-calls.ts';
+import { tryConnect } from '../../plugins/shared/try-connect.ts';
 
 const pollIntervalMs = 1_000;
 const timeoutSeconds = 1;
@@ -143,4 +143,10 @@ function tableLines(read: () => string): readonly string[] {
   // The kernel's routing or ARP table is unavailable, for example outside Linux. The gateway then counts as
   // unreachable, so in a two-host cluster this host never takes over from the other.
   return unlessFailing(() => read().split('\n').slice(1), []);
+}
+
+/** Whether a machine accepts or refuses a connection within a second. */
+export async function respondsToTcp(host: string, port: number): Promise<boolean> {
+  const error = await tryConnect({ host, port }, 1_000);
+  return error === null || isCode(error, 'ECONNREFUSED');
 }

@@ -7,7 +7,7 @@
  * ADR 4.
  */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys';
-import type { Connection, Libp2p, Stream } from '@libp2p/interface';
+import type { Connection, Libp2p, Stream, Peer } from '@libp2p/interface';
 import { tcp } from '@libp2p/tcp';
 import { yamux } from '@libp2p/yamux';
 import { createLibp2p } from 'libp2p';
@@ -25,7 +25,7 @@ import { watchLocalAddresses } from './local-addresses.ts';
 import { hostOf, nodeIdOf, peerIdOf, portOf } from './peer-ids.ts';
 import { Pacer } from './pacer.ts';
 import { defaultLimits, zeroCounters, type NetworkCounters, type NetworkLimits } from './limits.ts';
-import { respondsToTcp } from './tcp-probe.ts';
+import { respondsToTcp } from './gateway.ts';
 import { Redial } from './redial.ts';
 import {
   streamProtocols,
@@ -47,7 +47,6 @@ import { abortConnection } from './abort-connection.ts';
 import { noiseWithCoalescedWrites } from './coalesced-writes.ts';
 import type { Config } from '../config.ts';
 import type { Log, Network, Random } from '../ports.ts';
-import { skipProtocolRecords } from './peer-store.ts';
 
 /**
  * The largest receive window of a stream. The read buffer is twice this size, so that it cannot overflow and abort the
@@ -143,30 +142,18 @@ export class PeerNetwork implements Network {
       },
     });
     this.#bulk = new Bulk({
+      ...parts,
       dialer: this.#dialer,
       controlConnection: (node) => this.#control(node),
       lastSeen: (node) => this.#lastSeen(node),
       nameOf: (node) => options.nameOf(node) ?? node.slice(0, 12),
-      limits: this.#limits,
     });
     const { blobBytesPerSecondMax, blobChunkBytes } = this.#limits;
     const pacer = new Pacer(blobBytesPerSecondMax, 2 * blobChunkBytes);
-    this.#rpc = new Rpc({
-      bulk: this.#bulk,
-      protocol: (name) => this.#protocol(name),
-      pacer,
-      frameBytesMax: options.config.frameBytesMax,
-      requestTimeoutMs: this.#limits.streamStepMs,
-      log: options.log,
-    });
-    this.blobs = new BlobPeers({
-      bulk: this.#bulk,
-      protocol: this.#protocol('blob'),
-      pacer,
-      limits: this.#limits,
-      log: options.log,
-      connected: () => this.connected(),
-    });
+    const transfers = { ...parts, bulk: this.#bulk, pacer };
+    this.#rpc = new Rpc({ ...transfers, protocol: (name) => this.#protocol(name) });
+    const connected = (): readonly NodeId[] => this.connected();
+    this.blobs = new BlobPeers({ ...transfers, protocol: this.#protocol('blob'), connected });
   }
 
   /** Starts listening and dialing the members. Throws PORT_TAKEN if the port is in use. */
@@ -325,7 +312,7 @@ export class PeerNetwork implements Network {
 
   /** Sets the single handler for incoming calls. If it throws, the error's code and details are sent to the caller. */
   onCall(handle: CallHandler): void {
-    this.#rpc.onCall(handle);
+    this.#rpc.callHandler = handle;
   }
 
   /** Opens a bidirectional message stream to a node. Throws HOST_UNREACHABLE. */
@@ -341,7 +328,7 @@ export class PeerNetwork implements Network {
    * aborted if it throws.
    */
   onStream(handle: StreamHandler, purpose: StreamPurpose = 'calls'): void {
-    this.#rpc.onStream(handle, purpose);
+    this.#rpc.streamHandlers.set(purpose, handle);
   }
 
   async #createLibp2p(): Promise<Libp2p> {
@@ -548,4 +535,16 @@ function deepReason(error: unknown): string {
   const inner = error instanceof AggregateError ? error.errors.map(deepReason).join(' ') : '';
   const cause = error instanceof Error && error.cause !== undefined ? deepReason(error.cause) : '';
   return `${reasonOf(error)} ${inner} ${cause}`;
+}
+
+/**
+ * Keeps libp2p from recording a peer's protocol whenever a stream opens. Nothing reads that list, and the locked update
+ * costs as much as a small request.
+ */
+function skipProtocolRecords({ peerStore }: Libp2p): void {
+  const merge = peerStore.merge.bind(peerStore);
+  peerStore.merge = (id, data, options) =>
+    Object.keys(data).join() === 'protocols'
+      ? Promise.resolve({ id } as Peer)
+      : merge(id, data, options);
 }

@@ -11,6 +11,8 @@ import type { Bulk } from './bulk.ts';
 import { FramedStream, tagged } from './framed-stream.ts';
 import type { Pacer } from './pacer.ts';
 import type { Stream } from '@libp2p/interface';
+import type { Config } from '../config.ts';
+import type { NetworkLimits } from './limits.ts';
 
 const callTimeoutMs = 30_000;
 const closeTimeoutMs = 5_000;
@@ -72,38 +74,29 @@ export interface RpcOptions {
   readonly protocol: (name: string) => string;
   /** The rate limiter that is shared by all bulk transfers. */
   readonly pacer: Pacer;
-  readonly frameBytesMax: number;
-  /** The request must arrive within this time after its stream is opened. */
-  readonly requestTimeoutMs: number;
+  readonly config: Config;
+  readonly limits: NetworkLimits;
   readonly log: Log;
 }
 
 export class Rpc {
   readonly #options: RpcOptions;
-  #onCall: CallHandler | null = null;
-  readonly #onStream = new Map<StreamPurpose, StreamHandler>();
+  callHandler: CallHandler | null = null;
+  readonly streamHandlers = new Map<StreamPurpose, StreamHandler>();
 
   constructor(options: RpcOptions) {
     this.#options = options;
   }
 
-  onCall(handle: CallHandler): void {
-    this.#onCall = handle;
-  }
-
-  onStream(handle: StreamHandler, purpose: StreamPurpose): void {
-    this.#onStream.set(purpose, handle);
-  }
-
   async call(node: NodeId, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
-    const { bulk, protocol, frameBytesMax } = this.#options;
+    const { bulk, protocol, config } = this.#options;
     this.#assertFits('request', request);
     const timeoutMs = options.timeoutMs ?? callTimeoutMs;
     const limit = AbortSignal.timeout(timeoutMs);
     const signal = options.signal === undefined ? limit : AbortSignal.any([limit, options.signal]);
     const stream = await bulk.openStream(node, protocol('rpc'), { signal: options.signal });
     try {
-      const framed = new FramedStream(stream, frameBytesMax + 1);
+      const framed = new FramedStream(stream, config.frameBytesMax + 1);
       await framed.send([request], timeoutMs);
       const reply = await framed.next(signal);
       if (reply === null) throw new Error('the peer closed the call without replying');
@@ -113,12 +106,8 @@ export class Rpc {
       stream.abort(new Error('call aborted'));
       if (options.signal?.aborted === true) throw options.signal.reason;
       if (!limit.aborted) throw bulk.unreachable(node, error);
-      const details = {
-        what: `a call to host ${node}`,
-        seconds: timeoutMs / 1_000,
-        todo: 'try again',
-      };
-      throw new ClusterError('TIMED_OUT', details, error);
+      const [what, seconds] = [`a call to host ${node}`, timeoutMs / 1_000];
+      throw new ClusterError('TIMED_OUT', { what, seconds, todo: 'try again' }, error);
     }
   }
 
@@ -134,9 +123,9 @@ export class Rpc {
 
   /** Handles one incoming call. Never throws. */
   async serveCall(from: NodeId, stream: Stream): Promise<void> {
-    const framed = new FramedStream(stream, this.#options.frameBytesMax);
+    const framed = new FramedStream(stream, this.#options.config.frameBytesMax);
     try {
-      const request = await framed.next(AbortSignal.timeout(this.#options.requestTimeoutMs));
+      const request = await framed.next(AbortSignal.timeout(this.#options.limits.streamStepMs));
       if (request === null) return stream.abort(new Error('no request'));
       const reply = await this.#handleCall(from, request, framed.ended);
       await framed.send([reply], sendStallMs);
@@ -150,7 +139,7 @@ export class Rpc {
   /** Handles one incoming message stream. Never throws. */
   async serveStream(from: NodeId, stream: Stream, purpose: StreamPurpose): Promise<void> {
     const messages = this.#messageStream(from, stream, purpose);
-    const handle = this.#onStream.get(purpose);
+    const handle = this.streamHandlers.get(purpose);
     if (handle === undefined) return messages.abort('no handler');
     try {
       await handle(from, messages);
@@ -162,8 +151,8 @@ export class Rpc {
   }
 
   #messageStream(peer: NodeId, stream: Stream, purpose: StreamPurpose): MessageStream {
-    const { bulk, pacer, frameBytesMax } = this.#options;
-    const framed = new FramedStream(stream, frameBytesMax);
+    const { bulk, pacer, config } = this.#options;
+    const framed = new FramedStream(stream, config.frameBytesMax);
     const lost = (error: unknown): never => {
       throw bulk.unreachable(peer, error);
     };
@@ -189,14 +178,14 @@ export class Rpc {
   }
 
   #assertFits(what: 'request' | 'message', { length }: Uint8Array): void {
-    const max = this.#options.frameBytesMax;
+    const max = this.#options.config.frameBytesMax;
     if (length > max) throw invalid(`the ${what} of ${length} bytes exceeds the limit of ${max}`);
   }
 
   async #handleCall(from: NodeId, request: Uint8Array, ended: AbortSignal): Promise<Uint8Array> {
     try {
-      if (this.#onCall === null) throw new ClusterError('DAEMON_STARTING');
-      return tagged(0, await this.#onCall(from, request, ended));
+      if (this.callHandler === null) throw new ClusterError('DAEMON_STARTING');
+      return tagged(0, await this.callHandler(from, request, ended));
     } catch (error) {
       const { code, details } = asClusterError(error);
       if (code === 'INTERNAL') this.#options.log.error('net.call-failed', { from, error });

@@ -103,9 +103,7 @@ export function createdTogether(
 }
 
 export function operatorOf({ roster }: Pick<Replica, 'roster'>, session: SessionId): string {
-  const entry = roster.session(session);
-  if (entry === null) return 'unknown';
-  return roster.operatorByKey(entry.operatorKey)?.name ?? 'unknown';
+  return roster.operatorByKey(roster.session(session)?.operatorKey ?? '')?.name ?? 'unknown';
 }
 
 function subjectOf(

@@ -91,13 +91,12 @@ export class Journal {
     readonly byDoc: ReadonlyMap<DocName, readonly Entry[]>;
     readonly afterGap: readonly SignedBytes[];
   } {
-    const byDoc = new Map<DocName, Entry[]>();
+    const usable: Entry[] = [];
     const known = new Set<Hash>([genesisHash]);
     const ends = new Map<string, number>();
     const read = this.#readLog(envelopeLog).map((record) => decodeEntry(record, hashOf));
     const readable = read.filter((entry) => entry !== null);
-    const entries = withoutReverted(readable);
-    let left = entries;
+    let left = withoutReverted(readable);
     // One pass is usually enough. More are needed if records were written out of order after a retry.
     for (let before = left.length + 1; left.length < before;) {
       before = left.length;
@@ -109,9 +108,7 @@ export class Journal {
         if (!entry.deps.every((dep) => known.has(dep))) return true;
         ends.set(chain, entry.seq);
         known.add(entry.changeHash);
-        const ofDoc = byDoc.get(entry.doc);
-        if (ofDoc === undefined) byDoc.set(entry.doc, [entry]);
-        else ofDoc.push(entry);
+        usable.push(entry);
         return false;
       });
     }
@@ -120,6 +117,7 @@ export class Journal {
       const detail = `${left.length} edits depend on earlier edits that were lost${summarizeEdits(left)}, and ${unusable} are unreadable; missing edits will be fetched from peers`;
       this.#damages.push({ name: envelopeLog, kind: 'corrupt', setAside: null, detail });
     }
+    const byDoc = Map.groupBy(usable, ({ doc }) => doc);
     return { byDoc, afterGap: left.map((entry) => entry.signed) };
   }
 
@@ -243,12 +241,9 @@ export class Journal {
   }
 
   #progressOf(log: string): LogProgress {
-    let progress = this.#progress.get(log);
-    if (progress === undefined) {
-      progress = { issued: 0, answered: 0, unsaved: [], retrying: 0 };
-      this.#progress.set(log, progress);
-    }
-    return progress;
+    if (!this.#progress.has(log))
+      this.#progress.set(log, { issued: 0, answered: 0, unsaved: [], retrying: 0 });
+    return this.#progress.get(log)!;
   }
 
   /**

@@ -46,11 +46,6 @@ export function checkPutsLevel(
   );
   const level = Math.max(question.needs, levelOf(raised?.value ?? firstLevel));
   if (needed.level <= level) return null;
-  const { env } = question;
-  return new ClusterError('LEVEL_TOO_LOW', {
-    field: needed.field,
-    needs: needed.level,
-    env,
-    level,
-  });
+  const { field, level: needs } = needed;
+  return new ClusterError('LEVEL_TOO_LOW', { field, needs, env: question.env, level });
 }

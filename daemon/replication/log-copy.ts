@@ -34,11 +34,8 @@ export function mergeLogs(own: readonly Uint8Array[], copy: readonly Uint8Array[
   const missing = copyRest.filter((record) => !inOwn.has(keyOf(record)));
   const missingInCopy = ownRest.filter((record) => !inCopy.has(keyOf(record)));
   if (missing.length === 0) return { all: own, missing, missingInCopy };
-  return {
-    all: [...own.slice(0, same), ...interleave(ownRest, copyRest, inOwn)],
-    missing,
-    missingInCopy,
-  };
+  const all = [...own.slice(0, same), ...interleave(ownRest, copyRest, inOwn)];
+  return { all, missing, missingInCopy };
 }
 
 /**

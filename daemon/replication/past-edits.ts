@@ -93,15 +93,13 @@ function newestFirst(entries: readonly Entry[]): readonly Entry[] {
   // Edits are listed in the order in which they were accepted, so each edit's dependencies have already been processed.
   for (const { changeHash, deps, atWallMs } of entries)
     times.set(changeHash, Math.max(atWallMs, ...deps.map((dep) => times.get(dep) ?? 0)));
-  const timed = entries.map((entry) => ({ entry, atMs: times.get(entry.changeHash) ?? 0 }));
+  const timeOf = ({ changeHash }: Entry): number => times.get(changeHash) ?? 0;
   // The entries are almost sorted already, so this is fast.
-  timed.sort(
-    (a, b) =>
-      a.atMs - b.atMs ||
-      a.entry.startOp - b.entry.startOp ||
-      compareText(b.entry.hash, a.entry.hash),
-  );
-  return timed.map(({ entry }) => entry).toReversed();
+  return entries
+    .toSorted(
+      (a, b) => timeOf(a) - timeOf(b) || a.startOp - b.startOp || compareText(b.hash, a.hash),
+    )
+    .toReversed();
 }
 
 /**

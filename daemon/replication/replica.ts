@@ -51,11 +51,11 @@ export class Replica {
   readonly edits: LocalEdits;
   readonly keptPlans: PlanStore;
   readonly late: LateSignatures;
+  readonly snapshots: Snapshots;
   readonly #options: ReplicaOptions;
   /** The edits from other hosts that have been applied but not yet forwarded. */
   readonly #fresh: Entry[] = [];
   readonly #equivocations: Equivocations;
-  readonly #snapshots: Snapshots;
   /** The hosts excluded from the cluster for which an alarm has already been raised. */
   #quarantined: ReadonlySet<NodeId> = new Set();
   #savedAddresses = '';
@@ -92,7 +92,7 @@ export class Replica {
       onSetBack: (gone) => this.#equivocations.setBack(gone),
     });
     const { documents, journal } = this;
-    this.#snapshots = new Snapshots({ documents, journal, log });
+    this.snapshots = new Snapshots({ documents, journal, log });
     this.facts = new Facts({ clusterId, self, keys, incarnation, crypto, config });
     this.plans = this.#makePlans(options);
     const { roster, facts, plans } = this;
@@ -103,7 +103,7 @@ export class Replica {
       ...planes,
       options,
       journal,
-      snapshots: this.#snapshots,
+      snapshots: this.snapshots,
       sync: this.sync,
       publishSession: (session) => this.#publishSession(session),
     };
@@ -148,7 +148,7 @@ export class Replica {
       const covers =
         saved !== null && Object.values(saved.heads).every(([, head]) => hashes.has(head));
       this.#loadDocument(doc, entries, covers ? saved : null);
-      this.#snapshots.set(doc, covers ? entries.length - countOf(saved.heads) : entries.length);
+      this.snapshots.set(doc, covers ? entries.length - countOf(saved.heads) : entries.length);
     }
     // Keep the edits that cannot be applied in the waiting buffer. They become usable if peers supply the missing earlier
     // edits, or if a valid edit depends on them.
@@ -221,11 +221,8 @@ export class Replica {
   }
 
   publish(topic: string, value: unknown): void {
-    const { clock } = this.#options.ports;
-    const fact = this.facts.publish(topic, value, {
-      monotonicMs: clock.monotonicMs(),
-      wallMs: clock.wallMs(),
-    });
+    const now = { monotonicMs: this.#nowMs(), wallMs: this.#options.ports.clock.wallMs() };
+    const fact = this.facts.publish(topic, value, now);
     if (fact === null) return;
     if (fact === 'too-large') {
       // The status is too large to publish, so the previously published value stays in place. Either a plugin has a
@@ -236,10 +233,6 @@ export class Replica {
     this.sync.spread({ f: [fact] }, this.#nowMs(), null);
     this.#options.onChange(changeByFacts([fact]));
     if (topic === 'host') this.#saveAddresses();
-  }
-
-  saveDocuments(isFinal: boolean): void {
-    this.#snapshots.save(isFinal);
   }
 
   // ---- Remote records -----------------------------------------------------------------------------------------
@@ -349,7 +342,7 @@ export class Replica {
       const warn = warnOnFailure(log, 'replication.not-saved', { hash: entry.hash });
       this.journal.appendEnvelope(entry, warn);
     }
-    this.#snapshots.note(entries);
+    this.snapshots.note(entries);
     for (const [doc, containers] of touched) this.#options.onChange('document', containers, doc);
   }
 
@@ -361,9 +354,7 @@ export class Replica {
     hashes: readonly Hash[],
     synced: (error?: Error) => void = () => {},
   ): readonly SignedBytes[] {
-    const records = hashes
-      .map((hash) => this.roster.records().get(hash))
-      .filter((signed) => signed !== undefined);
+    const records = hashes.flatMap((hash) => this.roster.records().get(hash) ?? []);
     for (const signed of records) {
       this.journal.appendRoster(signed, (error) => {
         warnOnFailure(this.#options.ports.log, 'replication.roster-not-saved')(error);

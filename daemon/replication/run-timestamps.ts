@@ -39,16 +39,14 @@ export function withRunTimestamps(edit: Edit, document: Document, wallMs: number
         concerned.add(object);
   if (concerned.size === 0) return edit;
   const changed = document.differing(edit.puts);
-  const isNewImage = (object: ObjectId): boolean => {
-    const image = leaf(object, '/image');
-    return imagesIn({ puts: changed }).has(image);
-  };
+  const newImages = imagesIn({ puts: changed });
   const timestamps = [...concerned].flatMap((object): LeafPut[] => {
     const isOnce = leaf(object, '/run') === runOnce;
     const isNew = changed.some(
-      (put) => put.object === object && (isOnce ? isWork(put) : isSchedule(put)),
+      (put) =>
+        put.object === object && (isOnce ? isWork(put) : scheduleLeaves.includes(put.pointer)),
     );
-    if (!isNew && !(isOnce && isNewImage(object))) return [];
+    if (!isNew && !(isOnce && newImages.has(leaf(object, '/image')))) return [];
     const previous = document.leaf(object, since);
     const next = typeof previous === 'number' ? previous + 1 : 0;
     // Always increase the timestamp, so that each change triggers its own run even if two happen within a second or the
@@ -68,10 +66,6 @@ function imagesIn({ puts }: Pick<Edit, 'puts'>): ReadonlySet<LeafValue> {
       return group === 'images' && reference !== undefined ? [reference] : [];
     }),
   );
-}
-
-function isSchedule({ pointer }: LeafPut): boolean {
-  return scheduleLeaves.includes(pointer);
 }
 
 function isWork({ pointer }: LeafPut): boolean {

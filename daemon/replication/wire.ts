@@ -103,10 +103,8 @@ export function decodeMessage(clusterId: ClusterId, frame: Uint8Array): Message 
   const cluster = unhex(clusterId);
   if (!(c instanceof Uint8Array) || cluster === null || !equalBytes(c, cluster))
     return { rejected: 'cluster' };
-  const check =
-    typeof t === 'string' && Object.hasOwn(shapes, t) ? shapes[t as Message['t']] : undefined;
-  if (check === undefined) return { rejected: 'type' };
-  return check(value) ? (value as unknown as Message) : { rejected: 'shape' };
+  if (typeof t !== 'string' || !Object.hasOwn(shapes, t)) return { rejected: 'type' };
+  return shapes[t as Message['t']](value) ? (value as unknown as Message) : { rejected: 'shape' };
 }
 
 const shapes: Record<Message['t'], (value: Record<string, unknown>) => boolean> = {

@@ -86,13 +86,9 @@ export class BlobStore {
    */
   async *read(hash: Hash, offset: number): AsyncIterable<Uint8Array> {
     if (!this.#sizes.has(hash)) throw new ClusterError('BLOB_UNAVAILABLE', { hash });
-    const { chunkBytes } = this.#options;
+    const highWaterMark = this.#options.chunkBytes;
     try {
-      const stream = createReadStream(this.#file(hash), {
-        start: offset,
-        highWaterMark: chunkBytes,
-      });
-      for await (const chunk of stream) yield chunk as Uint8Array;
+      yield* createReadStream(this.#file(hash), { start: offset, highWaterMark });
     } catch (error) {
       if (!isNotFound(error)) throw error;
       // The file was deleted externally. Forget it so that it can be fetched again.

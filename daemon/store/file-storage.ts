@@ -108,11 +108,8 @@ export class FileStorage implements Storage {
   }
 
   #logFile(log: string): LogFile {
-    let file = this.#logs.get(log);
-    if (file === undefined) {
-      file = new LogFile(fileNameOf(this.#logsDir, log, '.log'), log);
-      this.#logs.set(log, file);
-    }
+    const file = this.#logs.get(log) ?? new LogFile(fileNameOf(this.#logsDir, log, '.log'), log);
+    this.#logs.set(log, file);
     return file;
   }
 

@@ -36,8 +36,10 @@ export function openIdentity(
     existsSync(join(stateDir, name)),
   );
   const repaired: string[] = [];
-  const seed = loadOrCreate(join(stateDir, 'host.key'), 32, random, repaired);
-  const hostId = hex(loadOrCreate(join(stateDir, 'host.id'), 16, random, repaired)) as HostId;
+  const loadOrCreate = (path: string, length: number): Uint8Array =>
+    load(path, length, repaired) ?? create(path, random.bytes(length));
+  const seed = loadOrCreate(join(stateDir, 'host.key'), 32);
+  const hostId = hex(loadOrCreate(join(stateDir, 'host.id'), 16)) as HostId;
   const keyPair = keyPairFromSeed(seed);
   const nodeId = hex(keyPair.publicKey) as NodeId;
   const lostCounter = isFirstRun ? 1 : Math.floor(clock.wallMs() / 1000);
@@ -53,17 +55,9 @@ export function readHostSeed(stateDir: string): Uint8Array {
   return seed;
 }
 
-function loadOrCreate(
-  path: string,
-  length: number,
-  random: Random,
-  repaired: string[],
-): Uint8Array {
-  const found = load(path, length, repaired);
-  if (found !== null) return found;
-  const made = random.bytes(length);
-  writeMirrored(path, Buffer.from(`${hex(made)} ${checksumOf(made)}\n`));
-  return made;
+function create(path: string, bytes: Uint8Array): Uint8Array {
+  writeMirrored(path, Buffer.from(`${hex(bytes)} ${checksumOf(bytes)}\n`));
+  return bytes;
 }
 
 function load(path: string, length: number, repaired: string[]): Uint8Array | null {

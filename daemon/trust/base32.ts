@@ -3,6 +3,7 @@
  * Output is lowercase and grouped. Input may use any case and omit the separators; I and L are read as 1, and O as 0.
  */
 import { base32crockford } from '@scure/base';
+import { unlessFailing } from '../../plugins/shared/system-calls.ts';
 
 /** Encodes bytes as groups of `group` characters separated by '-'. The last character is padded with zero bits. */
 export function base32(bytes: Uint8Array, group = 4): string {
@@ -14,12 +15,8 @@ export function base32(bytes: Uint8Array, group = 4): string {
 export function unbase32(text: string, length: number): Uint8Array | null {
   const plain = canonical(text);
   if (plain === null || plain.length !== Math.ceil((length * 8) / 5)) return null;
-  try {
-    return base32crockford.decode(plain);
-  } catch {
-    // The padding is not zero, which reveals a typo in the last character.
-    return null;
-  }
+  // Decoding fails if the padding is not zero, which reveals a typo in the last character.
+  return unlessFailing(() => base32crockford.decode(plain), null);
 }
 
 /**

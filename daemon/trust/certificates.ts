@@ -9,6 +9,7 @@ import { KeyObject, webcrypto, createPrivateKey } from 'node:crypto';
 import { isIP } from 'node:net';
 import { systemRandom } from '../random.ts';
 import { hex } from '../../crdt/ids.ts';
+import { base64 } from './text-forms.ts';
 
 const dayMs = 86_400_000;
 const caLifeMs = 20 * 365 * dayMs;
@@ -73,10 +74,7 @@ export async function createCertificateAuthority(options: {
       await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
     ],
   });
-  return {
-    keyPem: await keyPemOf(keys.privateKey),
-    certificateDer: new Uint8Array(certificate.rawData),
-  };
+  return { keyPem: keyPemOf(keys.privateKey), certificateDer: new Uint8Array(certificate.rawData) };
 }
 
 /** Generates a key and issues a certificate for it that is valid for 90 days. The returned PEM contains the full chain. */
@@ -100,7 +98,7 @@ export async function issueCertificate(options: {
     ),
     signingAlgorithm: algorithm,
     publicKey: keys.publicKey,
-    signingKey: issuingKey(options.authority.keyPem),
+    signingKey: createPrivateKey(options.authority.keyPem).toCryptoKey(algorithm, false, ['sign']),
     extensions: [
       new x509.BasicConstraintsExtension(false, undefined, true),
       new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -110,14 +108,11 @@ export async function issueCertificate(options: {
     ],
   });
   const chain = `${certificate.toString('pem')}\n${issuer.toString('pem')}\n`;
-  return { keyPem: await keyPemOf(keys.privateKey), certPem: chain };
+  return { keyPem: keyPemOf(keys.privateKey), certPem: chain };
 }
 
 export function pemOf(der: Uint8Array): string {
-  const lines =
-    Buffer.from(der)
-      .toString('base64')
-      .match(/.{1,64}/g) ?? [];
+  const lines = base64(der).match(/.{1,64}/g) ?? [];
   return `-----BEGIN CERTIFICATE-----\n${lines.join('\n')}\n-----END CERTIFICATE-----\n`;
 }
 
@@ -139,12 +134,8 @@ function serialNumber(): string {
   return hex(bytes);
 }
 
-async function keyPemOf(key: webcrypto.CryptoKey): Promise<string> {
+function keyPemOf(key: webcrypto.CryptoKey): string {
   return KeyObject.from(key).export({ format: 'pem', type: 'pkcs8' }) as string;
-}
-
-function issuingKey(pem: string): webcrypto.CryptoKey {
-  return createPrivateKey(pem).toCryptoKey(algorithm, false, ['sign']);
 }
 
 /**

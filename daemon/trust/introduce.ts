@@ -14,7 +14,7 @@ import { hex, type NodeId } from '../../crdt/ids.ts';
 import { openAs, signedBytes } from '../../crdt/records.ts';
 import type { MemberRecord, SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import { postToPeer } from './join-client.ts';
 import { issuerKey, recordKey, type Summary, proofOf, proofOfRemoval, summarize } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
@@ -72,13 +72,9 @@ export interface Introduced {
  */
 export function acceptIntroduction(roster: RosterAccess, body: unknown): Introduced {
   const parsed = introduceBodySchema.safeParse(body);
-  if (!parsed.success)
-    throw new ClusterError('INVALID', { reason: 'records: expected a list of records' });
+  if (!parsed.success) throw invalid('records: expected a list of records');
   const records = parsed.data.records.map(fromBase64);
-  const shown = records
-    .map((signed) => openAs('member', signed))
-    .filter((opened) => opened !== null);
-  const node = lastHostInChain(shown.map(({ record }) => record));
+  const node = lastHostInChain(records.flatMap((one) => openAs('member', one)?.record ?? []));
   if (node !== null && roster.isRemoved('member', node) !== null)
     return { added: 0, removed: { node, proof: proofOfRemoval(roster, node) } };
   const chain = node === null ? null : chainTo(roster, node, records);

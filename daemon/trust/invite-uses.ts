@@ -227,7 +227,7 @@ export class InviteVoters implements InviteUses {
       return encode({ v: 1, records });
     }
     const isRecord = question?.v === 1 && question.kind === 'member-record';
-    if (!isRecord || !(question.record instanceof Uint8Array) || !isMember(question.record))
+    if (!isRecord || !(question.record instanceof Uint8Array) || !openAs('member', question.record))
       throw new ClusterError('INVALID', { reason: 'unknown request type' });
     await this.#options.keep(question.record);
     return encode({ v: 1 });
@@ -238,16 +238,10 @@ export function inviteLeaseOf(invite: string): LeaseName {
   return `invite/${invite}`;
 }
 
-function isMember(bytes: Uint8Array): bytes is SignedBytes {
-  return openAs('member', bytes as SignedBytes) !== null;
-}
-
 function recordsOf(reply: unknown): readonly SignedBytes[] {
   const { v, records } = (reply ?? {}) as { v?: unknown; records?: unknown };
   if (v !== 1 || !Array.isArray(records)) return [];
-  return records
-    .slice(0, recordsMax)
-    .filter((record): record is SignedBytes => record instanceof Uint8Array);
+  return records.slice(0, recordsMax).filter((record) => record instanceof Uint8Array);
 }
 
 async function finishAdmission<T>(started: Promise<T>, error: unknown): Promise<T> {

@@ -154,12 +154,9 @@ export function countInviteUses(
 
 function isRevoked(roster: RosterAccess, invite: InviteRecord): boolean {
   const { id, issued } = invite;
-  return (
-    [id, grantOf(invite)?.record.id ?? id].some(
-      (one) => roster.isRemoved('invite', one) !== null,
-    ) ||
-    (issued !== undefined && roster.isRemoved('member', hex(issued.by)) !== null)
-  );
+  const isRemoved = (one: string): boolean => roster.isRemoved('invite', one) !== null;
+  if (isRemoved(id) || isRemoved(grantOf(invite)?.record.id ?? id)) return true;
+  return issued !== undefined && roster.isRemoved('member', hex(issued.by)) !== null;
 }
 
 export type InviteState = 'open' | 'expired' | 'used-up' | 'revoked';

@@ -108,8 +108,7 @@ function presentCode(code: string): PresentedCode {
 }
 
 async function eachPeer<T>(options: JoinOptions, ask: (peer: string) => Promise<T>): Promise<T> {
-  if (options.peers.length === 0)
-    throw new ClusterError('INVALID', { reason: 'no peer was specified; use --peer ADDR:PORT' });
+  if (options.peers.length === 0) throw invalid('no peer was specified; use --peer ADDR:PORT');
   const failures: string[] = [];
   let refusal: ClusterError | null = null;
   for (const peer of options.peers.slice(0, peersMax)) {
@@ -170,16 +169,14 @@ function accept(
   const signed = fromBase64(answer.member);
   const opened = openAs('member', signed);
   const member = opened?.record;
-  const admittedBy = member?.admittedBy;
   const isOurs =
     opened !== null &&
-    member !== undefined &&
-    admittedBy !== undefined &&
+    member?.admittedBy !== undefined &&
     member.clusterId === ours.clusterId &&
     answer.clusterId === ours.clusterId &&
     member.hostId === ours.hostId &&
     equalBytes(member.hostKey, ours.hostKey) &&
-    systemCrypto.verify(admittedBy, signedBytes(opened.payload), opened.signature);
+    systemCrypto.verify(member.admittedBy, signedBytes(opened.payload), opened.signature);
   if (!isOurs || !isKeyOf(answer.issuingKey, ours.caPem)) {
     throw new ClusterError('JOIN_REFUSED', {
       reason: "the peer's response does not contain a valid membership for this host",
@@ -208,15 +205,10 @@ export function apiServerName(caPem: string): string {
   try {
     subject = new X509Certificate(caPem).subject;
   } catch (error) {
-    throw new ClusterError(
-      'INVALID',
-      { reason: `cannot read the cluster's CA certificate: ${reasonOf(error)}` },
-      error,
-    );
+    throw invalid(`cannot read the cluster's CA certificate: ${reasonOf(error)}`);
   }
   const name = /^CN=([a-z0-9-]+)$/m.exec(subject)?.[1];
-  if (name === undefined)
-    throw new ClusterError('INVALID', { reason: 'the certificate is not from a Trellis cluster' });
+  if (name === undefined) throw invalid('the certificate is not from a Trellis cluster');
   return `${name}.${clusterDomain}`;
 }
 

@@ -35,6 +35,7 @@ import { createMemberRecord, refused, assertConsent } from './member-record.ts';
 import { proofOfAll, signedAuthority } from './proof.ts';
 import type { RosterAccess } from './roster-access.ts';
 import { base64, fromBase64 } from './text-forms.ts';
+import { definedFields } from '../../plugins/shared/defined.ts';
 
 /** The maximum number of join requests that this member handles concurrently. */
 const joinsMax = 16;
@@ -250,11 +251,8 @@ export class Admission {
   #named(request: CheckRequest | JoinRequest): Partial<JoinAttempt> {
     const { hostKey, name } = request;
     const invite = findInvite(this.#options.roster, presentedCode(request));
-    return {
-      ...(invite === null || typeof invite === 'string' ? {} : { invite: invite.id }),
-      ...(hostKey === undefined ? {} : { node: hostKey }),
-      ...(name === undefined ? {} : { name }),
-    };
+    const id = typeof invite === 'string' ? undefined : invite?.id;
+    return definedFields({ invite: id, node: hostKey, name });
   }
 
   #assertRelease(request: CheckRequest | JoinRequest, { env }: InviteRecord): void {

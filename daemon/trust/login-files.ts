@@ -47,10 +47,7 @@ function loginPath(runDir: string, operator: string): string {
   return join(runDir, `login-${operator}.json`);
 }
 
-export function writeLogin(
-  { runDir, clusterId, bootId = '' }: Pick<LoginFiles, 'runDir' | 'clusterId' | 'bootId'>,
-  login: Login,
-): void {
+export function writeLogin({ runDir, clusterId, bootId = '' }: LoginFiles, login: Login): void {
   const content = {
     v: 1,
     clusterId,

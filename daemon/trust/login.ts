@@ -161,11 +161,8 @@ export class SessionKeyring {
    */
   current(operator?: string): EditSession | null {
     this.#prune();
-    const kept = [...this.#held.values()].filter((held) => held.isKept);
-    return (
-      kept.findLast((held) => operator === undefined || held.session.operator === operator)
-        ?.session ?? null
-    );
+    const kept = [...this.#held.values()].flatMap((held) => (held.isKept ? held.session : []));
+    return kept.findLast((one) => operator === undefined || one.operator === operator) ?? null;
   }
 
   list(): readonly EditSession[] {

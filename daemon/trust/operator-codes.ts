@@ -89,13 +89,6 @@ export function isCodeOpen(roster: RosterAccess, code: OperatorRecord, nowWallMs
   return !isTaken && !isUsed(roster, code) && (code.expiresAt ?? 0) > nowWallMs;
 }
 
-export function codesToRevoke(roster: RosterAccess, nowWallMs: number): readonly string[] {
-  return roster
-    .operatorCodes()
-    .filter((one) => !isCodeOpen(roster, one, nowWallMs))
-    .map(({ publicKey }) => hex(publicKey));
-}
-
 function isUsed(roster: RosterAccess, { publicKey }: OperatorRecord): boolean {
   const key = hex(publicKey);
   // An invitation code still counts as used after the operator who redeemed it is removed. Otherwise they could use it

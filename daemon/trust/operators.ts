@@ -12,7 +12,7 @@ import { equalBytes } from '../../crdt/codec.ts';
 import type { ClusterId } from '../../crdt/ids.ts';
 import { seal, type OperatorRecord, type SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
-import { ClusterError } from '../errors.ts';
+import { ClusterError, invalid } from '../errors.ts';
 import type { KeyPair } from '../ports.ts';
 import { systemRandom } from '../random.ts';
 import { base32, canonical } from './base32.ts';
@@ -54,21 +54,10 @@ export async function createOperator(options: {
 }): Promise<CreatedOperator> {
   const seed = systemRandom.bytes(32);
   const keys = systemCrypto.keyPair(seed);
-  const record = seal(
-    {
-      kind: 'operator',
-      v: 1,
-      clusterId: options.clusterId,
-      publicKey: keys.publicKey,
-      name: options.name,
-      seq: 0,
-      isFirst: options.isFirst,
-      ...(options.signedBy === undefined ? {} : { signedBy: options.signedBy }),
-      ...(options.rights === undefined ? {} : { rights: options.rights }),
-      sealed: await sealSeed(seed, keys.publicKey, options.passphrase),
-    },
-    options.sign,
-  );
+  const { passphrase, sign, ...fields } = options;
+  const { publicKey } = keys;
+  const sealed = await sealSeed(seed, publicKey, passphrase);
+  const record = seal({ kind: 'operator', v: 1, ...fields, publicKey, seq: 0, sealed }, sign);
   return { seed, keys, record };
 }
 
@@ -96,10 +85,8 @@ export async function withSeed<Result>(
   const operators = roster.operators().filter(({ isToken }) => isToken !== true);
   const names = new Set(operators.map(({ name }) => name));
   if (request.operator === null && names.size > 1) {
-    throw new ClusterError('INVALID', {
-      // Do not list the operators' names, because the client is not authenticated.
-      reason: 'this cluster has several operators; specify your name with --operator',
-    });
+    // Do not list the operators' names, because the client is not authenticated.
+    throw invalid('this cluster has several operators; specify your name with --operator');
   }
   const name = request.operator ?? [...names][0] ?? '';
   const candidates = operators.filter(

@@ -107,26 +107,13 @@ export function summarize(signed: SignedBytes): Summary | null {
   const record = open(signed)?.record;
   if (record === undefined) return null;
   const summary = (id: string, signer = ''): Summary => ({ kind: record.kind, id, signer, signed });
-  switch (record.kind) {
-    case 'authority':
-      return summary(record.clusterId);
-    case 'operator':
-      return summary(hex(record.publicKey), record.signedBy);
-    case 'session':
-      return summary(sessionIdOf(record.sessionKey));
-    case 'invite':
-      return summary(record.id, record.session);
-    case 'member':
-      return summary(hex(record.hostKey));
-    case 'removal':
-      return summary(record.id, record.by === 'self' || record.by === 'authority' ? '' : record.by);
-    case 'login':
-    case 'envelope':
-    case 'fact':
-    case 'plan':
-    case 'call':
-      return null;
-  }
+  if (record.kind === 'authority') return summary(record.clusterId);
+  if (record.kind === 'operator') return summary(hex(record.publicKey), record.signedBy);
+  if (record.kind === 'session') return summary(sessionIdOf(record.sessionKey));
+  if (record.kind === 'invite') return summary(record.id, record.session);
+  if (record.kind === 'member') return summary(hex(record.hostKey));
+  if (record.kind !== 'removal') return null;
+  return summary(record.id, record.by === 'self' || record.by === 'authority' ? '' : record.by);
 }
 
 const order: readonly RecordKind[] = [

@@ -2,10 +2,11 @@
  * Creates the revocation records for logins, hosts, invitations and operators. Each revocation lists what the revoked
  * key is known to have signed, so that every host can reject anything signed with that key afterward.
  */
-import { unhex, type SessionId, type HostId } from '../../crdt/ids.ts';
+import { unhex, type SessionId, type HostId, hex } from '../../crdt/ids.ts';
 import { seal, type RemovalRecord, type SignedBytes } from '../../crdt/records.ts';
 import type { RosterAccess, RosterSession } from './roster-access.ts';
-import { codesToRevoke } from './operator-codes.ts';
+import { isCodeOpen } from './operator-codes.ts';
+import { definedFields } from '../../plugins/shared/defined.ts';
 
 /** The signer and reason of a revocation. The signer is a session, the host that is leaving, or the recovery key. */
 export interface RevocationSigner {
@@ -64,19 +65,8 @@ function signRevocation(
   { by, issuer, reason, lost, sign }: RevocationSigner,
 ): SignedBytes {
   const clusterId = roster.authority()?.clusterId ?? '';
-  return seal(
-    {
-      kind: 'removal',
-      v: 1,
-      clusterId,
-      ...ended,
-      by,
-      ...(issuer && { issuer }),
-      ...(lost && { lost }),
-      reason: reason.slice(0, 200),
-    },
-    sign,
-  );
+  const details = { by, ...definedFields({ issuer, lost }), reason: reason.slice(0, 200) };
+  return seal({ kind: 'removal', v: 1, clusterId, ...ended, ...details }, sign);
 }
 
 /**
@@ -109,9 +99,12 @@ export function pendingRevocations(
   const ending: RevocationSigner = { by: session, reason: 'it was over', sign };
   const isStale = ({ expiresAtWallMs, host }: RosterSession): boolean =>
     expiresAtWallMs + graceMs < nowWallMs && options.isHeard(host);
-  const codes = roster.mayRevokeLoginsOf(session, '') ? codesToRevoke(roster, nowWallMs) : [];
+  const codes = roster.mayRevokeLoginsOf(session, '') ? roster.operatorCodes() : [];
+  const closed = codes.flatMap((one) =>
+    isCodeOpen(roster, one, nowWallMs) ? [] : hex(one.publicKey),
+  );
   return [
-    ...codes.map((id) => createRevocation(roster, { subject: 'operator', id }, ending)),
+    ...closed.map((id) => createRevocation(roster, { subject: 'operator', id }, ending)),
     ...loginsToRevoke(roster, session, isStale).map((one) =>
       createLoginRevocation(roster, one, ending),
     ),

@@ -82,7 +82,7 @@ test('respects incarnation numbers and schedules finitely many ticks for any inc
       // Invariant 5: nodes outside the roster are never tracked or contacted.
       expect(changes.every((change) => roster.includes(change.node))).toBe(true);
       expect(sent.every((to) => roster.includes(to))).toBe(true);
-      expect(membership.list().map((member) => member.node)).toEqual([...roster].sort());
+      expect(membership.list().map((member) => member.id)).toEqual([...roster].sort());
       expect(membership.statusOf(self)).toBe('alive');
     }),
     { numRuns: 300 },

@@ -15,6 +15,7 @@ import { hex, unhex, type Hash, type SessionId } from '../../../crdt/ids.ts';
 import type { OperatorRecord, RemovalRecord } from '../../../crdt/records.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { ownEntry } from '../own-entry.ts';
+import { memoized } from '../../../crdt/memoized.ts';
 
 export type Right = 'viewer' | 'operator' | 'admin';
 
@@ -75,7 +76,7 @@ export class Authorization {
   readonly #records: AuthorizationRecords;
   readonly #revocations: ReadonlyMap<string, readonly Revocation[]>;
   readonly #operators: ReadonlyMap<string, readonly Grant[]>;
-  readonly #names = new Map<Hash, ReadonlySet<string>>();
+  readonly #names = memoized(unpackHashes);
   /** Whether each revocation and operator record is valid, by hash. */
   readonly #verdicts = new Map<Hash, boolean>();
   /** The hashes of the revocations with which two operators removed each other concurrently. */
@@ -86,14 +87,10 @@ export class Authorization {
     this.#revocations = Map.groupBy(records.ends, ({ record }) => coverOf(record));
     this.#operators = Map.groupBy(records.operators, ({ record }) => hex(record.publicKey));
     this.#settle();
-    this.#disputed = new Set(
-      records.ends
-        .filter(({ record }) => !isOfHosts(record))
-        .filter(
-          (revocation) => this.#isValidRevocation(revocation) && this.#isInvalidated(revocation),
-        )
-        .map(({ hash }) => hash),
+    const disputed = records.ends.filter(
+      (one) => !isOfHosts(one.record) && this.#isValidRevocation(one) && this.#isInvalidated(one),
     );
+    this.#disputed = new Set(disputed.map(({ hash }) => hash));
   }
 
   // ---- Permissions --------------------------------------------------------------------------------------------
@@ -281,9 +278,7 @@ export class Authorization {
 
   #lists({ record, hash }: Revocation, other: Hash): boolean {
     if (record.knew === undefined || hash === other) return true;
-    let names = this.#names.get(hash);
-    if (names === undefined) this.#names.set(hash, (names = unpackHashes(record.knew.records)));
-    return names.has(other.slice(0, nameChars));
+    return this.#names(record.knew.records).has(other.slice(0, nameChars));
   }
 
   /**
@@ -448,15 +443,11 @@ function needsOf(
     if (rights.length === 0) return [admin];
     return rights.map(({ env }) => ({ right: 'admin', env: env ?? null }));
   }
-  switch (record.subject) {
-    case 'member':
-    case 'invite':
-      return [{ right: 'operator', env: records.envOf(record.subject, record.id) }];
-    case 'operator':
-      return record.id === signer.operator ? [] : [admin];
-    case 'session':
-      return records.signer(record.id as SessionId)?.operator === signer.operator ? [] : [admin];
-  }
+  const { subject, id } = record;
+  if (subject === 'member' || subject === 'invite')
+    return [{ right: 'operator', env: records.envOf(subject, id) }];
+  const owner = subject === 'operator' ? id : records.signer(id as SessionId)?.operator;
+  return owner === signer.operator ? [] : [admin];
 }
 
 type HostRevocation = RemovalRecord & { readonly subject: 'member' | 'invite' };

@@ -35,28 +35,14 @@ export class RecordVerifier {
 
   verify(opened: Opened): Verdict {
     const { record } = opened;
-    switch (record.kind) {
-      case 'authority':
-        return this.#verifyAuthority(opened as Opened<'authority'>);
-      case 'operator':
-        return this.#verifyOperator(opened as Opened<'operator'>);
-      case 'session':
-        return this.#verifySession(opened as Opened<'session'>);
-      case 'invite':
-        return this.#verifyInvite(opened as Opened<'invite'>);
-      case 'member':
-        return this.#verifyMember(opened as Opened<'member'>);
-      case 'removal':
-        return this.#verifyRemoval(opened as Opened<'removal'>);
-      case 'login':
-      case 'envelope':
-      case 'fact':
-      case 'plan':
-      case 'call':
-        return {
-          reason: `a record of type ${record.kind} does not belong in the list of hosts, operators and logins`,
-        };
-    }
+    if (record.kind === 'authority') return this.#verifyAuthority({ ...opened, record });
+    if (record.kind === 'operator') return this.#verifyOperator({ ...opened, record });
+    if (record.kind === 'session') return this.#verifySession({ ...opened, record });
+    if (record.kind === 'invite') return this.#verifyInvite({ ...opened, record });
+    if (record.kind === 'member') return this.#verifyMember({ ...opened, record });
+    if (record.kind === 'removal') return this.#verifyRemoval({ ...opened, record });
+    const reason = `a record of type ${record.kind} does not belong in the list of hosts, operators and logins`;
+    return { reason };
   }
 
   #verifyAuthority(opened: Opened<'authority'>): Verdict {

@@ -16,13 +16,7 @@ export interface Planes {
 }
 
 /** Identifies what is being revoked. Exactly one of the fields is set. */
-export interface RevocationSubject {
-  readonly session?: string;
-  readonly login?: string;
-  readonly operator?: string;
-  readonly member?: string;
-  readonly invite?: string;
-}
+export type RevocationSubject = { readonly [Kind in RemovalRecord['subject'] | 'login']?: string };
 
 const signerFields = ['session', 'login', 'operator'] as const;
 

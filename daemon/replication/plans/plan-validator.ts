@@ -209,10 +209,8 @@ function arePreviousVersionsKnown(
     ...(before?.services ?? []),
     ...(before?.changes ?? []).flatMap(previousVersionsIn),
   ].map((service) => encode(service));
-  return changes.flatMap(previousVersionsIn).every((former) => {
-    const bytes = encode(former);
-    return known.some((one) => equalBytes(one, bytes));
-  });
+  const listed = changes.flatMap(previousVersionsIn).map((former) => encode(former));
+  return listed.every((bytes) => known.some((one) => equalBytes(one, bytes)));
 }
 
 /**

@@ -10,7 +10,7 @@
  * arrival order, and the automatic planner then creates a new plan from the merged configuration.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { hex, type Hash } from '../../../crdt/ids.ts';
+import { hex, type Hash, type NodeId } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { PlanPointer } from '../../../crdt/plan.ts';
 import { decodePlan, decodePlanInputs } from '../../../crdt/plan-shape.ts';
@@ -163,14 +163,11 @@ export class Plans {
    */
   needs(env: string): number {
     const best = this.#current.get(env);
-    const above = this.#above(env).map(({ plan }) => plan);
-    const pointers = [...above, ...(best === undefined ? [] : [best])].map((one) => one.pointer);
-    return Math.max(
-      this.#options.levelOf(env),
-      ...pointers.map(({ author, needs = firstLevel }) =>
-        'session' in author ? needs : firstLevel,
-      ),
+    const plans = [...this.#above(env).map(({ plan }) => plan), ...(best ? [best] : [])];
+    const levels = plans.map(({ pointer: { author, needs = firstLevel } }) =>
+      'session' in author ? needs : firstLevel,
     );
+    return Math.max(this.#options.levelOf(env), ...levels);
   }
 
   /**
@@ -335,18 +332,16 @@ export class Plans {
    * displace them by announcing plans that do not exist.
    */
   #boundCandidates({ hash, pointer }: Candidate): void {
-    const isOfHost = ({ author }: PlanPointer): boolean => 'host' in author;
-    for (const other of Array.from(this.#candidates.values())) {
-      const isSame =
-        'host' in pointer.author &&
-        'host' in other.pointer.author &&
-        other.pointer.author.host === pointer.author.host &&
-        other.pointer.env === pointer.env;
-      if (isSame && other.hash !== hash) this.#candidates.delete(other.hash);
+    const hostOf = ({ author }: PlanPointer): NodeId | null =>
+      'host' in author ? author.host : null;
+    const host = hostOf(pointer);
+    for (const [key, { pointer: other }] of this.#candidates) {
+      const isSame = host !== null && hostOf(other) === host && other.env === pointer.env;
+      if (isSame && key !== hash) this.#candidates.delete(key);
     }
     if (this.#candidates.size <= candidatesMax) return;
     const all = [...this.#candidates.values()];
-    const hosts = all.filter((one) => isOfHost(one.pointer));
+    const hosts = all.filter((one) => hostOf(one.pointer) !== null);
     const lowest = (hosts.length > 0 ? hosts : all).reduce((low, other) =>
       isHigher(low, other) ? other : low,
     );

@@ -189,7 +189,7 @@ describe('loading from disk', () => {
     for (let count = 0; count < 5; count++) await peer.edit(login, put('/a', count));
     world.rounds(2);
     for (const isSaved of [true, false]) {
-      if (isSaved) peer.replica.saveDocuments(true);
+      if (isSaved) peer.replica.snapshots.save(true);
       const again = new Peer(world, peer.host, peer.disk, 2);
       again.replica.load();
       expect(again.replica.journal.damages()).toEqual([]);
@@ -204,7 +204,7 @@ describe('loading from disk', () => {
     const peer = world.peer(0);
     const login = peer.login();
     for (let count = 0; count < 3; count++) await peer.edit(login, put('/a', count));
-    peer.replica.saveDocuments(true);
+    peer.replica.snapshots.save(true);
     const behind = peer.disk.files.get('document-env-prod') ?? new Uint8Array();
     await peer.edit(login, put('/a', 9));
     const log = peer.disk.logs.get('envelopes') ?? [];
