@@ -318,7 +318,8 @@ export class Plans {
     if (whole === null) return 'waiting-for-blobs';
     if (hex(this.#options.crypto.sha256(whole)) !== hash) return 'rejected';
     let outcome: PlanOutcome = 'known';
-    for (const candidate of Array.from(this.#candidates.values())) {
+    // Iterate over the live map: adopting a plan deletes the lower candidates, which must not replace it.
+    for (const candidate of this.#candidates.values()) {
       if (candidate.pointer.blob !== hash && candidate.pointer.inputBlob !== hash) continue;
       candidate.blobs.set(hash, whole);
       outcome = this.#tryAdopt(candidate);

@@ -624,6 +624,15 @@ describe('a plan that arrives in chunks', () => {
     expect(fetch(a, b, (bytes) => bytes)).toBe('adopted');
   });
 
+  test('is not replaced by an older plan that waited for the same blobs', () => {
+    const [a, b] = [new Peer(), new Peer()];
+    const [older, newer] = [a.commit(image('x:1')), a.commit(image('x:1'))];
+    b.plans.accept(newer.signed);
+    b.plans.accept(older.signed);
+    fetch(a, b, (bytes) => bytes);
+    expect(b.plans.heads()).toEqual(a.plans.heads());
+  });
+
   test('waits in a bounded queue that always includes the highest plan', () => {
     const [a, b] = [new Peer(), new Peer()];
     const all = Array.from({ length: 30 }, (_, at) => a.commit(image(`x:${at}`)));
