@@ -178,8 +178,12 @@ function firing(
     isResolved: false,
     sentMs: wallMs,
   } as const;
+  const beganMs = Date.parse(since ?? '');
   if (last === undefined || last.isResolved)
-    return { ...item, reason: 'new', sinceMs: Date.parse(since ?? '') || wallMs };
+    return { ...item, reason: 'new', sinceMs: beganMs || wallMs };
+  // All failovers of a storage share one finding, but each loses other writes.
+  if (finding.kind === 'lost-writes' && beganMs > last.sinceMs)
+    return { ...item, reason: 'worse', sinceMs: beganMs };
   const { sinceMs } = last;
   if (rank < last.rank || (rank === last.rank && severity === 'bad' && last.severity === 'warn'))
     return { ...item, reason: 'worse', sinceMs };
