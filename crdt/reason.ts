@@ -14,6 +14,7 @@ export type StartProblem =
   | 'private-or-missing'
   | 'unreachable'
   | 'not-pulled'
+  | 'no-copy'
   | 'port-taken'
   | 'exited'
   | 'refused'

@@ -92,7 +92,10 @@ function failoverNotes({ risks, world }: Situation): NonNullable<StatusAnswer['f
 function noticesIn({ checked }: Situation, field: Problem['statusField']): readonly string[] {
   return checked
     .filter(({ statusField }) => statusField === field)
-    .map(({ objects, text, todo }) => `${objects.map(keyOf).join(', ')}: ${text}; ${todo}`);
+    .map(
+      ({ objects, subject, text, todo }) =>
+        `${objects.map(keyOf).join(', ') || subject}: ${text}; ${todo}`,
+    );
 }
 
 /**

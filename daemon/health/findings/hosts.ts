@@ -67,7 +67,8 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
   ];
   const steps = new Set(
     still.flatMap(({ judged, exclusive }) =>
-      judged.awaits === name && (still.length === 1 || exclusive !== null)
+      (judged.awaits === name || (judged.code === 'copy' && judged.awaits === undefined)) &&
+      (still.length === 1 || exclusive !== null)
         ? (judged.todo ?? [])
         : [],
     ),

@@ -335,7 +335,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
       : !isCopied
         ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
         : next === null
-          ? `${ifNone}start with empty storage: \`${force} HOST --empty\``
+          ? `${ifNone}start with empty storage: \`${force} HOST --empty\`, and then restore a backup if you have one`
           : `give up later writes, and continue from the replica on ${next.host}: \`${force} ${next.host}\``;
   const details = { host, ...(storage !== null && { storage }) };
   const down = { state: 'down', code: 'copy', details, host: null, isLasting: 'perhaps' } as const;
@@ -346,7 +346,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
   }
   if (files.absence === 'ineligible') {
     const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;
-    const todo = `start it there without losing data, after which it moves to an eligible host: \`${force} ${host}\``;
+    const todo = `start it there, after which it moves to an eligible host: \`${force} ${host}\``;
     return { ...down, cause, todo };
   }
   if (files.absence === 'removed') {

@@ -90,6 +90,8 @@ function afterFailedPull(seen: SeenInstance): string {
   const problem = problemOf(instanceReason(seen));
   if (problem === 'disk-full')
     return `free up space in the image directory of the container engine on ${host}; the pull is retried automatically`;
+  if (problem === 'no-copy')
+    return `if those hosts are lost, pull or build the image with Docker on one host, and run \`trellis image push ${image}\` there`;
   if (problem === 'awaits-secret')
     return 'run `trellis secret vault`; the pull is retried when the secret arrives';
   const put = `store USER:PASSWORD with \`trellis secret put ${registrySecretNames(image)[0]}\``;

@@ -9,7 +9,8 @@ import type { QuorumAnswer, VoterRow } from '../leases/lease-answers.ts';
 import { hostName, type LeaseWorld } from '../leases/lease-view.ts';
 import { count } from '../../../crdt/listed.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import { isOnline, type HostView } from '../../../crdt/model.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { voterCount } from '../../lease/chain/voters.ts';
 import { isHome } from './access.ts';
 
@@ -159,7 +160,10 @@ export function quorumAdvice(world: LeaseWorld): string | null {
   // Removed hosts cannot come back, so replacing the voters is the only option.
   if (members < majorityOf(voters.length))
     return `replace the voters with \`${forceCommand(lost)}\``;
-  return `bring ${lost.dead.map(({ name }) => name).join(', ')} back online or, if permanently lost, run \`${forceCommand(lost)}\``;
+  const instead = [...world.hosts.values()].filter(isOnline).every(isWitness)
+    ? 'create a new cluster from a backup, because a witness has no data or secrets (see "Recover from a disaster" in the manual); without a backup, run'
+    : 'run';
+  return `bring ${lost.dead.map(({ name }) => name).join(', ')} back online or, if permanently lost, ${instead} \`${forceCommand(lost)}\``;
 }
 
 /**

@@ -89,6 +89,8 @@ export function toUnavailable(
   if (error instanceof PluginError && !['ENGINE_REFUSED', 'BLOB_UNAVAILABLE'].includes(error.code))
     return error;
   const output = withoutOwnPort(withoutSecret(reasonOf(error)));
+  if ((error as PluginError | null)?.code === 'BLOB_UNAVAILABLE')
+    return imageUnavailable(image, output, error, { problem: 'no-copy' });
   const known = describe(output);
   return known === null
     ? imageUnavailable(image, output, error)

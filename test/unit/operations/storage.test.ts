@@ -135,7 +135,7 @@ test('restores quarantined data on its host once nothing writes to the storage',
   );
   expect(asked).toEqual([]);
   await run('storage/restore', given);
-  expect(asked).toEqual([`restore ${id} aside-copy-3-41`]);
+  expect(asked).toEqual([`restore ${id} aside-copy-3-41`, 'flush']);
 });
 
 describe('a service whose data is on a dead host', () => {
