@@ -8,9 +8,11 @@
  */
 import type { DesiredInstance } from '../../api.ts';
 import { type Self, containerNameOf, isOurs, label } from '../labels.ts';
-import type { Observed } from '../containers/diff.ts';
 
-type Labelled = Pick<Observed, 'names' | 'labels'>;
+interface Labelled {
+  readonly names: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+}
 
 type Role = 'serving' | 'next' | 'old';
 
@@ -111,8 +113,11 @@ export class AddressKeys {
   }
 
   /** Returns the keys of all IP addresses that an instance's containers use or are about to use. */
-  all(instance: Pick<DesiredInstance, 'instance' | 'replacement' | 'spec'>): readonly string[] {
-    const { instance: name, replacement, spec } = instance;
+  all({
+    instance: name,
+    replacement,
+    spec,
+  }: Pick<DesiredInstance, 'instance' | 'replacement' | 'spec'>): readonly string[] {
     const isNewFirst = replacement?.isNewFirst === true && replacement.mayBegin;
     const isChanged = this.#specs.has(name) && this.#specs.get(name) !== spec;
     const isBefore = replacement?.before !== undefined && this.#specs.has(name);
