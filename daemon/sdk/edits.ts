@@ -12,6 +12,7 @@ export {
   settingItems,
 } from '../operations/environments/edit-settings.ts';
 export { parseWindowSetting } from '../operations/environments/window-setting.ts';
+export { fieldInFile, inFileSyntax } from '../operations/history/format-change.ts';
 export { authorsOf } from '../operations/history/authors.ts';
 export {
   firstRole,

@@ -13,6 +13,8 @@ import type { Offer } from '../model/records.ts';
 import { promotionLevel } from '../schema.ts';
 import type { Source } from '../sources.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { fieldInFile, inFileSyntax } from '../../../daemon/sdk/edits.ts';
+import { segmentsOf } from '../../../crdt/document/pointer.ts';
 
 export function blocker(subject: string, text: string, todo: string): Question {
   return { kind: 'blocker', subject, text, todo };
@@ -34,6 +36,16 @@ export function withExamples(
   });
 }
 
+/** Names an object or field for a sentence, such as 'service shop' or 'update.watch of service shop'. */
+function titleOf(path: string): string {
+  const place = placeOf(path);
+  if (place === null) return path.replace(imagePrefix, 'image ');
+  const object = `${place.kind} ${place.name}`;
+  if (place.pointer === '') return object;
+  const keys = segmentsOf(`/${fieldInFile(place.pointer.slice(1))}`);
+  return `${keys[0] === 'env' ? `variable ${keys[1]}` : keys.join('.')} of ${object}`;
+}
+
 /** `own` has the target's values of its local fields. */
 export function obstacleQuestion(
   obstacle: Obstacle,
@@ -42,37 +54,40 @@ export function obstacleQuestion(
   isViewer: boolean,
 ): Question {
   const subject = obstacle.path;
+  const title = titleOf(subject);
   const todo = `add --take, --keep or --stay ${subject}`;
   switch (obstacle.kind) {
     case 'dependency':
       return blocker(
         subject,
-        `${subject} builds on ${obstacle.change}, which ${env} lacks`,
+        `${title} builds on ${obstacle.change}, which ${env} lacks`,
         `add ${obstacle.change} to the command`,
       );
     case 'absent':
       return {
         kind: 'absent',
         subject,
-        text: `the change set edits ${subject}, which ${env} does not have`,
+        text: `the change set edits ${title}, which ${env} does not have`,
         todo: `create it there, or add --keep or --stay ${subject}`,
       };
     case 'changed-before-removal':
       return {
         kind: 'conflict',
         subject,
-        text: `the change set removes ${subject}, which was also edited in ${env}`,
+        text: `the change set removes ${title}, which was also edited in ${env}`,
         todo,
       };
     case 'conflict': {
       const [before, after] = obstacle.values;
-      const { from, to } = fieldRow(subject, [own.get(subject) ?? before, after], isViewer);
+      const row = fieldRow(subject, [own.get(subject) ?? before, after], isViewer);
+      const field = placeOf(subject)?.pointer.slice(1) ?? '';
+      const { from, to } = inFileSyntax({ ...row, object: title, field });
       const [current, wanted] = [formatValue(from), formatValue(to)];
       // Values that are hidden or shortened can look the same.
       const text =
         current === wanted
-          ? `${subject} has a different value in ${env}, which the change set would overwrite`
-          : `${subject} is ${current} in ${env}, and the change set would overwrite it with ${wanted}`;
+          ? `${title} has a different value in ${env}, which the change set would overwrite`
+          : `${title} is ${current} in ${env}, and the change set would overwrite it with ${wanted}`;
       return { kind: 'conflict', subject, text, todo };
     }
   }
@@ -136,7 +151,7 @@ function certificateQuestions(
 ): readonly Question[] {
   const name = String(writes.get(subject)?.[1] ?? 'acme');
   if (['acme', 'off', ...Object.keys(siteSettings?.certificates ?? {})].includes(name)) return [];
-  const text = `${subject} is the certificate ${name}, which ${env} does not have`;
+  const text = `${titleOf(subject)} is the certificate ${name}, which ${env} does not have`;
   const todo = `run \`trellis cert put ${name} CHAIN KEY\` in ${env}, or add --keep ${subject} to use ACME`;
   return [{ kind: 'absent', subject, text, todo }];
 }

@@ -123,6 +123,23 @@ describe('a promotion', () => {
     ]);
   });
 
+  test('names conflicting fields as in a file, and gives their paths for the flags', async () => {
+    const chain = await deployed();
+    await chain.apply('prod', withShop({ env: { 'A/B': 'fix' }, update: { watch: '1m' } }));
+    await chain.apply('staging', withShop({ env: { 'A/B': 'new' }, update: { watch: '2s' } }));
+    const { questions } = await chain.promote({ dryRun: true });
+    expect(questions).toMatchObject([
+      {
+        text: 'variable A/B of service shop is fix in prod, and the change set would overwrite it with new',
+        todo: 'add --take, --keep or --stay services/shop/env/A~1B',
+      },
+      {
+        text: 'update.watch of service shop is 1m in prod, and the change set would overwrite it with 2s',
+        subject: 'services/shop/update/watchMs',
+      },
+    ]);
+  });
+
   test('shows how a variable refers to its secret, and refuses a plain password for it', async () => {
     const chain = await deployed();
     const url = (password: string, host: string) => `postgres://app:${password}@${host}/app`;
@@ -174,7 +191,7 @@ describe('a promotion', () => {
     const chain = await deployed();
     await chain.apply('prod', withShop({ env: { FIX: '1' }, count: { perRole: 2 } }));
     await chain.apply('staging', {}, { prune: true });
-    expect((await chain.refused('cluster/promote')).message).toContain('removes services/shop');
+    expect((await chain.refused('cluster/promote')).message).toContain('removes service shop');
     await chain.promote({ take: ['services/shop'] });
     expect(chain.view().services.size).toBe(0);
     await chain.call('change/revert', { names: ['staging-1'] });
