@@ -296,7 +296,9 @@ describe('a reverted change', () => {
       localVariables: { shop: [] },
       prune: true,
     });
-    expect((await chain.refused('cluster/promote')).message).toContain('URL is p1 in prod');
+    expect((await chain.refused('cluster/promote')).message).toContain(
+      'variable URL of service shop is p1 in prod',
+    );
     await chain.promote({ take: ['services/shop/env/URL'] });
     expect([shopIn(chain).env, chain.view().values.size]).toEqual([{ URL: 'localhost' }, 0]);
     await chain.call('change/revert', { names: ['staging-2'] });
