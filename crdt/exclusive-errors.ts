@@ -5,9 +5,10 @@
  */
 import { compareText } from './codec.ts';
 import { leaseDefaults, differsFromDefaults } from './kinds/lease.ts';
-import { hasHostPreference, policies, type Placement } from './kinds/placement.ts';
-import type { LeaseSettings, Service, Storage } from './objects.ts';
+import { hasHostPreference } from './kinds/placement.ts';
+import { type Service, type Storage, policies } from './objects.ts';
 import { pathsOverlap } from './storage-path.ts';
+import { isSameValue } from './same-value.ts';
 
 export interface ExclusiveError {
   readonly object: { readonly kind: 'service' | 'storage'; readonly name: string };
@@ -24,16 +25,10 @@ export function exclusiveErrors(
   storage: ReadonlyMap<string, Storage>,
 ): readonly ExclusiveError[] {
   const faults: ExclusiveError[] = [];
-  const followers = new Map<string, Service[]>();
-  for (const service of services) {
-    const followed = service.follows === undefined ? undefined : storage.get(service.follows);
-    if (followed?.isExclusive === true)
-      followers.set(followed.name, [...(followers.get(followed.name) ?? []), service]);
-    faults.push(...serviceErrors(service, followed));
-  }
-  for (const [name, group] of followers) {
-    const owner = storage.get(name);
-    if (owner !== undefined) faults.push(...disagreements(owner, group));
+  for (const [name, group] of Map.groupBy(services, ({ follows }) => follows)) {
+    const followed = name === undefined ? undefined : storage.get(name);
+    for (const service of group) faults.push(...serviceErrors(service, followed));
+    if (followed?.isExclusive === true) faults.push(...disagreements(followed, group));
   }
   faults.push(...overlaps([...storage.values()]));
   return faults.toSorted(
@@ -88,28 +83,24 @@ function isSingleInstance({ perHost, perRole }: Service['count']): boolean {
  */
 function disagreements(storage: Storage, services: readonly Service[]): ExclusiveError[] {
   const sorted = services.toSorted((a, b) => compareText(a.name, b.name));
-  const all = [storage, ...sorted].map((one) => ({
-    object: { kind: one === storage ? 'storage' : 'service', name: one.name } as const,
-    lease: one.lease ?? leaseDefaults,
-    placement: one.placement,
-  }));
-  const mismatches = <Field extends 'lease' | 'placement'>(
-    field: Field,
-    isSet: (value: (typeof all)[number][Field]) => boolean,
-    isSame: (a: (typeof all)[number][Field], b: (typeof all)[number][Field]) => boolean,
-  ): ExclusiveError[] => {
-    const [first, ...others] = all.filter((one) => isSet(one[field]));
+  const all = [storage, ...sorted].map((one) => {
+    const { name, lease = leaseDefaults, placement } = one;
+    const { policy, key, hosts = [] } = placement;
+    return {
+      object: { kind: one === storage ? 'storage' : 'service', name } as const,
+      lease: differsFromDefaults(lease) ? { ...lease, isFrozen: false } : null,
+      placement: hasHostPreference(placement) ? { policy, key, hosts } : null,
+    };
+  });
+  const mismatches = (field: 'lease' | 'placement'): ExclusiveError[] => {
+    const [first, ...others] = all.filter((one) => one[field] !== null);
     if (first === undefined) return [];
     const words = `differs from the setting of ${first.object.kind} ${first.object.name}; they must match, because both share the lease of storage ${storage.name}`;
     return others
-      .filter((one) => !isSame(one[field], first[field]))
+      .filter((one) => !isSameValue(one[field], first[field]))
       .map(({ object }) => ({ object, field, words }));
   };
-  return [
-    ...portClashes(sorted, storage),
-    ...mismatches('lease', differsFromDefaults, sameLease),
-    ...mismatches('placement', hasHostPreference, samePlacement),
-  ];
+  return [...portClashes(sorted, storage), ...mismatches('lease'), ...mismatches('placement')];
 }
 
 function portClashes(services: readonly Service[], storage: Storage): ExclusiveError[] {
@@ -124,21 +115,6 @@ function portClashes(services: readonly Service[], storage: Storage): ExclusiveE
       const words = `${key} is also published by service ${owner}, and both run on the host where storage ${storage.name} is active`;
       return [{ object: { kind: 'service', name }, field: 'ports', words }];
     }),
-  );
-}
-
-function sameLease(a: LeaseSettings, b: LeaseSettings): boolean {
-  return Object.keys(leaseDefaults).every((key) => {
-    const field = key as keyof LeaseSettings;
-    return field === 'isFrozen' || JSON.stringify(a[field]) === JSON.stringify(b[field]);
-  });
-}
-
-function samePlacement(a: Placement, b: Placement): boolean {
-  return (
-    a.policy === b.policy &&
-    a.key === b.key &&
-    JSON.stringify(a.hosts ?? []) === JSON.stringify(b.hosts ?? [])
   );
 }
 

@@ -12,6 +12,7 @@ import { segmentsOf } from './document/pointer.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { hostServiceOf, hostServicesLevel } from './containers/host-services.ts';
 import { approvalLevel } from './approval.ts';
+import { memoized } from './memoized.ts';
 
 /** The feature level assumed for a host, document, plan or object that does not specify one. */
 export const firstLevel: number = 1;
@@ -191,8 +192,8 @@ export function needsOf(
   leaves: ReadonlyMap<string, LeafValue>,
   fields: readonly FieldLevel[] = fieldLevels,
 ): { needs?: number } {
-  const own = fieldsOfKind(fields, kind);
-  if (own.fields.length === 0) return {};
+  const own = fieldsByKind(fields).get(kind);
+  if (own === undefined) return {};
   let needs = firstLevel;
   for (const [pointer, value] of leaves)
     if (value !== null) needs = Math.max(needs, levelOfLeaf(own, pointer, value));
@@ -224,7 +225,8 @@ export function levelOfPuts(
     // Removing a field is safe for every release.
     if (value === null || object === 'names') continue;
     const kind = object === 'settings' ? object : stringLeaf(object, '/kind');
-    const level = levelOfLeaf(fieldsOfKind(fields, kind), pointer, value);
+    const own = fieldsByKind(fields).get(kind);
+    const level = own === undefined ? firstLevel : levelOfLeaf(own, pointer, value);
     if (level <= (needed?.level ?? firstLevel)) continue;
     const name = object === 'settings' ? '' : ` ${stringLeaf(object, '/name')}`;
     needed = { level, field: `${kind}${name}: ${pointer}` };
@@ -241,19 +243,13 @@ interface KindFields {
   readonly heads: ReadonlySet<string> | null;
 }
 
-const knownFields = new WeakMap<readonly FieldLevel[], Map<string, KindFields>>();
-
-function fieldsOfKind(all: readonly FieldLevel[], kind: string): KindFields {
-  const known = knownFields.get(all) ?? new Map<string, KindFields>();
-  knownFields.set(all, known);
-  const found = known.get(kind);
-  if (found !== undefined) return found;
-  const fields = all.filter(({ of }) => of === kind);
-  const heads = fields.map(({ path }) => path[0] ?? '*');
-  const made = { fields, heads: heads.includes('*') ? null : new Set(heads) };
-  known.set(kind, made);
-  return made;
-}
+const fieldsByKind = memoized((all: readonly FieldLevel[]): ReadonlyMap<string, KindFields> => {
+  const kinds = [...Map.groupBy(all, ({ of }) => of)].map(([kind, fields]) => {
+    const heads = new Set(fields.map(({ path }) => path[0] ?? '*'));
+    return [kind, { fields, heads: heads.has('*') ? null : heads }] as const;
+  });
+  return new Map(kinds);
+});
 
 /**
  * Returns the feature level that a stored field requires. It is called for every field of every object, so it first

@@ -5,7 +5,7 @@
 import type { HostAddress } from './addresses/host-address.ts';
 import type { ContainerSettings } from './containers/container-settings.ts';
 import type { FileMount, ResolvedInputs } from './files/model.ts';
-import type { HostId, ObjectId, Hash } from './ids.ts';
+import type { HostId, Hash } from './ids.ts';
 import type { SecretMount } from './files/secrets.ts';
 import type { RoleFields, ServiceFields, StorageFields } from './plugin-schema.ts';
 import type { Named } from './kinds/field.ts';
@@ -162,18 +162,20 @@ export interface UpdateSettings {
 }
 
 /**
- * A placement policy. `spread` and `pack` apply to any service; the others rank the hosts that may run an exclusive
+ * The placement policies. `spread` and `pack` apply to any service; the others rank the hosts that may run an exclusive
  * service.
  */
-export type PlacementPolicy =
-  | 'spread'
-  | 'pack'
-  | 'order'
-  | 'load'
-  | 'score'
-  | 'sticky'
-  | 'pinned'
-  | 'location';
+export const policies = [
+  'spread',
+  'pack',
+  'order',
+  'load',
+  'score',
+  'sticky',
+  'pinned',
+  'location',
+] as const;
+export type PlacementPolicy = (typeof policies)[number];
 
 export interface LeaseSettings {
   readonly profile: 'fast' | 'wan' | 'fenced';
@@ -256,10 +258,7 @@ export interface StorageInit {
   readonly use: number;
 }
 
-export interface Role extends Partial<RoleFields> {
-  readonly id: ObjectId;
-  readonly name: string;
-  readonly source: string;
+export interface Role extends Omit<Named, 'needs'>, Partial<RoleFields> {
   /** The minimum number of hosts with this role, or 0 for no minimum. */
   readonly minHosts: number;
   /** Whether a host with this role is barred from having other roles. */

@@ -373,16 +373,17 @@ export function signedBytes(payload: Uint8Array): Uint8Array {
   return concatBytes([domain, payload]);
 }
 
+interface Joining {
+  clusterId: string;
+  hostId: string;
+  hostKey: Uint8Array;
+}
+
 /**
  * Returns the bytes that a joining host signs as the `consent` of its member record, so that no host is enrolled
  * without agreeing. With `invite`, the consent is valid only for that invite.
  */
-export function consentBytes(consent: {
-  clusterId: string;
-  hostId: string;
-  hostKey: Uint8Array;
-  invite?: string | undefined;
-}): Uint8Array {
+export function consentBytes(consent: Joining & { invite?: string | undefined }): Uint8Array {
   const { clusterId, hostId, hostKey, invite } = consent;
   return signedBytes(
     encode(['trellis-join', clusterId, hostId, hostKey, ...(invite === undefined ? [] : [invite])]),
@@ -393,12 +394,7 @@ export function consentBytes(consent: {
  * Returns the bytes to sign as the `proof` of a member record, using the key derived from the invite code. Only a host
  * with the code can sign them.
  */
-export function codeProofBytes(proof: {
-  clusterId: string;
-  hostId: string;
-  hostKey: Uint8Array;
-  invite: string;
-}): Uint8Array {
+export function codeProofBytes(proof: Joining & { invite: string }): Uint8Array {
   const { clusterId, hostId, hostKey, invite } = proof;
   return signedBytes(encode(['trellis-code', clusterId, hostId, hostKey, invite]));
 }

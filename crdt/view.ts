@@ -19,7 +19,7 @@ import type { ConfigObject, ObjectKind, ObjectMaps } from './kinds/kinds.ts';
 import { isProblem, objectFromLeaves } from './kinds/object.ts';
 import { combined, type Problem } from './document/problem.ts';
 import type { EnvView } from './model.ts';
-import type { Service, Storage } from './objects.ts';
+import type { Service } from './objects.ts';
 import { isHostAddress } from './addresses/host-address.ts';
 import { loopbackKey } from './addresses/host-claims.ts';
 import { imagePortsOf } from './containers/image-ports.ts';
@@ -156,7 +156,7 @@ export class EnvViewCache {
         return [tableOf(kind).section, byName(kind, own, reader, problems)] as const;
       }),
     ) as ObjectMaps;
-    const { services, storage } = objects;
+    const { services } = objects;
     const numbers = this.#numbers(services, problems);
     const { needs: level = firstLevel } = this.#settings;
     const isWide = level < narrowPortsLevel;
@@ -165,7 +165,7 @@ export class EnvViewCache {
       problems.push(combined(clash.other, formatPortClash(clash)));
     checkReferences(services, problems);
     checkDependencyCycles(services, problems);
-    checkExclusive(services, storage, problems);
+    checkExclusive(objects, problems);
     checkContainers(services, problems);
     problems.push(...fileProblems(objects));
     for (const schema of pluginSchemas)
@@ -369,11 +369,7 @@ function checkDependencyCycles(services: ReadonlyMap<string, Service>, problems:
 }
 
 /** Reports contradictions among the services that use leases, storage or host preferences. */
-function checkExclusive(
-  services: ReadonlyMap<string, Service>,
-  storage: ReadonlyMap<string, Storage>,
-  problems: Problem[],
-): void {
+function checkExclusive({ services, storage }: ObjectMaps, problems: Problem[]): void {
   const concerned = [...services.values()].filter(
     ({ isExclusive, follows, lease, placement }) =>
       isExclusive === true ||

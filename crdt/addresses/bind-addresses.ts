@@ -1,6 +1,6 @@
 /** Determines whether two ports with the same number listen on overlapping addresses of a host. */
 import { bracketed, isHostAddress, type HostAddress } from './host-address.ts';
-import type { PortReach, Service } from '../objects.ts';
+import type { PortReach, Service, ServicePort } from '../objects.ts';
 
 export type BindAddress = 'any' | 'loopback' | HostAddress;
 
@@ -19,11 +19,7 @@ export function addressesOverlap(a: BindAddress, b: BindAddress): boolean {
 /** Formats a port as '8080/tcp', or as '192.168.1.5:8080/tcp' if it is bound to an address. */
 export function portText(
   { publish }: Pick<Service, 'publish'>,
-  {
-    name,
-    host,
-    protocol,
-  }: { readonly name: string; readonly host: number; readonly protocol: string },
+  { name, host, protocol }: Required<Pick<ServicePort, 'name' | 'host' | 'protocol'>>,
 ): string {
   const reach = publish?.[name];
   return `${isHostAddress(reach) ? `${bracketed(reach)}:` : ''}${host}/${protocol}`;

@@ -6,7 +6,7 @@
 import { parseDuration } from '../durations.ts';
 import { fieldsOf, join, type FileNode } from '../file/file-tree.ts';
 import type { ImageBuild, TagLookupPolicy, DeclaredBuild } from './image-build.ts';
-import { entriesOf, itemsOf, textIn, scalarText } from './nodes.ts';
+import { entriesOf, itemsOf, textIn, scalarText, textsOf, mapAt } from './nodes.ts';
 import { ServiceReading, type DesiredFields, type Project } from './reading.ts';
 import { warnAt } from './warnings.ts';
 import { parseDockerSize } from './docker-size.ts';
@@ -90,7 +90,7 @@ export const buildFields = [
 /** Build options that are ignored because they do not affect the resulting image. */
 const unused: readonly string[] = ['cache_to', 'no_cache_filter', 'provenance', 'sbom'];
 
-const unsupported: readonly string[] = ['entitlements', 'isolation', 'privileged'];
+const instead = { entitlements: 'remove it', isolation: 'remove it', privileged: 'remove it' };
 
 /** Reads a service's `build` section. Returns null after reporting an error. */
 function buildOf(
@@ -101,14 +101,9 @@ function buildOf(
   const path = service.pathOf('build');
   const { errors } = service.project;
   const before = errors.count;
-  const fields =
-    node.kind === 'scalar'
-      ? new Map([['context', { key: 'context', at: node, value: node }]])
-      : fieldsOf(node, path, errors, {
-          known: [...buildFields, ...unused],
-          outer: service.project.fieldNames,
-          unsupported: Object.fromEntries(unsupported.map((field) => [field, join(path, field)])),
-        });
+  const rules = { known: [...buildFields, ...unused], outer: service.project.fieldNames, instead };
+  const long = node.kind === 'scalar' ? mapAt(node, { context: node }) : node;
+  const fields = fieldsOf(long, path, errors, rules);
   if (fields === null) return null;
   for (const field of unused) {
     const entry = fields.get(field);
@@ -262,10 +257,7 @@ function baseImageServices(
   contexts: DeclaredBuild['contexts'],
 ): readonly string[] {
   const order = fields.get('depends_on')?.value;
-  const names =
-    order?.kind === 'list'
-      ? order.items.map((item) => scalarText(item) ?? '')
-      : entriesOf(order).map(({ key }) => key);
+  const names = order?.kind === 'list' ? textsOf(order) : entriesOf(order).map(({ key }) => key);
   const bases = contexts.map(([, value]) => value.replace(servicePrefix, ''));
   return [...names, ...bases].flatMap((name) => project.services.get(name) ?? []);
 }
@@ -276,22 +268,17 @@ const servicePrefix = /^service:/;
 export function inBuildOrder({ builds, services, warnings }: Project): readonly ImageBuild[] {
   const ordered = new Map<string, ImageBuild>();
   const seen = new Set<string>();
-  const imageOfService = (name: string): string | undefined =>
-    builds.find(({ service }) => service === services.get(name))?.image;
+  const contextOf = (value: string): string => {
+    const name = servicePrefix.test(value) && services.get(value.replace(servicePrefix, ''));
+    const base = builds.find(({ service }) => service === name);
+    return base === undefined ? value : `docker-image://${base.image}`;
+  };
   const visit = ({ after, contexts, path, ...build }: DeclaredBuild): void => {
     if (seen.has(build.service)) return;
     seen.add(build.service);
     for (const other of builds) if (after.includes(other.service)) visit(other);
-    const more = contexts.flatMap(([name, value]) => {
-      const base = servicePrefix.test(value)
-        ? imageOfService(value.replace(servicePrefix, ''))
-        : undefined;
-      return [
-        '--build-context',
-        `${name}=${base === undefined ? value : `docker-image://${base}`}`,
-      ];
-    });
-    const made = { ...build, flags: [...build.flags, ...more] };
+    const more = contexts.map(([name, value]) => `${name}=${contextOf(value)}`);
+    const made = { ...build, flags: [...build.flags, ...each('--build-context', more)] };
     const { service: _service, line: _line, file: _file, ...content } = made;
     const key = JSON.stringify(content);
     if ([...ordered].some(([other, { image }]) => image === made.image && other !== key)) {

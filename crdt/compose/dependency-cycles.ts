@@ -1,5 +1,5 @@
 /** Detects dependency cycles between services, across all fields that affect start order. */
-import type { FileNode, MapEntry, Place } from '../file/file-tree.ts';
+import type { FileNode, Place } from '../file/file-tree.ts';
 import { describeCycle, startCycles } from '../containers/start-cycles.ts';
 import { sharedFields, sharedService } from './namespaces.ts';
 import { entryOf, itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
@@ -12,9 +12,9 @@ interface Need {
   readonly at: Place;
 }
 
-export function checkDependencyCycles(services: readonly MapEntry[], project: Project): void {
+export function checkDependencyCycles(project: Project): void {
   const needs = new Map(
-    services.map(({ key, value }) => [
+    project.active.map(({ key, value }) => [
       key,
       // A service with zero replicas is never waited for, so it cannot be part of a dependency cycle.
       project.off.has(key)

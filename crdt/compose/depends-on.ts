@@ -1,7 +1,9 @@
 /** Reads `depends_on` and `links`, which define the services to start first and the state they must reach. */
 import { join, type FileNode, type Place } from '../file/file-tree.ts';
-import { textIn } from './nodes.ts';
+import { textIn, nodeAt } from './nodes.ts';
 import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
+import { checkIn } from './health.ts';
+import { extensionKey } from './parse-file.ts';
 
 const conditions: Readonly<Record<string, string>> = {
   service_started: 'started',
@@ -43,9 +45,10 @@ export function orderOf(service: ServiceReading): DesiredFields {
  * creating the containers.
  */
 function warnOfNoCheck(service: ServiceReading, name: string, at: Dependency['at']): void {
-  const { checks, images, imageChecks, checkedImages } = service.project;
-  const check = checks.get(name);
-  if (check === undefined || check === 'own') return;
+  const { active, images, imageChecks, checkedImages } = service.project;
+  const other = active.find(({ key }) => key === name)?.value;
+  const check = checkIn(nodeAt(other, 'healthcheck'));
+  if (other === undefined || check === 'own' || nodeAt(other, extensionKey, 'health')) return;
   const image = check === 'image' ? (images.get(name) ?? '') : '';
   if (image !== '') checkedImages.add(image);
   const isChecked = image === '' ? false : imageChecks.get(image);

@@ -10,6 +10,8 @@ import { hasDockerSocket } from './compose-labels.ts';
 import { entriesOf, itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
 import { projectsDir } from './project-name.ts';
 import type { ComposeMount, ComposeService } from './reading.ts';
+import { isAtOrBelow } from '../files/names.ts';
+import { plainPath } from './paths.ts';
 
 export interface Difference {
   /** Identifies the kind of difference. Codes are a stable API; the sentences are not. */
@@ -193,7 +195,8 @@ export function differencesOf(project: ConvertedProject): readonly Difference[] 
     const affected = project.services.filter((service) => affects(service, project));
     return { code, services: affected.map(({ name }) => name), message, remedy };
   });
-  return [copiedDirectories(project), ...found].filter(({ services }) => services.length > 0);
+  const all = [copiedDirectories(project), ...found, separateCopies(project)];
+  return all.filter(({ services }) => services.length > 0);
 }
 
 function copiedDirectories({ name, mounts }: ConvertedProject): Difference {
@@ -205,6 +208,23 @@ function copiedDirectories({ name, mounts }: ConvertedProject): Difference {
     message: `Files that you put into ${listed(paths, namedMax)} later do not reach the containers, and files that the containers write are in ${projectsDir}/${name}/files on the project's host instead.`,
     remedy:
       'For an inbox or an export directory, mount an absolute path outside the project directory, which pins the project, or an NFS volume. Mount a directory with `:ro` to copy it on every apply.',
+  };
+}
+
+/** Finds paths that are mounted on their own although a writable directory mount contains them. */
+function separateCopies({ mounts }: ConvertedProject): Difference {
+  const written = mounts.filter(({ kind, isReadOnly }) => kind === 'directory' && !isReadOnly);
+  const isSeparate = ({ kind, source }: ComposeMount): boolean =>
+    (kind === 'file' || kind === 'upload') &&
+    written.some((outer) => isAtOrBelow(plainPath(source), plainPath(outer.source)));
+  const separate = mounts.filter(isSeparate);
+  const paths = [...new Set(separate.map(({ source }) => source))];
+  return {
+    code: 'separate-copy',
+    services: [...new Set(separate.map(({ service }) => service))],
+    message: `The mount of ${listed(paths, namedMax)} is a separate copy from the writable directory that contains it, so writes to one do not appear in the other.`,
+    remedy:
+      'If the containers change it, mount the same directory in each service, or use an absolute path outside the project directory.',
   };
 }
 

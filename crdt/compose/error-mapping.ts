@@ -100,7 +100,6 @@ function extensionEntry(service: FileNode, path: string): MapEntry | undefined {
 export function mapErrorsToCompose(
   errors: readonly FileError[],
   project: Project,
-  services: readonly MapEntry[],
   extension: FileNode | undefined,
 ): readonly FileError[] {
   const sites = nodeAt(extension, 'sites');
@@ -115,7 +114,7 @@ export function mapErrorsToCompose(
     }
     const [, name = '', field = ''] =
       /^services\.([^.[]+)\.?(resources\.[a-z]+|[^.[]*)/.exec(error.path) ?? [];
-    const entry = services.find(({ key }) => project.services.get(key) === name);
+    const entry = project.active.find(({ key }) => project.services.get(key) === name);
     if (entry === undefined) return { ...error, line: 0, column: 0 };
     const fields = entriesOf(entry.value);
     const possible = origins[field] ?? [field];

@@ -5,7 +5,7 @@
 import { wholeNumber } from '../file/field-reader.ts';
 import type { FileNode } from '../file/file-tree.ts';
 import { perRoleMax } from '../kinds/count.ts';
-import { entryOf, nodeAt } from './nodes.ts';
+import { entryOf, nodeAt, scalarText, toPlain } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
 import { pluginFieldNames } from '../kinds/kinds.ts';
@@ -76,7 +76,5 @@ function merged(base: unknown, added: unknown): unknown {
 
 /** Keeps scalars as they were written, so that `0400` or `1.10` is not reformatted as a number. */
 export function plainValue(node: FileNode): unknown {
-  if (node.kind === 'scalar') return node.value === null ? null : node.text;
-  if (node.kind === 'list') return node.items.map(plainValue);
-  return Object.fromEntries(node.entries.map(({ key, value }) => [key, plainValue(value)]));
+  return toPlain(node, (scalar) => scalarText(scalar) ?? null);
 }

@@ -110,11 +110,13 @@ const unused = [
   'storage_opt',
 ] as const;
 
-/** The suggestion for each unsupported service field. For unlisted fields, the suggestion is to remove them. */
-export const fieldAlternatives: Readonly<Record<string, string>> = {
+/** The suggestion for each unsupported service field. */
+export const fieldAlternatives = {
   cgroup_parent: 'use `cpus` and `mem_limit`',
+  credential_spec: 'remove it',
   external_links:
     "join the other project's network by declaring it `external` under `networks`, or use the name listed by `trellis names show`",
+  isolation: 'remove it',
   models: 'run the model as a separate service and set its address in `environment`',
   post_start: 'move it into the command, or into a separate service with `depends_on`',
   pre_stop: 'have the process do this when it receives its `stop_signal`',
@@ -122,26 +124,17 @@ export const fieldAlternatives: Readonly<Record<string, string>> = {
   volumes_from: 'copy the `volumes` of that service into this one',
 };
 
-const unsupported = [...Object.keys(fieldAlternatives), 'credential_spec', 'isolation'].toSorted();
-
-const known = [
+export const supportedFields = [
   ...readers.flatMap(({ fields }) => fields),
   ...serviceLevelFields,
   ...ignored,
   ...unused,
 ];
 
-export const fieldNames: readonly string[] = [...known, ...unsupported];
-
-/** Returns the allowed fields of a service at this path, and the error text for unsupported ones. */
-export function serviceFields(path: string): {
-  readonly known: readonly string[];
-  readonly unsupported: Readonly<Record<string, string>>;
-  readonly instead: Readonly<Record<string, string>>;
-} {
-  const words = unsupported.map((field) => [field, `${path}.${field}`] as const);
-  return { known, unsupported: Object.fromEntries(words), instead: fieldAlternatives };
-}
+export const fieldNames: readonly string[] = [
+  ...supportedFields,
+  ...Object.keys(fieldAlternatives),
+];
 
 export function readFields(service: ServiceReading): DesiredFields {
   for (const field of unused) {

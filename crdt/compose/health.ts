@@ -5,7 +5,7 @@
 import { formatDuration, parseDuration } from '../durations.ts';
 import type { FileNode, MapEntry } from '../file/file-tree.ts';
 import { scalarText, nodeAt, textsOf, textIn } from './nodes.ts';
-import type { DesiredFields, HealthCheck, ServiceReading } from './reading.ts';
+import type { DesiredFields, ServiceReading } from './reading.ts';
 
 const defaults = {
   interval: '30s',
@@ -53,7 +53,7 @@ export function healthOf(service: ServiceReading): DesiredFields {
 }
 
 /** Determines whether a `healthcheck` value defines a health check, uses the image's, or disables it. */
-export function checkIn(check: FileNode | undefined): HealthCheck {
+export function checkIn(check: FileNode | undefined): 'own' | 'image' | 'none' {
   const test = nodeAt(check, 'test');
   const isOff = textIn(check, 'disable') === 'true';
   if (isOff || (test !== undefined && testArguments(test)?.[0] === 'NONE')) return 'none';

@@ -6,6 +6,7 @@ import type { FileNode } from '../file/file-tree.ts';
 import { isHostSpecific, missingPathWarning } from './host-paths.ts';
 import { itemsOf, textIn, scalarText, nodeAt, textsOf } from './nodes.ts';
 import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
+import { jsonOrNull } from '../json.ts';
 
 export const hostAccessFields = [
   'device_cgroup_rules',
@@ -54,19 +55,13 @@ function gpusOf(service: ServiceReading): string | undefined {
   const gpus = service.node('gpus');
   if (scalarText(gpus) === 'all') return 'all';
   const reserved = service.deploy('resources', 'reservations', 'devices');
-  const [wanted, ...others] = [
-    ...itemsOf(gpus).map((node) => ({ node, field: 'gpus' })),
-    ...itemsOf(reserved).map((node) => ({ node, field: 'deploy' })),
-  ];
-  if (wanted === undefined) return undefined;
-  const { node, field } = wanted;
-  const path = field === 'gpus' ? 'gpus' : 'deploy.resources.reservations.devices';
+  const [node, ...others] = [...itemsOf(gpus), ...itemsOf(reserved)];
+  if (node === undefined) return undefined;
+  const path = itemsOf(gpus).length > 0 ? 'gpus' : 'deploy.resources.reservations.devices';
   const kinds = textsOf(nodeAt(node, 'capabilities'));
   if (others.length > 0) service.warn(node, path, 'has several entries: only the first is used');
-  if (field === 'deploy' && !kinds.some((kind) => ['gpu', 'nvidia', 'compute'].includes(kind))) {
-    service.unsupported(node, path, kinds.join(', '), 'list the device under `devices`');
-    return undefined;
-  }
+  if (path !== 'gpus' && !kinds.some((kind) => ['gpu', 'nvidia', 'compute'].includes(kind)))
+    return service.unsupported(node, path, kinds.join(', '), 'list the device under `devices`');
   return countOf(service, node);
 }
 
@@ -90,23 +85,14 @@ function securityOf(service: ServiceReading): DesiredFields {
   const found = others.flatMap((option) => {
     const [, file] = /^seccomp=((?:\.{0,2}\/).*|.*\.json)$/.exec(option) ?? [];
     if (file === undefined || node === undefined) return [option];
-    const profile = profileIn(service.project.files.text(file));
+    const profile = jsonOrNull(service.project.files.text(file));
     if (profile === null)
       service.error(node, 'security_opt', `${file}: no such file, or not valid JSON`);
-    return profile === null ? [] : [`seccomp=${profile}`];
+    // Docker expects the profile as a single line of JSON.
+    return profile === null ? [] : [`seccomp=${JSON.stringify(profile)}`];
   });
   return {
     noNewPrivileges: isAsked,
     securityOptions: unlessEmpty(found),
   };
-}
-
-/** Compacts a seccomp profile to the single line of JSON that Docker expects. Returns null if it is missing or invalid. */
-function profileIn(text: string | null): string | null {
-  try {
-    return text === null ? null : JSON.stringify(JSON.parse(text));
-  } catch {
-    // The JSON is invalid. The caller reports the error, because only it knows the line in the Compose file.
-    return null;
-  }
 }

@@ -4,8 +4,8 @@
  * replaced. `!override` replaces a value and `!reset` removes it. Variables are interpolated before merging.
  */
 import { isNull } from '../file/field-reader.ts';
-import type { FileNode, ListNode, MapEntry, MapNode } from '../file/file-tree.ts';
-import { itemsOf, placeOf, textIn, scalarText, mapEntries } from './nodes.ts';
+import type { FileNode, MapEntry } from '../file/file-tree.ts';
+import { itemsOf, placeOf, textIn, scalarText, mapEntries, scalarAt, mapAt } from './nodes.ts';
 
 const replacing = '!override';
 const removing = '!reset';
@@ -32,8 +32,7 @@ const special: Readonly<Record<string, Merge>> = {
   'services.*.build.labels': mergePairs,
   'services.*.command': replace,
   'services.*.configs': mergeBy(fileTargetOf),
-  'services.*.depends_on': (base, over, path) =>
-    mergeMaps(names(base, started), names(over, started), path),
+  'services.*.depends_on': mergeNames(started),
   'services.*.deploy.labels': mergePairs,
   'services.*.devices': mergeBy(targetOf),
   'services.*.dns': append,
@@ -46,8 +45,7 @@ const special: Readonly<Record<string, Merge>> = {
   'services.*.label_file': append,
   'services.*.labels': mergePairs,
   'services.*.logging': mergeLogging,
-  'services.*.networks': (base, over, path) =>
-    mergeMaps(names(base, nothing), names(over, nothing), path),
+  'services.*.networks': mergeNames(nothing),
   'services.*.secrets': mergeBy(fileTargetOf),
   'services.*.sysctls': mergePairs,
   'services.*.tmpfs': append,
@@ -107,30 +105,29 @@ function mergeMaps(
 
 /** Converts the list form `[A=b]` to the map form `{ A: b }`. */
 function pairs(node: FileNode, separator = /=/, twice: Merge = replace): FileNode {
-  if (node.kind !== 'list') return node;
-  return mapOf(
-    node,
-    (text, at) => {
-      const equals = text.search(separator);
-      if (equals < 0) return { key: text, at, value: nothing(at) };
-      return { key: text.slice(0, equals), at, value: scalar(at, text.slice(equals + 1)) };
-    },
-    twice,
-  );
+  return mapOf(node, twice, (text, at) => {
+    const equals = text.search(separator);
+    if (equals < 0) return { key: text, at, value: nothing(at) };
+    const substitutions = at.kind === 'scalar' ? (at.substitutions ?? 0) : 0;
+    const value = { ...scalarAt(at, text.slice(equals + 1)), substitutions };
+    return { key: text.slice(0, equals), at, value };
+  });
 }
 
-/** Converts the list form `[a]` to the map form `{ a: … }`. */
-function names(node: FileNode, value: (at: FileNode) => FileNode): FileNode {
-  if (node.kind !== 'list') return node;
-  return mapOf(node, (text, at) => ({ key: text, at, value: value(at) }));
+/** Merges two maps, each of which may have the list form `[a]` for `{ a: … }`. */
+function mergeNames(value: (at: FileNode) => FileNode): Merge {
+  const names = (node: FileNode): FileNode =>
+    mapOf(node, replace, (key, at) => ({ key, at, value: value(at) }));
+  return (base, over, path) => mergeMaps(names(base), names(over), path);
 }
 
 /** Converts a list to a map. `twice` combines the values of duplicate keys. */
 function mapOf(
-  list: ListNode,
+  list: FileNode,
+  twice: Merge,
   entry: (text: string, at: FileNode) => MapEntry,
-  twice: Merge = replace,
-): MapNode {
+): FileNode {
+  if (list.kind !== 'list') return list;
   const entries = new Map<string, MapEntry>();
   for (const item of list.items) {
     const next = entry(scalarText(item) ?? '', item);
@@ -141,27 +138,16 @@ function mapOf(
   return { kind: 'map', ...placeOf(list), entries: [...entries.values()] };
 }
 
-function scalar(at: FileNode, text: string): FileNode {
-  const substitutions = at.kind === 'scalar' ? (at.substitutions ?? 0) : 0;
-  return { kind: 'scalar', value: text, text, substitutions, ...placeOf(at) };
+function started(at: FileNode): FileNode {
+  return mapAt(at, { condition: scalarAt(at, 'service_started'), required: scalarAt(at, 'true') });
 }
 
 function nothing(at: FileNode): FileNode {
-  return { kind: 'scalar', value: null, text: '', ...placeOf(at) };
-}
-
-function started(at: FileNode): FileNode {
-  const entries = [
-    { key: 'condition', at, value: scalar(at, 'service_started') },
-    { key: 'required', at, value: scalar(at, 'true') },
-  ];
-  return { kind: 'map', entries, ...placeOf(at) };
+  return scalarAt(at, null);
 }
 
 function contextOf(build: FileNode): FileNode {
-  if (build.kind !== 'scalar' || build.value === null) return build;
-  const at = placeOf(build);
-  return { kind: 'map', ...at, entries: [{ key: 'context', at, value: build }] };
+  return scalarText(build) === undefined ? build : mapAt(build, { context: build });
 }
 
 /** Merges `logging`. Options are specific to a driver, so changing the driver discards the base options. */

@@ -46,12 +46,9 @@ export function networksOf(service: ServiceReading): DesiredFields {
   const names = [...[service.name].filter(isHostName), ...own, ...(links.get(service.name) ?? [])];
   const all = joined(service);
   const isInternal = all.length > 0 && all.every(({ network }) => network.isInternal);
-  const by = <T>(of: (one: Joined) => T | null): Record<string, T> | undefined => {
-    const found = all.flatMap((one): [string, T][] => {
-      const value = of(one);
-      return value === null ? [] : [[one.network.name, value]];
-    });
-    return unlessEmpty(Object.fromEntries(found));
+  const by = (of: (one: Joined) => unknown): DesiredFields | undefined => {
+    const entries = all.map((one) => [one.network.name, of(one)] as const);
+    return unlessEmpty(Object.fromEntries(entries.filter(([, value]) => value !== null)));
   };
   return {
     hostname,

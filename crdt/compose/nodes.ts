@@ -57,3 +57,25 @@ export function scalarsIn(node: FileNode | undefined): readonly ScalarNode[] {
   if (node?.kind === 'list') return node.items.flatMap(scalarsIn);
   return entriesOf(node).flatMap(({ value }) => scalarsIn(value));
 }
+
+export function scalarAt(at: Place, value: string | number | null): ScalarNode {
+  return { kind: 'scalar', value, text: String(value ?? ''), ...placeOf(at) };
+}
+
+export function mapAt(at: Place, fields: Readonly<Record<string, FileNode>>): MapNode {
+  const entries = Object.entries(fields).map(([key, value]) => ({ key, at: placeOf(at), value }));
+  return { kind: 'map', entries, ...placeOf(at) };
+}
+
+/** Converts a node to plain data. `convert` gets each scalar with its key, which is '' in a list. */
+export function toPlain(
+  node: FileNode,
+  convert: (scalar: ScalarNode, key: string) => unknown,
+  key = '',
+): unknown {
+  if (node.kind === 'scalar') return convert(node, key);
+  if (node.kind === 'list') return node.items.map((item) => toPlain(item, convert));
+  return Object.fromEntries(
+    node.entries.map((one) => [one.key, toPlain(one.value, convert, one.key)]),
+  );
+}

@@ -18,10 +18,12 @@ export interface ProjectFiles {
    */
   rights?(path: string): Required<FilePermissions> | null;
   /** Archives a file or directory for upload to the cluster and returns its hash. */
-  pack(path: string, rights?: FilePermissions): { readonly hash: string } | PackError;
+  pack(path: string, rights?: FilePermissions): Packed;
   /** Archives a string as a file for upload to the cluster and returns its hash. */
-  packText(text: string, rights: FilePermissions): { readonly hash: string } | PackError;
+  packText(text: string, rights: FilePermissions): Packed;
 }
+
+export type Packed = { readonly hash: string } | PackError;
 
 export interface PackError {
   readonly refusal: string;

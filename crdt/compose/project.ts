@@ -6,7 +6,6 @@ import type { MapEntry } from '../file/file-tree.ts';
 import { builtName } from './build.ts';
 import { isScaledToZero } from './replicas.ts';
 import { fieldNames } from './fields.ts';
-import { checkIn } from './health.ts';
 import { textIn, nodeAt, textsOf } from './nodes.ts';
 import { extensionKey, type Loading } from './parse-file.ts';
 import { readPathScopes } from './path-scopes.ts';
@@ -19,9 +18,8 @@ import { flag } from '../file/field-reader.ts';
 
 export function projectOf(
   top: ReadonlyMap<string, MapEntry>,
-  found: Pick<Project, 'name' | 'services' | 'vault' | 'markedConfigs'> & {
+  found: Pick<Project, 'name' | 'services' | 'active' | 'vault' | 'markedConfigs'> & {
     readonly loading: Loading;
-    readonly active: readonly MapEntry[];
     readonly idle: readonly MapEntry[];
   },
   cluster: Partial<Pick<Project, 'imageChecks'>> & { readonly projectNetworks?: readonly string[] },
@@ -51,12 +49,7 @@ export function projectOf(
     off: new Set(
       [...active, ...idle].flatMap(({ key, value }) => (isScaledToZero(value) ? [key] : [])),
     ),
-    checks: new Map(
-      active.map(({ key, value }) => [
-        key,
-        nodeAt(value, extensionKey, 'health') ? 'own' : checkIn(nodeAt(value, 'healthcheck')),
-      ]),
-    ),
+    active,
     images: new Map(
       active.map(({ key, value }) => [key, textIn(value, 'image') ?? builtName(name, key)]),
     ),

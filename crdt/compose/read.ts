@@ -15,7 +15,7 @@ import { withComposeLabels } from './compose-labels.ts';
 import { checkDependencyCycles } from './dependency-cycles.ts';
 import { expandReplicas, waitingForAll } from './replicas.ts';
 import { withExtension } from './extension.ts';
-import { readFields, serviceFields, fieldAlternatives } from './fields.ts';
+import { readFields, fieldAlternatives, supportedFields } from './fields.ts';
 import { fieldsOfServices, innerFields, isService } from './indentation.ts';
 import { loadFiles } from './load.ts';
 import { itemsOf, textIn, scalarText, nodeAt } from './nodes.ts';
@@ -151,8 +151,7 @@ type ComposeResult =
 
 const topFields = {
   known: ['version', 'name', 'services', 'volumes', 'networks', 'secrets', 'configs', extensionKey],
-  unsupported: { models: 'models' },
-  instead: fieldAlternatives,
+  instead: { models: fieldAlternatives.models },
   inner: fieldsOfServices,
 } as const;
 
@@ -186,14 +185,13 @@ export function readCompose(input: ComposeInput): ComposeResult {
   const project = projectOf(top, found, input);
   const extension = nodeAt(tree, extensionKey);
   const labeling = { name: explicitName(input, top.get('name')), extension };
-  const { sites, read } = readServices(project, active, marked, extension);
+  const { sites, read } = readServices(project, marked, extension);
   const named = withComposeLabels(read, project, labeling);
   const storage = { [name]: storageOf(input, name, top.get(extensionKey), errors) };
   const secrets = vault?.values ?? new Map();
   const text = JSON.stringify(desiredFile(input.role, named, secrets, { storage, sites }), null, 1);
   const parsed = parseDesiredFile(withExternalSecrets(text), input.fileName);
-  const later =
-    'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, active, extension) : [];
+  const later = 'errors' in parsed ? mapErrorsToCompose(parsed.errors, project, extension) : [];
   if (errors.count > 0) return refused(withLater(errors, later));
   if (later.length > 0) return refused(later);
   return {
@@ -202,7 +200,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       text,
       secrets: { values: secrets, matched: vault?.matched ?? new Set() },
       warnings: masked(loading.warnings, vault),
-      services: composeServices(active, services, named),
+      services: composeServices(project, named),
       mounts: withSharedDirectories(project, named),
       privateFiles: project.privateFiles,
       volumes: volumesOf(project, nodeAt(tree, 'volumes')),
@@ -218,21 +216,17 @@ export function readCompose(input: ComposeInput): ComposeResult {
       missing: [...project.missing],
       images: { builds: inBuildOrder(project), looks: project.looks },
       idleProfiles: [...new Set([...project.idle.values()].flat())],
-      inFile: (found) => masked(mapErrorsToCompose(found, project, active, extension), vault),
+      inFile: (found) => masked(mapErrorsToCompose(found, project, extension), vault),
     },
   };
 }
 
-function composeServices(
-  active: readonly MapEntry[],
-  names: Project['services'],
-  named: readonly Named[],
-): readonly ComposeService[] {
+function composeServices(project: Project, named: readonly Named[]): readonly ComposeService[] {
   const fields = new Map(named);
-  return active.map(({ key, value }) => ({
+  return project.active.map(({ key, value }) => ({
     name: key,
     written: value,
-    fields: fields.get(names.get(key) ?? key) ?? {},
+    fields: fields.get(project.services.get(key) ?? key) ?? {},
   }));
 }
 
@@ -247,20 +241,20 @@ function volumesOf({ volumes }: Project, section: FileNode | undefined): readonl
 
 function readServices(
   project: Project,
-  active: readonly MapEntry[],
   marked: MarkedFiles | null,
   extension: FileNode | undefined,
 ): { readonly read: readonly Named[]; readonly sites: unknown } {
+  const { active } = project;
   project.vault?.begin(project.name, project.secrets);
-  const single = active.map((entry) => readService(project, entry, active));
+  const single = active.map((entry) => readService(project, entry));
   const all = new Map(single.map(({ name, fields }) => [name, fields]));
   const read = single.map(({ name, fields, service }): readonly Named[] =>
     service === null ? [[name, fields]] : expandReplicas(service, fields, all),
   );
-  checkNameCollisions(active, read, project.errors);
-  checkDependencyCycles(active, project);
+  checkNameCollisions(project, read);
+  checkDependencyCycles(project);
   if (marked !== null) checkOtherFields(project, marked);
-  const copies = marked === null ? read : withReferences(project, marked, active, read);
+  const copies = marked === null ? read : withReferences(project, marked, read);
   const extended = single.map(({ service }, i) => {
     const own = copies[i] ?? [];
     if (service === null || own[0] === undefined) return own;
@@ -306,12 +300,11 @@ function desiredFile(
 function readService(
   project: Project,
   entry: MapEntry,
-  all: readonly MapEntry[],
 ): { name: string; fields: DesiredFields; service: ServiceReading | null } {
   const path = `services.${entry.key}`;
   const name = project.services.get(entry.key) ?? entry.key;
-  const rules = { ...serviceFields(path), inner: innerFields };
-  const fields = isService(entry, all, project.errors)
+  const rules = { known: supportedFields, instead: fieldAlternatives, inner: innerFields };
+  const fields = isService(entry, project.active, project.errors)
     ? fieldsOf(entry.value, path, project.errors, rules)
     : null;
   // Return an empty service in place of the invalid one, so that references to it do not cause further errors.
@@ -393,12 +386,11 @@ function namesIn(
 
 /** Reports an error if two Compose services, or their numbered replicas, would get the same cluster-wide name. */
 function checkNameCollisions(
-  services: readonly MapEntry[],
+  { active, errors }: Project,
   copies: readonly (readonly Named[])[],
-  errors: FileErrors,
 ): void {
   const owners = new Map<string, string>();
-  for (const [i, { key, at }] of services.entries()) {
+  for (const [i, { key, at }] of active.entries()) {
     const path = `services.${key}`;
     for (const [name] of copies[i] ?? []) {
       const other = owners.get(name);

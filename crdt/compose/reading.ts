@@ -14,9 +14,6 @@ import { variablesAt, type Loading } from './parse-file.ts';
 import type { PrivateFile } from './project-files.ts';
 import type { ProjectSecrets } from './secrets/project-secrets.ts';
 
-/** The source of a service's health check. `image` means the image's check, which may not exist. */
-export type HealthCheck = 'own' | 'image' | 'none';
-
 export interface Project extends Loading {
   readonly name: string;
   readonly fieldNames: readonly string[];
@@ -35,8 +32,8 @@ export interface Project extends Loading {
   readonly idle: ReadonlyMap<string, readonly string[]>;
   /** Services that are scaled to zero. */
   readonly off: ReadonlySet<string>;
-  /** The source of each enabled service's health check. */
-  readonly checks: ReadonlyMap<string, HealthCheck>;
+  /** The definitions of the enabled services. */
+  readonly active: readonly MapEntry[];
   /** The image of each enabled service. */
   readonly images: ReadonlyMap<string, string>;
   /** Whether each inspected image defines a health check. */

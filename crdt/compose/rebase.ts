@@ -4,7 +4,7 @@
  */
 import type { FileNode } from '../file/file-tree.ts';
 import { joined } from './paths.ts';
-import { textIn, placeOf, mapEntries } from './nodes.ts';
+import { textIn, placeOf, mapEntries, scalarAt } from './nodes.ts';
 
 type Change = (node: FileNode) => FileNode;
 
@@ -83,7 +83,6 @@ function isNonLocalContext(context: string): boolean {
 /** Adds the default build context, which is the directory of the Compose file. */
 function withContext(build: FileNode): FileNode {
   if (build.kind !== 'map' || build.entries.some(({ key }) => key === 'context')) return build;
-  const at = placeOf(build);
-  const value = { kind: 'scalar', value: '.', text: '.', ...at } as const;
-  return { ...build, entries: [...build.entries, { key: 'context', at, value }] };
+  const context = { key: 'context', at: placeOf(build), value: scalarAt(build, '.') };
+  return { ...build, entries: [...build.entries, context] };
 }

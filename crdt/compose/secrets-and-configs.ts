@@ -6,7 +6,7 @@ import { join, type FileNode } from '../file/file-tree.ts';
 import { entriesOf, entryOf, itemsOf, nodeAt, scalarText, textIn } from './nodes.ts';
 import { extensionKey } from './parse-file.ts';
 import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
-import type { PackError, FilePermissions } from './project-files.ts';
+import type { FilePermissions, Packed, ProjectFiles } from './project-files.ts';
 import { modeOf } from './file-modes.ts';
 import type { DeclaredFile } from './top-files.ts';
 import { readableByAll, secretMountOf, type WantedFile } from './secrets/mounts.ts';
@@ -24,7 +24,7 @@ export function carriedFilesOf(service: ServiceReading): DesiredFields {
       if (wanted === null) return [];
       const mount = secretMountOf(service, wanted);
       if (mount !== null) mounts.set(wanted.target, mount);
-      const hash = mount === null ? packed(service, section, wanted) : null;
+      const hash = mount === null ? packed(service, wanted) : null;
       return hash === null ? [] : [[wanted.target, hash]];
     }),
   );
@@ -78,28 +78,19 @@ function wantedFile(service: ServiceReading, section: Section, item: FileNode): 
 }
 
 /** Archives a secret or config for upload to the cluster. Returns its hash, or null after reporting an error. */
-function packed(
-  service: ServiceReading,
-  section: Section,
-  { at, name, rights }: WantedFile,
-): string | null {
+function packed(service: ServiceReading, { at, section, name, rights }: WantedFile): string | null {
   const declared = service.project[section].get(name);
   if (declared === undefined) {
     const words = `refers to ${name}, which is not declared in the top-level \`${section}\` section`;
     return service.error(at, section, words) ?? null;
   }
-  const made = contentOf(service, declared, rights);
+  const made = contentOf(service.project.files, declared, rights);
   if ('hash' in made) return made.hash;
   service.project.errors.add(declared.at, join(section, name), made.refusal);
   return null;
 }
 
-function contentOf(
-  { project }: ServiceReading,
-  { from }: DeclaredFile,
-  rights: FilePermissions,
-): { readonly hash: string } | PackError {
-  const { files } = project;
+function contentOf(files: ProjectFiles, { from }: DeclaredFile, rights: FilePermissions): Packed {
   if ('fault' in from) return { refusal: from.fault };
   if ('text' in from) return files.packText(from.text, { mode: readableByAll, ...rights });
   if (files.kind(from.path) !== 'file') return { refusal: `${from.path}: no such file` };

@@ -12,11 +12,8 @@ import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.
 
 const place = 'deploy.update_config';
 
-/**
- * Converts one `update_config` value. Returns null if the value is invalid, or undefined if it matches the Trellis
- * default.
- */
-type Reader = (text: string) => DesiredFields | null | undefined;
+/** Converts one `update_config` value. Returns null if the value is invalid. */
+type Reader = (text: string) => DesiredFields | null;
 
 const failureActions: Readonly<Record<string, UpdateSettings['onFailure']>> = {
   pause: 'halt',
@@ -26,7 +23,7 @@ const failureActions: Readonly<Record<string, UpdateSettings['onFailure']>> = {
 const readers: Readonly<Record<string, Reader>> = {
   parallelism: (text) => {
     if (!/^\d{1,4}$/.test(text)) return null;
-    if (text === '1') return undefined;
+    if (text === '1') return {};
     return { maxUnavailable: text === '0' ? '100%' : Number(text) };
   },
   order: (text) => (text === 'start-first' || text === 'stop-first' ? { order: text } : null),

@@ -80,7 +80,7 @@ export function volumesOf(service: ServiceReading): DesiredFields {
       continue;
     }
     const placed = resolveMount(service, { ...mount, target });
-    if (placed === null) continue;
+    if (placed === undefined) continue;
     const { isReadOnly } = mount;
     const described = describeMount(mount, placed);
     service.project.mounts.push({ service: service.name, target, isReadOnly, ...described });
@@ -121,17 +121,17 @@ function describeMount(mount: Mount, backing: MountBacking): Pick<ComposeMount, 
 }
 
 function mountsOf(service: ServiceReading, tmpfs: string[]): Mount[] {
-  return itemsOf(service.node('volumes')).flatMap((item) =>
-    item.kind === 'scalar' ? shortMount(service, item) : longMount(service, item, tmpfs),
-  );
+  const read = (item: FileNode): Mount | undefined =>
+    item.kind === 'scalar' ? shortMount(service, item) : longMount(service, item, tmpfs);
+  return itemsOf(service.node('volumes')).flatMap((item) => read(item) ?? []);
 }
 
 /** Parses the short syntax `[SOURCE:]TARGET[:OPTIONS]`. SELinux labels and consistency hints are ignored. */
-function shortMount(service: ServiceReading, node: FileNode): Mount[] {
+function shortMount(service: ServiceReading, node: FileNode): Mount | undefined {
   const text = scalarText(node) ?? '';
   const parts = text.split(':');
   const [first = '', second, options = ''] = parts;
-  const refuse = (words: string): Mount[] => service.error(node, 'volumes', words) ?? [];
+  const refuse = (words: string): undefined => service.error(node, 'volumes', words);
   if (text === '' || parts.length > 3)
     return refuse(`entry ${JSON.stringify(text)} does not match [SOURCE:]TARGET[:OPTIONS]`);
   if (/^[A-Za-z]:(\\|\/.*:\/)/.test(text)) {
@@ -141,30 +141,25 @@ function shortMount(service: ServiceReading, node: FileNode): Mount[] {
   const words = options === '' ? [] : options.split(',');
   const propagation = words.findLast((word) => propagations.includes(word)) ?? '';
   const unknown = words.find((word) => ![...knownOptions, ...propagations].includes(word));
-  if (unknown !== undefined) {
-    service.unsupported(node, 'volumes', `option ${unknown}`);
-    return [];
-  }
-  return [
-    {
-      at: node,
-      source: second === undefined ? '' : first,
-      target: second ?? first,
-      isReadOnly: words.lastIndexOf('ro') > words.lastIndexOf('rw'),
-      isFilled: !words.includes('nocopy'),
-      subpath: '',
-      propagation,
-      isMade: true,
-    },
-  ];
+  if (unknown !== undefined) return service.unsupported(node, 'volumes', `option ${unknown}`);
+  return {
+    at: node,
+    source: second === undefined ? '' : first,
+    target: second ?? first,
+    isReadOnly: words.lastIndexOf('ro') > words.lastIndexOf('rw'),
+    isFilled: !words.includes('nocopy'),
+    subpath: '',
+    propagation,
+    isMade: true,
+  };
 }
 
 const knownOptions = ['ro', 'rw', 'z', 'Z', 'nocopy', 'cached', 'delegated', 'consistent', 'rbind'];
 const propagations = ['private', 'rprivate', 'shared', 'rshared', 'slave', 'rslave'];
 
-function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mount[] {
+function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mount | undefined {
   const keys = ['type', 'source', 'target', 'read_only', 'bind', 'volume', 'tmpfs', 'consistency'];
-  if (service.fieldsIn(node, 'volumes', keys) === null) return [];
+  if (service.fieldsIn(node, 'volumes', keys) === null) return undefined;
   const of = (key: string): string => textIn(node, key) ?? '';
   const optionsOf = (key: string, known: readonly string[]): ReadonlyMap<string, string> => {
     const options = nodeAt(node, key);
@@ -174,34 +169,29 @@ function longMount(service: ServiceReading, node: FileNode, tmpfs: string[]): Mo
   const type = of('type');
   if (type === 'tmpfs') {
     const options = optionsOf('tmpfs', ['size', 'mode']);
-    const mountOptions = ['size', 'mode'].flatMap((key) => {
-      const value = options.get(key);
-      return value === undefined
-        ? []
-        : [`${key}=${key === 'mode' ? modeText(value) : tmpfsSize(value)}`];
-    });
+    const [size, mode] = [options.get('size'), options.get('mode')];
+    const mountOptions = [
+      ...(size === undefined ? [] : [`size=${tmpfsSize(size)}`]),
+      ...(mode === undefined ? [] : [`mode=${modeText(mode)}`]),
+    ];
     tmpfs.push([of('target'), mountOptions.join(',')].filter(Boolean).join(':'));
-    return [];
+    return undefined;
   }
-  if (type !== 'volume' && type !== 'bind') {
-    service.unsupported(node, 'volumes', `type ${type === '' ? 'missing' : type}`);
-    return [];
-  }
+  if (type !== 'volume' && type !== 'bind')
+    return service.unsupported(node, 'volumes', `type ${type === '' ? 'missing' : type}`);
   const bind = optionsOf('bind', ['create_host_path', 'propagation', 'recursive', 'selinux']);
   const volume = optionsOf('volume', ['nocopy', 'subpath']);
   const source = of('source');
-  return [
-    {
-      at: node,
-      source: type === 'bind' && !/^[/.~]/.test(source) ? `./${source}` : source,
-      target: of('target'),
-      isReadOnly: of('read_only') === 'true',
-      isFilled: volume.get('nocopy') !== 'true',
-      subpath: volume.get('subpath') ?? '',
-      propagation: bind.get('propagation') ?? '',
-      isMade: bind.get('create_host_path') !== 'false',
-    },
-  ];
+  return {
+    at: node,
+    source: type === 'bind' && !/^[/.~]/.test(source) ? `./${source}` : source,
+    target: of('target'),
+    isReadOnly: of('read_only') === 'true',
+    isFilled: volume.get('nocopy') !== 'true',
+    subpath: volume.get('subpath') ?? '',
+    propagation: bind.get('propagation') ?? '',
+    isMade: bind.get('create_host_path') !== 'false',
+  };
 }
 
 /** Converts a tmpfs size to a form that the kernel accepts: `64m` is valid, but `64mb` and `1.5g` are not. */
@@ -209,8 +199,8 @@ function tmpfsSize(text: string): string {
   return /^\d+[kmg]?$/i.test(text) ? text : String(parseDockerSize(text) ?? text);
 }
 
-/** Determines what backs a mount. Returns null after reporting an error. */
-function resolveMount(service: ServiceReading, mount: Mount): MountBacking | null {
+/** Determines what backs a mount. Returns undefined after reporting an error. */
+function resolveMount(service: ServiceReading, mount: Mount): MountBacking | undefined {
   const { source, isReadOnly, isFilled, subpath } = mount;
   const begin = isFilled ? 'image' : 'nothing';
   if (source === '') {
@@ -221,7 +211,7 @@ function resolveMount(service: ServiceReading, mount: Mount): MountBacking | nul
   const declared = service.project.volumes.get(source);
   if (declared === undefined) {
     const words = `refers to volume ${source}, which is not declared in the top-level \`volumes\` section`;
-    return service.error(mount.at, 'volumes', words) ?? null;
+    return service.error(mount.at, 'volumes', words);
   }
   const { directory, memory, share } = declared;
   if (memory !== null) return { memory };
@@ -246,25 +236,21 @@ export function volumePart(name: string): string {
   return `volumes/${partName(name)}`;
 }
 
-/** Resolves a mount of a host path, which may be inside the project directory. Returns null after reporting an error. */
-function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | null {
+/** Resolves a mount of a host path, which may be inside the project directory. Returns undefined after reporting an error. */
+function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | undefined {
   const { files } = service.project;
   const { at, target, isMade } = mount;
   const home = service.variables['HOME'];
-  if (mount.source.startsWith('~') && home === undefined) {
-    service.error(at, 'volumes', `${mount.source}: HOME is not set; use an absolute path`);
-    return null;
-  }
+  if (mount.source.startsWith('~') && home === undefined)
+    return service.error(at, 'volumes', `${mount.source}: HOME is not set; use an absolute path`);
   const written = mount.source.replace(/^~/, home ?? '~');
   // Absolute paths inside the project directory count as relative. They come from `${PWD}/data` or from `docker compose
   // config`.
   const source = written.startsWith('/') ? (files.inside(written) ?? plainPath(written)) : written;
   const isOwn = source.startsWith('.');
   const kind = files.isRemote && !isOwn ? 'other' : files.kind(source);
-  if (isOwn && kind === 'missing' && (looksLikeFile(source, target) || !isMade)) {
-    service.error(at, 'volumes', `${source}: no such file`);
-    return null;
-  }
+  if (isOwn && kind === 'missing' && (looksLikeFile(source, target) || !isMade))
+    return service.error(at, 'volumes', `${source}: no such file`);
   const isCarried = sharedFiles.includes(source) && kind === 'file';
   if (isOwn || isCarried) return resolveProjectPath(service, { ...mount, source, kind });
   return bindMount(service, { ...mount, source }, kind === 'missing');
@@ -274,14 +260,18 @@ function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | 
  * Resolves a bind mount outside the project directory. Such a mount pins the project to this host, unless every host
  * has the path or `x-trellis.paths` declares it as shared or local.
  */
-function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): MountBacking | null {
+function bindMount(
+  service: ServiceReading,
+  mount: Mount,
+  isMissing: boolean,
+): MountBacking | undefined {
   const { at, source, target, isReadOnly, propagation, isMade } = mount;
   const options = [isReadOnly ? 'ro' : '', propagation].filter(Boolean).join(',');
   const outside = [source, options].filter(Boolean).join(':');
   const scope = scopeOf(service.project.pathScopes, source);
   if (scope === 'local' && (!isMade || looksLikeFile(source, target))) {
     const words = `${source} is declared local, so each host would create a directory at that path; declare it shared if it must not be created as a directory`;
-    return service.error(at, 'volumes', words) ?? null;
+    return service.error(at, 'volumes', words);
   }
   if (scope === 'shared' && isMissing)
     service.warn(at, 'volumes', `${source} ${missingPathWarning}`);
@@ -299,20 +289,17 @@ function bindMount(service: ServiceReading, mount: Mount, isMissing: boolean): M
 function resolveProjectPath(
   service: ServiceReading,
   mount: Mount & { readonly kind: ReturnType<ProjectFiles['kind']> },
-): MountBacking | null {
+): MountBacking | undefined {
   const { at, source, target, isReadOnly, kind } = mount;
   const { files } = service.project;
-  if (kind === 'other') {
-    service.unsupported(at, 'volumes', `${source}, which is neither a file nor a directory`);
-    return null;
-  }
+  if (kind === 'other')
+    return service.unsupported(at, 'volumes', `${source}, which is neither a file nor a directory`);
   const isAdopted = service.project.adopted.some((path) => partPath(path) === partPath(source));
   // Archive empty directories too, because the container's process may depend on their owner and mode.
   const packed = kind === 'missing' || isAdopted ? null : files.pack(source);
   if (packed !== null && 'refusal' in packed) {
     const todo = packed.isTooLarge === true ? tooLargeHint(service, { source, target, kind }) : '';
-    service.error(at, 'volumes', `${source} ${packed.refusal}${todo}`);
-    return null;
+    return service.error(at, 'volumes', `${source} ${packed.refusal}${todo}`);
   }
   if (packed !== null && kind === 'file') {
     // Host files such as /etc/localtime are only ever read, so they need no writable copy in the project's storage.

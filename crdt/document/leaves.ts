@@ -50,3 +50,12 @@ export interface LeafReader {
   leaf(object: ObjectId | 'names' | 'settings', pointer: string): LeafValue;
   leaves(object: ObjectId | 'names' | 'settings'): ReadonlyMap<string, LeafValue>;
 }
+
+/** Returns a copy of an object's fields after the given writes to it. */
+export function withPuts(before: LeafMap, puts: Iterable<LeafPut>): LeafMap {
+  const after = new Map(before);
+  for (const { pointer, value } of puts)
+    if (value === null) after.delete(pointer);
+    else after.set(pointer, value);
+  return after;
+}

@@ -80,6 +80,7 @@ function checkService(
   files: ReadonlySet<string>,
   { known, errors, report }: Checking,
 ): void {
+  const similar = (names: Iterable<string>): Iterable<string> => (errors.count < 20 ? names : []);
   const texts: readonly (readonly [Where, readonly string[]])[] = [
     ...Object.entries(env).map(([key, text]) => [['env', key], [text]] as const),
     [['command'], command],
@@ -88,10 +89,7 @@ function checkService(
   for (const [where, own] of texts)
     for (const value of valuesIn(own))
       if (!known.values.includes(value))
-        report(
-          ['services', name, ...where],
-          undeclaredValueMessage(value, errors.count < 20 ? known.values : []),
-        );
+        report(['services', name, ...where], undeclaredValueMessage(value, similar(known.values)));
   const secretUses = [
     ...[...texts, [['health'], health?.command ?? []] as const].flatMap(([where, own]) =>
       secretsInTexts(own).map((secret) => ({ where, secret })),
@@ -100,13 +98,10 @@ function checkService(
   ];
   for (const { where, secret } of secretUses)
     if (!known.secrets.includes(secret))
-      report(
-        ['services', name, ...where],
-        undeclaredSecretMessage(secret, errors.count < 20 ? known.secrets : []),
-      );
+      report(['services', name, ...where], undeclaredSecretMessage(secret, similar(known.secrets)));
   for (const [index, { file }] of mounts.entries()) {
     if (files.has(file)) continue;
-    const near = errors.count < 20 ? nearest(file, files) : null;
+    const near = nearest(file, similar(files));
     const todo = near === null ? 'declare it under files' : `did you mean ${near}?`;
     report(['services', name, 'files', index], `there is no file named ${file}; ${todo}`);
   }

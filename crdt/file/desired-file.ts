@@ -29,7 +29,6 @@ import type { StartNeeds } from '../containers/start-cycles.ts';
 import { checkFiles, type FileCheckContext } from './check-files.ts';
 import { withSentFiles } from './from-files.ts';
 import { keysIn, reporterFor, type Where, type Report } from './locate.ts';
-import { topNames } from './other-names.ts';
 import { kubernetesMessage } from './syntax-errors.ts';
 import { serviceReferencesOf, type ServiceReference } from './templates.ts';
 import { unknownZoneMessage, zonesOf } from '../window-text.ts';
@@ -90,13 +89,15 @@ export function parseDesiredFile(
   }
   const top = fieldsOf(tree, '', errors, {
     known: topFields,
-    otherNames: topNames,
+    otherNames: { version: 'apiVersion', volumes: 'storage' },
   });
   if (top === null) return { errors: errors.sorted() };
   checkVersion(tree, top.get('apiVersion'), errors);
   const lists = listsOf((kind) => readSection(kind, top.get(sectionInFile(kind))?.value, errors));
   const file = { fileName, ...withSecretValues(lists as SpecLists) };
-  const checking = { file, tree, errors, existing, report: reporterFor(tree, errors) };
+  const services = new Map<string, KnownService>(existing?.services);
+  for (const service of file.services) services.set(service.name, service);
+  const checking = { file, services, tree, errors, existing, report: reporterFor(tree, errors) };
   const ports = portsByService(checking);
   checkReferences(checking, ports);
   checkDependencyCycles(checking);
@@ -175,6 +176,8 @@ function readSection(
   return all.toSorted((a, b) => compareText(a.name, b.name));
 }
 
+type KnownService = StartNeeds & { readonly ports?: readonly { readonly name: string }[] };
+
 /** A parsed file whose objects are validated against each other and against the environment. */
 interface Checking {
   /**
@@ -182,6 +185,8 @@ interface Checking {
    * reported as further errors.
    */
   readonly file: DesiredFile;
+  /** The services of the file and of the environment. The file takes precedence. */
+  readonly services: ReadonlyMap<string, KnownService>;
   readonly tree: FileNode;
   readonly errors: FileErrors;
   readonly existing: ExistingServices | undefined;
@@ -204,14 +209,10 @@ export function withDefaults<K extends ObjectKind>(
     .filter((object): object is ObjectOf<K> => !isProblem(object));
 }
 
-/** Returns the port names of each service in the file or the environment. The file takes precedence. */
-function portsByService({ file, existing }: Checking): Map<string, ReadonlySet<string>> {
-  const all = [
-    ...(existing?.services ?? []),
-    ...file.services.map((one) => [one.name, one] as const),
-  ];
+/** Returns the port names of each service in the file or the environment. */
+function portsByService({ services }: Checking): Map<string, ReadonlySet<string>> {
   return new Map(
-    all.map(([name, { ports = [] }]) => [name, new Set(ports.map((one) => one.name))]),
+    [...services].map(([name, { ports = [] }]) => [name, new Set(ports.map((one) => one.name))]),
   );
 }
 
@@ -247,29 +248,18 @@ function checkReferences(
     }
 }
 
-function* referencesIn(service: ServiceSpec): Generator<Reference> {
-  const base = ['services', service.name] as const;
-  for (const [i, { service: target, port }] of (service.dependsOn ?? []).entries()) {
-    yield { service: target, port, where: [...base, 'dependsOn', i] };
-  }
-  for (const [name, text] of Object.entries(service.env ?? {})) {
-    yield* templateReferences(text, [...base, 'env', name]);
-  }
-  for (const [i, text] of (service.command ?? []).entries()) {
-    yield* templateReferences(text, [...base, 'command', i]);
-  }
-}
-
-function templateReferences(text: string, where: Where): Reference[] {
-  return serviceReferencesOf([text]).map((reference) => ({ ...reference, where }));
+function referencesIn({ name, dependsOn = [], env = {}, command = [] }: ServiceSpec): Reference[] {
+  const at = (where: Where, all: readonly ServiceReference[]): Reference[] =>
+    all.map((reference) => ({ ...reference, where: ['services', name, ...where] }));
+  return [
+    ...dependsOn.flatMap((one, i) => at(['dependsOn', i], [one])),
+    ...Object.entries(env).flatMap(([key, text]) => at(['env', key], serviceReferencesOf([text]))),
+    ...command.flatMap((text, i) => at(['command', i], serviceReferencesOf([text]))),
+  ];
 }
 
 /** Reports dependency cycles that involve a service in this file. Cycles among existing services are ignored. */
-function checkDependencyCycles({ file, existing, report }: Checking): void {
-  const services = new Map<string, StartNeeds>([
-    ...(existing?.services ?? []),
-    ...file.services.map((service) => [service.name, service] as const),
-  ]);
+function checkDependencyCycles({ file, services, report }: Checking): void {
   // Skip self-dependencies, which are reported on the field that declares them.
   const edges = new Map(
     [...services].map(([name, service]) => [
@@ -342,14 +332,11 @@ function checkHostPorts({ file, existing, report }: Checking): void {
 
 function checkWindows({ file, existing, report }: Checking): void {
   if (existing?.isTimeZone === undefined) return;
+  const isUnknown = (zone: string): boolean => existing.isTimeZone?.(zone) === false;
   for (const { name, window = '', run = '', timeZone = splitZone(run).timeZone } of file.services) {
-    const zones = [
-      ...zonesOf(window).map((zone) => ['window', zone] as const),
-      ...(timeZone === undefined ? [] : [['timeZone', timeZone] as const]),
-    ];
-    const unknownZone = zones.find(([, zone]) => existing.isTimeZone?.(zone) === false);
-    if (unknownZone === undefined) continue;
-    const [field, zone] = unknownZone;
-    report(['services', name, field], unknownZoneMessage(zone));
+    const zone = zonesOf(window).find(isUnknown);
+    if (zone !== undefined) report(['services', name, 'window'], unknownZoneMessage(zone));
+    else if (timeZone !== undefined && isUnknown(timeZone))
+      report(['services', name, 'timeZone'], unknownZoneMessage(timeZone));
   }
 }

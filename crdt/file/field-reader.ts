@@ -189,8 +189,7 @@ export function texts(
         `uses shell syntax but is not run by a shell; write [sh, -c, ${JSON.stringify(node.text)}]`,
       );
     const items = words.map((text): FileNode => ({ ...node, value: text, text }));
-    const { line, column } = node;
-    return texts({ kind: 'list', items, line, column }, path, errors, options);
+    return texts({ ...node, kind: 'list', items }, path, errors, options);
   }
   if (node.kind !== 'list')
     return reportInvalid(node, path, errors, 'must be a list of arguments, such as [httpd, -f]');

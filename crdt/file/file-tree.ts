@@ -189,7 +189,7 @@ export function parseTree(
 interface FieldRules {
   readonly known: readonly string[];
   readonly unsupported?: Readonly<Record<string, string>>;
-  /** Suggested alternatives for unsupported fields. The default suggestion is to remove the field. */
+  /** More unsupported fields, which errors name by their path, each with a suggested alternative. */
   readonly instead?: Readonly<Record<string, string>>;
   /** Maps field names from other formats to the Trellis equivalent. */
   readonly otherNames?: Readonly<Record<string, string>>;
@@ -218,18 +218,19 @@ export function fieldsOf(
     notMap(node, path, errors, `must be a map with ${rules.known.join(', ')}`);
     return null;
   }
-  const { unsupported = {} } = rules;
+  const { unsupported = {}, instead = {} } = rules;
   const fields = new Map<string, MapEntry>();
   let before: MapEntry | null = null;
   for (const entry of node.entries) {
     if (rules.known.includes(entry.key)) before = entry;
     const at = join(path, entry.key);
-    const feature = Object.hasOwn(unsupported, entry.key) ? unsupported[entry.key] : undefined;
     if (rules.known.includes(entry.key)) fields.set(entry.key, entry);
     // As in Compose files, `x-` keys are free for anchors and notes.
     else if (entry.key.startsWith('x-')) continue;
-    else if (feature !== undefined)
-      errors.notSupported(entry.at, at, feature, rules.instead?.[entry.key]);
+    else if (Object.hasOwn(instead, entry.key))
+      errors.notSupported(entry.at, at, at, instead[entry.key]);
+    else if (Object.hasOwn(unsupported, entry.key))
+      errors.notSupported(entry.at, at, unsupported[entry.key]!);
     else
       errors.add(
         entry.at,
@@ -273,11 +274,11 @@ const namedMax = 20;
 
 /** Suggests a fix for an unknown field. `before` is the preceding known field. */
 function suggestion({ key, at }: MapEntry, rules: FieldRules, before: MapEntry | null): string {
-  const { otherNames = {}, outer = [], inner = {} } = rules;
+  const { otherNames = {}, outer = [], inner = {}, unsupported, instead } = rules;
   if (Object.hasOwn(otherNames, key)) return `; use \`${otherNames[key]}\` instead`;
   if (outer.includes(key)) return '; it belongs one level up: reduce its indentation';
   if (Object.hasOwn(inner, key)) return `; it belongs to ${inner[key]}: indent it under that`;
-  const near = nearest(key, [...rules.known, ...Object.keys(rules.unsupported ?? {})]);
+  const near = nearest(key, [...rules.known, ...Object.keys({ ...unsupported, ...instead })]);
   // If the preceding field is empty, this key may be one of its children that was not indented.
   const isEmpty = before?.value.kind === 'scalar' && before.value.value === null;
   const isBelow = isEmpty && before.at.line < at.line;
@@ -320,14 +321,13 @@ class TreeBuilder {
    */
   #convert(node: Node | null, depth: number): FileNode {
     const at = this.#placeOf(node);
-    const nothing: FileNode = { kind: 'scalar', value: null, text: '', ...at };
-    if (this.#isTooLarge || node === null) return nothing;
-    if (depth > depthMax) return this.#refuse(nothing, 'is nested too deeply');
+    if (this.#isTooLarge || node === null) return { kind: 'scalar', value: null, text: '', ...at };
+    if (depth > depthMax) return this.#refuse(at, 'is nested too deeply');
     if (isAlias(node)) {
       const target = this.#anchors.get(node.source);
       if (target === undefined)
         return this.#refuse(
-          nothing,
+          at,
           `alias *${node.source} has no anchor above it; a string that starts with \`*\` needs quotes`,
         );
       this.#grow(at, target.size);
@@ -361,10 +361,7 @@ class TreeBuilder {
       const text = isScalar(node) ? sourceText(node) : '';
       return { kind: 'scalar', value, text, ...at, ...(isPlain ? { isPlain } : {}) };
     }
-    return this.#refuse(
-      { kind: 'scalar', value: null, text: '', ...at },
-      'contains a value of an unsupported type',
-    );
+    return this.#refuse(at, 'contains a value of an unsupported type');
   }
 
   #entriesOf(map: YAMLMap, depth: number): MapEntry[] {
@@ -416,16 +413,12 @@ class TreeBuilder {
     this.#size += by;
     if (this.#size <= nodesMax || this.#isTooLarge) return;
     this.#isTooLarge = true;
-    this.#errors.add(
-      at,
-      '',
-      `expands to more than ${nodesMax} values when its aliases are resolved`,
-    );
+    this.#refuse(at, `expands to more than ${nodesMax} values when its aliases are resolved`);
   }
 
-  #refuse(node: FileNode, message: string): FileNode {
-    this.#errors.add(node, '', message);
-    return node;
+  #refuse(at: Place, message: string): FileNode {
+    this.#errors.add(at, '', message);
+    return { kind: 'scalar', value: null, text: '', ...at };
   }
 
   #placeOf(node: Node | null): Place {

@@ -4,7 +4,7 @@
  */
 import { flagOf, valueOf } from './field-reader.ts';
 import type { FileErrors, FileNode } from './file-tree.ts';
-import { mapEntries } from '../compose/nodes.ts';
+import { mapEntries, scalarAt, mapAt } from '../compose/nodes.ts';
 
 /** A file that is sent along with a desired-state file, either as text or as the hash of separately uploaded contents. */
 export interface SentFile {
@@ -50,17 +50,15 @@ export function withSentFiles(
   errors: FileErrors,
 ): FileNode {
   return mapFromFiles(tree, ({ from, isExact, isTemplate, node }) => {
-    const at = { line: node.line, column: node.column };
-    const scalar = (text: string): FileNode => ({ ...at, kind: 'scalar', value: text, text });
     const found = sent.find((one) => one.from === from && (one.isExact ?? false) === isExact);
-    if (found?.text !== undefined) return scalar(found.text);
+    if (found?.text !== undefined) return scalarAt(node, found.text);
     if (found?.blob !== undefined && !isTemplate)
-      return { ...at, kind: 'map', entries: [{ key: 'blob', at, value: scalar(found.blob) }] };
+      return mapAt(node, { blob: scalarAt(node, found.blob) });
     const words =
       found === undefined
         ? 'was not uploaded; use `trellis apply -f`, or put its contents inline'
         : 'cannot be a template, which must be text of at most 64 kB; use content instead';
-    errors.add(at, 'files', `files: ${JSON.stringify(from.slice(0, 200))} ${words}`);
-    return scalar('');
+    errors.add(node, 'files', `files: ${JSON.stringify(from.slice(0, 200))} ${words}`);
+    return scalarAt(node, '');
   });
 }

@@ -1,6 +1,6 @@
 /** Finds source positions by key path, for errors that are detected after parsing. */
 import type { FileNode, MapEntry, FileErrors, ErrorDetails } from './file-tree.ts';
-import { entryOf, nodeAt } from '../compose/nodes.ts';
+import { entryOf, nodeAt, entriesOf } from '../compose/nodes.ts';
 
 /** A path of keys and list indexes from the root of the file. */
 export type Where = readonly (string | number)[];
@@ -14,8 +14,7 @@ export function pathOf(where: Where): string {
 
 /** Returns the keys of a section as written, including those of objects with errors. */
 export function keysIn(tree: FileNode, section: string): readonly string[] {
-  const found = nodeAt(tree, section);
-  return found?.kind === 'map' ? found.entries.map((entry) => entry.key) : [];
+  return entriesOf(nodeAt(tree, section)).map(({ key }) => key);
 }
 
 /** Returns the source position of a path, or of its deepest existing ancestor. */

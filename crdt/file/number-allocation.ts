@@ -25,12 +25,10 @@ export function numberPuts(
     ports.flatMap((port) => chosenNumber(port, publish[port.name]) ?? []),
   );
   const taken = new Set([...view.numbers.values(), ...chosen]);
-  const wanted = new Set<string>();
   const puts: LeafPut[] = [];
   for (const service of services) {
     for (const port of service.ports ?? []) {
       const key = `${service.name}/${port.name}`;
-      wanted.add(key);
       if (chosenNumber(port, service.publish?.[port.name]) !== null) continue;
       const pointer = pointerOf('numbers', service.name, port.name);
       const recorded = reader.leaf('settings', pointer);
@@ -41,34 +39,24 @@ export function numberPuts(
       if (number !== recorded) puts.push({ object: 'settings', pointer, value: number });
     }
   }
-  return [...puts, ...freedNumbers(current, summary, wanted)];
+  return [...puts, ...freedNumbers(current, summary)];
 }
 
-/**
- * Frees the cluster port numbers of the service ports that an apply removes. `wanted` lists the ports that remain in
- * the file, as '<service>/<port>'.
- */
+/** Frees the cluster port numbers of the service ports that an apply removes. */
 function freedNumbers(
   { view, reader }: Given['current'],
   summary: readonly ChangeSummary[],
-  wanted: ReadonlySet<string>,
 ): readonly LeafPut[] {
   return summary.flatMap(({ object, kind, name, fields }) => {
     if (object !== 'service' || (kind !== 'update' && kind !== 'delete')) return [];
-    const gone = (view.services.get(name)?.ports ?? []).filter(
-      (port) =>
-        kind === 'delete' ||
-        fields.some(
-          ({ pointer, to }) =>
-            to === null && pointer === pointerOf('ports', port.name, 'container'),
-        ),
-    );
-    return gone.flatMap((port): LeafPut[] => {
-      const pointer = pointerOf('numbers', name, port.name);
-      const isKept =
-        wanted.has(`${name}/${port.name}`) || reader.leaf('settings', pointer) === null;
-      return isKept ? [] : [{ object: 'settings', pointer, value: null }];
-    });
+    const cleared = new Set(fields.flatMap(({ pointer, to }) => (to === null ? pointer : [])));
+    return (view.services.get(name)?.ports ?? [])
+      .filter(
+        (port) => kind === 'delete' || cleared.has(pointerOf('ports', port.name, 'container')),
+      )
+      .map((port) => pointerOf('numbers', name, port.name))
+      .filter((pointer) => reader.leaf('settings', pointer) !== null)
+      .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null }));
   });
 }
 

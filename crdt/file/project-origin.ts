@@ -14,10 +14,6 @@ export interface ProjectOrigin {
 
 export const originPointer = '/origin';
 
-export function originLeaf({ host, directory }: ProjectOrigin): LeafValue {
-  return [host, directory];
-}
-
 /** Parses a project's origin. Returns null if it is unset or in a format from a later release. */
 export function originOf(value: LeafValue): ProjectOrigin | null {
   const [host, directory] = Array.isArray(value) ? (value as readonly unknown[]) : [];

@@ -5,7 +5,7 @@
 import { splitWords } from '../compose/shell-words.ts';
 import type { FileErrors, FileNode, ListNode, MapEntry, ScalarNode } from './file-tree.ts';
 import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
-import { textIn } from '../compose/nodes.ts';
+import { textIn, placeOf, scalarAt, mapAt } from '../compose/nodes.ts';
 
 type Value = string | number;
 
@@ -15,8 +15,8 @@ type Value = string | number;
  */
 export function longPorts(given: FileNode, path: string, errors: FileErrors): FileNode {
   const node = asPortText(given);
-  if (node.kind === 'map') return isPort(node) ? longPorts(listOfOne(node), path, errors) : node;
-  if (node.kind === 'scalar') return longPorts(listOfOne(node), path, errors);
+  if (node.kind === 'map' && textIn(node, 'container') === undefined) return node;
+  if (node.kind !== 'list') return longPorts(listOfOne(node), path, errors);
   const names = new Set(node.items.flatMap((item) => textIn(item, 'name') ?? []));
   const items = node.items.map(asPortText).flatMap((item, i): FileNode[] => {
     const port = item.kind === 'scalar' ? longPort(item, `${path}[${i}]`, errors) : item;
@@ -34,8 +34,7 @@ export function asPortText(node: FileNode): FileNode {
   const [entry, ...others] = node.kind === 'map' ? node.entries : [];
   if (entry === undefined || others.length > 0 || !/^\d+$/.test(entry.key)) return node;
   if (entry.value.kind !== 'scalar' || !/^\d+(\/\w+)?$/.test(entry.value.text)) return node;
-  const text = `${entry.key}:${entry.value.text}`;
-  return { kind: 'scalar', value: text, text, ...placeOf(node) };
+  return scalarAt(node, `${entry.key}:${entry.value.text}`);
 }
 
 const portPattern = /^(?:(?:(\[[^\]]*\]|[^:]*):)?(\d*(?:-\d+)?):)?(\d+(?:-\d+)?)(?:\/(tcp|udp))?$/i;
@@ -79,10 +78,6 @@ function portName(port: FileNode, taken: ReadonlySet<string>): string {
   return taken.has(plain) ? `${plain}-${end ?? 'more'}` : plain;
 }
 
-function isPort(node: FileNode): boolean {
-  return textIn(node, 'container') !== undefined;
-}
-
 /** Converts a list of `NAME=value` to a map. */
 export function longPairs(node: FileNode): FileNode {
   if (node.kind !== 'list') return node;
@@ -100,8 +95,7 @@ export function longPairs(node: FileNode): FileNode {
  * the service's role.
  */
 export function longCount(node: FileNode): FileNode {
-  if (node.kind !== 'scalar') return node;
-  return { kind: 'map', entries: [{ key: 'perRole', at: node, value: node }], ...placeOf(node) };
+  return node.kind === 'scalar' ? mapAt(node, { perRole: node }) : node;
 }
 
 /** Expands the short form `dependsOn: [db]`. */
@@ -139,9 +133,5 @@ function mapOf(at: FileNode, fields: Readonly<Record<string, Value>>): FileNode 
 }
 
 function entryOf(at: FileNode, key: string, value: Value): MapEntry {
-  return { key, at, value: { kind: 'scalar', value, text: String(value), ...placeOf(at) } };
-}
-
-function placeOf({ line, column }: FileNode): { line: number; column: number } {
-  return { line, column };
+  return { key, at, value: scalarAt(at, value) };
 }

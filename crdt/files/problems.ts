@@ -1,15 +1,10 @@
 /** Detects configuration values and files that are valid individually but conflict with each other. */
 import { combined, type Problem } from '../document/problem.ts';
-import { effectiveValue, type ConfigFile, type ConfigValue } from './model.ts';
+import { effectiveValue, type ConfigValue } from './model.ts';
 import { nameClashes } from './names.ts';
+import type { ObjectMaps } from '../kinds/kinds.ts';
 
-export function fileProblems({
-  values,
-  configFiles,
-}: {
-  readonly values: ReadonlyMap<string, ConfigValue>;
-  readonly configFiles: ReadonlyMap<string, ConfigFile>;
-}): readonly Problem[] {
+export function fileProblems({ values, configFiles }: ObjectMaps): readonly Problem[] {
   const problems: Problem[] = [];
   for (const [group, name] of nameClashes(values.keys()))
     problems.push(

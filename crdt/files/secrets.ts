@@ -1,15 +1,11 @@
 /** Types and names of secrets. The configuration records only names and versions; `plugins/secrets` stores the values. */
-import type { ObjectId } from '../ids.ts';
+import type { Named } from '../kinds/field.ts';
 
 export const secretsLevel = 7;
 export const secretBytesMax = 64 << 10;
 const nameCharsMax = 200;
 
-export interface Secret {
-  readonly id: ObjectId;
-  readonly name: string;
-  readonly source: string;
-  readonly needs?: number;
+export interface Secret extends Named {
   /** The length of the random value that `apply` generates. */
   readonly generate?: number;
   /** Set if each host gets its own generated value. */

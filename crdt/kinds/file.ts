@@ -6,7 +6,7 @@ import { filesLevel, type ConfigFile } from '../files/model.ts';
 import { fileNameError, hostPathError } from '../files/names.ts';
 import type { Form, Kind, Named, ObjectSpec } from './field.ts';
 import { bodiesIn, bodyParts, checkBody, variantsForm } from './file-body.ts';
-import { checkedText, isText, nameOf, oneLeaf, oneOf } from './forms.ts';
+import { checkedText, isText, nameOf, oneLeaf, oneOf, checkedName } from './forms.ts';
 
 export interface FileSpec extends ObjectSpec, Partial<Omit<ConfigFile, keyof Named>> {}
 
@@ -47,10 +47,7 @@ export const fileKind: Kind<ConfigFile, FileSpec, 'configFiles'> = {
   about: 'Configuration files that are mounted into containers or written to the hosts of a role.',
   countMax: 1_000,
   level: filesLevel,
-  readName: (name) => {
-    const fault = fileNameError(name);
-    return fault === null ? { name } : { fault };
-  },
+  readName: checkedName(fileNameError),
   otherNames: { data: 'content', text: 'content', user: 'owner', permissions: 'mode' },
   fields: {
     ...bodyParts,

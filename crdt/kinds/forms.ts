@@ -15,6 +15,7 @@ import {
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf, segmentsOf } from '../document/pointer.ts';
 import type { Form, Schema } from './field.ts';
+import type { ReadName } from '../addresses/site-name.ts';
 
 /**
  * Defines a field type that is stored as a single value. `fault` explains why a value of the right type is still
@@ -165,3 +166,11 @@ export const argvForm: Form<readonly string[]> = oneLeaf({
   read: (node, path, errors) => texts(node, path, errors, { hasTemplates: true }),
   isGood: isTexts,
 });
+
+/** Builds `readName` for a kind whose names are stored as they are written. */
+export function checkedName(errorOf: (name: string) => string | null): (name: string) => ReadName {
+  return (name) => {
+    const fault = errorOf(name);
+    return fault === null ? { name } : { fault };
+  };
+}

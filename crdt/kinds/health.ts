@@ -1,6 +1,6 @@
 /** Defines a service's health check. In a file, the check type is selected by an `http`, `tcp` or `exec` field. */
 import { FieldReader, label, scalarText, texts, reportInvalid } from '../file/field-reader.ts';
-import { fieldsOf, type FileErrors, type FileNode } from '../file/file-tree.ts';
+import { fieldsOf, type FileNode } from '../file/file-tree.ts';
 import type { HealthCheck } from '../objects.ts';
 import { longCheck } from '../file/short-forms.ts';
 import type { Described, Form, PartsOf } from './field.ts';
@@ -14,7 +14,7 @@ import {
   readParts,
   storeParts,
 } from './group.ts';
-import { portsBeside, type PortSpec } from './ports.ts';
+import { portsBeside } from './ports.ts';
 
 type Kind = HealthCheck['kind'];
 type Timing = Pick<HealthCheck, 'intervalMs' | 'timeoutMs' | 'retries' | 'startPeriodMs'>;
@@ -120,9 +120,7 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
     const [kind, ...others] = kinds.filter((one) => fields.has(one));
     if (kind === undefined || others.length > 0)
       return reportInvalid(node, path, errors, 'requires exactly one of http, tcp or exec');
-    const check = file.optional(kind, (value, at) =>
-      readCheck(kind, value, { path: at, errors, ports: portsBeside(beside) }),
-    );
+    const check = file.optional(kind, (value, at) => readCheck(kind, value, at, beside));
     const times = readParts(timing, file, { at: node });
     return check === undefined ? undefined : { ...check, ...times };
   },
@@ -148,8 +146,8 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
     };
   },
   // Export the health check timings even if they are the defaults, because other tools have different defaults.
-  print: (health) => ({
-    [health.kind]: health.kind === 'exec' ? health.command : withoutAbsent(health),
+  print: ({ kind, command, port, path, ...health }) => ({
+    [kind]: kind === 'exec' ? command : { port, ...(path !== undefined && { path }) },
     ...Object.fromEntries(
       Object.entries(timing).map(([key, part]) => {
         const value = health[key as keyof Timing];
@@ -162,20 +160,14 @@ export const healthForm: Form<HealthCheck, HealthSpec> = {
     fitsParts(timing, value),
 };
 
-function withoutAbsent({ port, path }: HealthCheck): object {
-  return { ...(port === undefined ? {} : { port }), ...(path === undefined ? {} : { path }) };
-}
-
 function readCheck(
   kind: Kind,
   node: FileNode,
-  of: {
-    readonly path: string;
-    readonly errors: FileErrors;
-    readonly ports: readonly PortSpec[] | null;
-  },
+  path: string,
+  service: FieldReader,
 ): HealthSpec | undefined {
-  const { path, errors, ports } = of;
+  const { errors } = service;
+  const ports = portsBeside(service);
   if (kind === 'exec') {
     const command = texts(node, path, errors, { hasTemplates: false });
     if (command?.length === 0) return reportInvalid(node, path, errors, 'must specify a command');
@@ -193,7 +185,9 @@ function readCheck(
       : read.required('port', { at: node }, label);
   const known = ports?.find((candidate) => candidate.name === port);
   if (port !== undefined && ports !== null && known === undefined) {
-    errors.add(node, path, `${path}: the service has no port named ${port}${portListHint(ports)}`);
+    const names = ports.map(({ name }) => name).join(', ');
+    const hint = names && `; its ports are ${names}`;
+    errors.add(node, path, `${path}: the service has no port named ${port}${hint}`);
   } else if (known?.protocol === 'udp') {
     errors.add(node, path, `${path}: port ${known.name} is udp, but a ${kind} check requires tcp`);
   }
@@ -204,9 +198,4 @@ function readCheck(
   });
   if (port === undefined) return undefined;
   return { kind, port, ...(urlPath === undefined ? {} : { path: urlPath }) };
-}
-
-/** Lists a service's ports for an error message, or returns '' if it has none. */
-function portListHint(ports: readonly { readonly name: string }[]): string {
-  return ports.length === 0 ? '' : `; its ports are ${ports.map(({ name }) => name).join(', ')}`;
 }

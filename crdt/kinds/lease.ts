@@ -10,11 +10,6 @@ import { defaultsOf, group } from './group.ts';
 
 export type LeaseSpec = Partial<LeaseSettings>;
 
-/**
- * The `fenceCommand` field: a command that a host runs when it takes over a lease, to make sure that the previous
- * holder has stopped. It runs without a shell or template expansion.
- */
-
 const preemptMs = { minMs: 1_000, maxMs: 7 * 86_400_000 };
 
 /**

@@ -6,11 +6,11 @@ import { FieldReader, isNull, labelError } from '../file/field-reader.ts';
 import { fieldsOf, type FileErrors, type MapEntry } from '../file/file-tree.ts';
 import type { ObjectId } from '../ids.ts';
 import { LeafSet, Reading } from '../document/leaf-reading.ts';
-import type { LeafValue } from '../document/leaves.ts';
+import type { LeafValue, LeafMap } from '../document/leaves.ts';
 import { needsOf } from '../levels.ts';
 import type { Problem } from '../document/problem.ts';
 import type { AnyKind, Form, Named } from './field.ts';
-import { isText, nameOf, oneLeaf } from './forms.ts';
+import { nameOf, checkedName, checkedText } from './forms.ts';
 import {
   findParts,
   fitsParts,
@@ -78,9 +78,7 @@ export function objectToLeaves<K extends ObjectKind>(
 }
 
 function readName(kind: AnyKind, text: string): ReturnType<NonNullable<AnyKind['readName']>> {
-  if (kind.readName !== undefined) return kind.readName(text);
-  const fault = labelError(text);
-  return fault === null ? { name: text } : { fault };
+  return kind.readName?.(text) ?? checkedName(labelError)(text);
 }
 
 const label = nameOf('thing');
@@ -95,8 +93,7 @@ function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
     const read = readName(kind, text);
     return 'fault' in read ? read.fault : read.name === text ? null : `must be ${read.name}`;
   };
-  const { type, schema } = label;
-  return oneLeaf<string>({ type, schema, read: () => undefined, isGood: isText, fault });
+  return checkedText('a name', fault);
 }
 
 /**
@@ -106,7 +103,7 @@ function nameForm(kind: AnyKind): Pick<Form<string>, 'find' | 'fits'> {
 export function objectFromLeaves<K extends ObjectKind>(
   of: K,
   id: ObjectId,
-  leaves: ReadonlyMap<string, LeafValue>,
+  leaves: LeafMap,
 ): ObjectOf<K> | Problem {
   const kind = tableOf(of);
   const reading = new Reading(leaves);
@@ -184,11 +181,7 @@ export function isFileLeaf(of: ObjectKind, pointer: string): boolean {
 }
 
 /** Whether two sets of stored fields describe the same object, ignoring which file owns it. False if either is invalid. */
-export function areEquivalent(
-  of: ObjectKind,
-  now: ReadonlyMap<string, LeafValue>,
-  after: ReadonlyMap<string, LeafValue>,
-): boolean {
+export function areEquivalent(of: ObjectKind, now: LeafMap, after: LeafMap): boolean {
   const before = objectFromLeaves(of, '' as ObjectId, now);
   return (
     !isProblem(before) &&

@@ -2,7 +2,7 @@
 import { label, listOf, scalarText, reportInvalid } from '../file/field-reader.ts';
 import type { FieldReader } from '../file/field-reader.ts';
 import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
-import type { PlacementPolicy, Service } from '../objects.ts';
+import { type PlacementPolicy, type Service, policies } from '../objects.ts';
 import type { Form, PartsOf } from './field.ts';
 import { oneOf, isText, isTexts, oneLeaf, textMap } from './forms.ts';
 import { group } from './group.ts';
@@ -11,21 +11,6 @@ export type Placement = Service['placement'];
 export type PlacementSpec = Partial<Placement>;
 
 const preferredHostsMax = 64;
-
-/**
- * The placement policies. `spread` and `pack` apply to any service; the others rank the hosts that may run an exclusive
- * service.
- */
-export const policies: readonly PlacementPolicy[] = [
-  'spread',
-  'pack',
-  'order',
-  'load',
-  'score',
-  'sticky',
-  'pinned',
-  'location',
-];
 
 /** The placement policies that require the `hosts` field, and those that require the `key` field. */
 const policiesWithHosts: readonly PlacementPolicy[] = ['order', 'pinned'];
@@ -82,9 +67,8 @@ const parts: PartsOf<Placement> = {
       schema: { type: 'string', minLength: 1 },
       read: (node, path, errors) => {
         const text = scalarText(node, path, errors);
-        return text === ''
-          ? reportInvalid(node, path, errors, 'must be a host metadata key')
-          : text;
+        if (text !== '') return text;
+        return reportInvalid(node, path, errors, 'must be a host metadata key');
       },
       isGood: isText,
     }),

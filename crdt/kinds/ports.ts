@@ -6,7 +6,6 @@ import { choice, listOf, type FieldReader } from '../file/field-reader.ts';
 import { FileErrors, type FileNode } from '../file/file-tree.ts';
 import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach, Service, ServicePort } from '../objects.ts';
-import { portNames } from '../file/other-names.ts';
 import { pointerOf } from '../document/pointer.ts';
 import { addressesOverlap, bindAddressOf, type BindAddress } from '../addresses/bind-addresses.ts';
 import { longPorts } from '../file/short-forms.ts';
@@ -101,7 +100,14 @@ const parts: PartsOf<WrittenPort> = {
 const { name: _named, reach: _stored, ...stored } = parts;
 
 const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
-  otherNames: portNames,
+  otherNames: {
+    containerPort: 'container',
+    hostPort: 'host',
+    port: 'container',
+    published: 'host',
+    target: 'container',
+    targetPort: 'container',
+  },
   check: ({ expose, reach, protocol }, { fields, path, errors }, node) => {
     const report = (words: string): void => errors.add(node, path, `${path}${words}`);
     if (expose === 'public' && !fields.has('host'))
@@ -117,11 +123,6 @@ const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
 
 type ReadPort = PortSpec & Pick<WrittenPort, 'reach'>;
 
-interface OpenPort {
-  readonly number: string;
-  readonly place: BindAddress;
-}
-
 interface ReadPorts {
   readonly ports: readonly ReadPort[];
   /** False if any port had errors and is therefore missing from `ports`. */
@@ -135,7 +136,7 @@ function readPorts(node: FileNode, path: string, errors: FileErrors): ReadPorts 
   const before = errors.count;
   const list = listOf(longPorts(node, path, errors), path, errors, portsMax);
   const seen = new Set<string>();
-  const open: OpenPort[] = [];
+  const open = new Map<string, readonly BindAddress[]>();
   const ports = (list?.items ?? []).flatMap((item, i) => {
     const where = `${path}[${i}]`;
     const one = port.read(item, where, errors);
@@ -151,14 +152,11 @@ function readPorts(node: FileNode, path: string, errors: FileErrors): ReadPorts 
       const isOnOneAddress = reach === 'loopback' || isHostAddress(reach);
       return [isOnOneAddress ? one : ({ expose: 'public', reach: 'cluster', ...one } as const)];
     }
-    const fixed = { number: `${host}/${protocol}`, place: bindAddressOf(reach) };
-    if (
-      open.some(
-        (other) => other.number === fixed.number && addressesOverlap(other.place, fixed.place),
-      )
-    )
-      errors.add(item, where, `${where}: host port ${fixed.number} is used twice in this service`);
-    open.push(fixed);
+    const [number, place] = [`${host}/${protocol}`, bindAddressOf(reach)];
+    const others = open.get(number) ?? [];
+    if (others.some((other) => addressesOverlap(other, place)))
+      errors.add(item, where, `${where}: host port ${number} is used twice in this service`);
+    open.set(number, [...others, place]);
     return [one];
   });
   const read = { ports, isWhole: errors.count === before };

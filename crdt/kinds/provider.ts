@@ -1,24 +1,18 @@
 /** Defines a role's `provider` field, with which it rents hosts. */
 import { reportInvalid } from '../file/field-reader.ts';
-import type { FileNode } from '../file/file-tree.ts';
 import { secretNameError } from '../files/secrets.ts';
 import type { Provider } from '../objects.ts';
 import { checkedText, isText, nameOf, oneLeaf, whole } from './forms.ts';
 import { group } from './group.ts';
 import { cooldownPart } from './scale.ts';
 import { jsonOrNull } from '../json.ts';
+import { toPlain } from '../compose/nodes.ts';
 
 export const machinesMax = 100;
 
 const identifier = checkedText("a name from the provider's catalog", (text) =>
   /^\w[\w.-]{0,62}$/.test(text) ? null : 'must be 1 to 63 letters, digits and . _ -',
 );
-
-function plainValue(node: FileNode): unknown {
-  if (node.kind === 'scalar') return node.value;
-  if (node.kind === 'list') return node.items.map(plainValue);
-  return Object.fromEntries(node.entries.map(({ key, value }) => [key, plainValue(value)]));
-}
 
 function isOptions(text: unknown): boolean {
   return isText(text) && text.length <= 8_192 && text.startsWith('{') && jsonOrNull(text) !== null;
@@ -72,7 +66,7 @@ export const providerForm = group<Provider, Provider>({
       type: 'a map',
       schema: { type: 'object' },
       read: (node, path, errors) => {
-        const text = JSON.stringify(plainValue(node));
+        const text = JSON.stringify(toPlain(node, ({ value }) => value));
         return isOptions(text)
           ? text
           : reportInvalid(node, path, errors, 'must be a map of at most 8 KiB');

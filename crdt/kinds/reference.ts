@@ -2,12 +2,12 @@
  * Generates the reference of the desired-state file from the field tables, for `trellis help file`, the manual and
  * editors.
  */
-import { serviceFields } from '../compose/fields.ts';
 import { labelPattern } from '../file/field-reader.ts';
 import { knownLevel } from '../levels.ts';
 import type { AnyKind, Described, Field, Form, Schema } from './field.ts';
 import { mapSchema, nameInFile, isEmpty } from './group.ts';
 import { objectKinds, sectionInFile, tableOf } from './kinds.ts';
+import { supportedFields, fieldAlternatives } from '../compose/fields.ts';
 
 export interface KindReference {
   /** The section name in a file, such as 'services'. */
@@ -95,9 +95,7 @@ export function composeReference(): {
   /** The unsupported fields, each with a suggested alternative. */
   readonly refused: Readonly<Record<string, string>>;
 } {
-  const { known, unsupported, instead } = serviceFields('');
-  const refused = Object.keys(unsupported).map((name) => [name, instead[name] ?? 'remove it']);
-  return { taken: known, refused: Object.fromEntries(refused) as Record<string, string> };
+  return { taken: supportedFields, refused: fieldAlternatives };
 }
 
 /** Returns the JSON Schema of a desired-state file, for editors. It may flag some short forms that Trellis accepts. */

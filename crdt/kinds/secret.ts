@@ -6,7 +6,7 @@ import { mountPathOf, secretNameError, secretsLevel, versionPattern } from '../f
 import type { Secret, SecretMount } from '../files/secrets.ts';
 import type { Field, Form, Kind, Named, ObjectSpec } from './field.ts';
 import { fileKind } from './file.ts';
-import { checkedText, mark, oneOf, whole } from './forms.ts';
+import { checkedText, mark, oneOf, whole, checkedName } from './forms.ts';
 import { group, type Group } from './group.ts';
 import { valueKind } from './value.ts';
 import { groupList } from './lists.ts';
@@ -26,10 +26,7 @@ export const secretKind: Kind<Secret, SecretSpec, 'secrets'> = {
     'Passwords and keys. A file only declares them, and `trellis secret put` stores their values. Templates use them as `{{secret.NAME}}`.',
   countMax: 5_000,
   level: secretsLevel,
-  readName: (name) => {
-    const fault = secretNameError(name);
-    return fault === null ? { name } : { fault };
-  },
+  readName: checkedName(secretNameError),
   otherNames: { length: 'generate', about: 'description' },
   fields: {
     generate: {

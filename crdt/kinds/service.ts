@@ -14,7 +14,6 @@ import { join, type FileErrors, type FileNode } from '../file/file-tree.ts';
 import { filesLevel } from '../files/model.ts';
 import { hostServiceErrors, imageForm, imageGrants } from './image.ts';
 import type { Service } from '../objects.ts';
-import { serviceNames } from '../file/other-names.ts';
 import { longPairs } from '../file/short-forms.ts';
 import { countForm, type CountSpec } from './count.ts';
 import type { Form, Kind, Named, PartsOf, ObjectSpec } from './field.ts';
@@ -172,7 +171,29 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
   isRemovalHarmless: true,
   about: 'Containers that run on the hosts of a role.',
   countMax: 10_000,
-  otherNames: serviceNames,
+  otherNames: {
+    args: 'command',
+    cmd: 'command',
+    constraints: 'placement.where',
+    container_name: 'hostname',
+    cpu: 'resources.cpu',
+    cpus: 'resources.cpu',
+    deploy: 'count',
+    env_file: 'env',
+    environment: 'env',
+    healthcheck: 'health',
+    healthCheck: 'health',
+    instances: 'count',
+    links: 'dependsOn',
+    mem_limit: 'resources.memory',
+    memory: 'resources.memory',
+    pids_limit: 'pidsMax',
+    replicas: 'count',
+    scale: 'count',
+    stdin_open: 'stdin',
+    stop_grace_period: 'stopGrace',
+    volumes: 'follows` with the name of a storage, and `mounts',
+  },
   later: {
     storage: 'storage (use follows)',
     config: 'config inside a service',

@@ -2,24 +2,26 @@
 import { containerSettings, settingNames } from '../containers/container-settings.ts';
 import type { ContainerSettings, SettingName } from '../containers/container-settings.ts';
 import type { Setting } from '../containers/settings/setting.ts';
-import { readSetting } from '../file/desired-settings.ts';
-import { formatSize } from '../durations.ts';
+import { formatSize, parseSize } from '../durations.ts';
 import type { Reading } from '../document/leaf-reading.ts';
 import type { LeafValue } from '../document/leaves.ts';
 import { pointerOf } from '../document/pointer.ts';
-import { settingExpectation, describeSetting } from '../containers/setting-values.ts';
+import { settingExpectation, describeSetting, settingError } from '../containers/setting-values.ts';
 import type { Field, Form, Schema } from './field.ts';
+import { countOf, flagOf, valueOf, reportInvalid, reportLimit } from '../file/field-reader.ts';
+import type { FileNode } from '../file/file-tree.ts';
+import { commandWords, longPairs } from '../file/short-forms.ts';
+import { scalarAt } from '../compose/nodes.ts';
 
-const text = { type: ['string', 'number', 'boolean'] };
-const list = { type: ['array', ...text.type], items: text };
-
+const scalar = { type: ['string', 'number', 'boolean'] };
+const list = { type: ['array', ...scalar.type], items: scalar };
 const schemas: Readonly<Record<Setting['as'], Schema>> = {
-  text,
+  text: scalar,
   texts: list,
   flag: { type: 'boolean' },
   count: { type: 'integer', minimum: 0 },
   bytes: { type: ['string', 'integer'] },
-  pairs: { type: ['object', 'array'], additionalProperties: text, items: text },
+  pairs: { type: ['object', 'array'], additionalProperties: scalar, items: scalar },
   lists: { type: 'object', additionalProperties: list },
 };
 
@@ -35,7 +37,12 @@ function settingForm(name: SettingName): Form {
     type: describeSetting(name)[0],
     schema: schemas[as],
     leaves: isMap ? '/[^/]+' : '',
-    read: (node, path, errors) => readSetting(name, node, path, errors),
+    read: (node, path, errors) => {
+      const value = plainValue(asWritten(name, node), as);
+      const error = settingError(name, value);
+      if (error === null) return value;
+      return (error.code === 'limit' ? reportLimit : reportInvalid)(node, path, errors, error.text);
+    },
     store: (leaves, at, spec) => {
       if (!isMap) return leaves.set(at, spec as LeafValue);
       for (const [key, value] of Object.entries(spec as object))
@@ -67,27 +74,79 @@ function find(leaves: Reading, at: string, as: Setting['as']): unknown {
     case 'bytes':
       return leaves.number(at);
     case 'pairs':
-      return leaves.named(at.slice(1)).length === 0
-        ? undefined
-        : unlessEmpty(leaves.textMap(at.slice(1)));
     case 'lists': {
-      const keys = leaves.named(at.slice(1));
-      const lists = keys.map((key) => [key, leaves.texts(at + pointerOf(key)) ?? []]);
-      return unlessEmpty(Object.fromEntries(lists));
+      const entries = leaves.named(at.slice(1)).flatMap((key) => {
+        const own = at + pointerOf(key);
+        const value = as === 'pairs' ? leaves.text(own) : (leaves.texts(own) ?? []);
+        return value === undefined ? [] : [[key, value] as const];
+      });
+      return entries.length === 0 ? undefined : Object.fromEntries(entries);
     }
   }
-}
-
-function unlessEmpty(map: object): object | undefined {
-  return Object.keys(map).length === 0 ? undefined : map;
 }
 
 export const settingFields = Object.fromEntries(
   settingNames.map((name): [string, Field] => {
     const { title, about, example, level, change, isFreeText, privilege, promotion }: Setting =
       containerSettings[name];
-    const more = { privilege, promotion, ...(isFreeText && { isFreeText }) };
+    const more = {
+      privilege,
+      promotion: promotion ?? ('travels' as const),
+      ...(isFreeText && { isFreeText }),
+    };
     const form = settingForm(name);
     return [name, { title, about, example, level, change: change ?? 'restart', form, ...more }];
   }),
 ) as unknown as { readonly [Name in SettingName]: Field<NonNullable<ContainerSettings[Name]>> };
+
+/** Normalizes the spellings that users know from `docker run` and Compose files. */
+const sameAs: Readonly<Record<string, (text: string) => string>> = {
+  capAdd: (text) => text.toUpperCase(),
+  capDrop: (text) => text.toUpperCase(),
+  stopSignal: (text) => text.toUpperCase(),
+  restart: (text) =>
+    text
+      .replace(/^unless-stopped$/, 'always')
+      .replace(/^on-failure/, 'on-error')
+      .replace(/^(no|false)$/, 'never'),
+};
+
+/** Expands short forms: a single string becomes a list, and a list of `NAME=value` becomes a map. */
+function asWritten(name: SettingName, node: FileNode): FileNode {
+  const { as } = containerSettings[name];
+  const same = sameAs[name];
+  const written = (one: FileNode): FileNode =>
+    one.kind === 'scalar' && same !== undefined ? scalarAt(one, same(one.text)) : one;
+  if (as === 'pairs') return longPairs(node);
+  if (node.kind === 'list') return { ...node, items: node.items.map(written) };
+  if (node.kind === 'map' || as !== 'texts') return written(node);
+  const words = name === 'entrypoint' ? commandWords(node.text) : [node.text];
+  if (words === null) return node;
+  return { ...node, kind: 'list', items: words.map((text) => written(scalarAt(node, text))) };
+}
+
+/** Converts a node to a plain value. Strings keep their source text, so `1000` and `08` are not turned into numbers. */
+function plainValue(node: FileNode, as: string): unknown {
+  if (node.kind === 'list') return node.items.map((item) => plainValue(item, 'text'));
+  if (node.kind === 'map')
+    return Object.fromEntries(
+      node.entries.map(({ key, value }) => [
+        key,
+        plainValue(value, as === 'lists' && value.kind === 'scalar' ? 'texts' : 'text'),
+      ]),
+    );
+  const value = valueOf(node);
+  if (value === null) return value;
+  switch (as) {
+    case 'flag':
+      return flagOf(value) ?? value;
+    case 'count':
+      return countOf(value);
+    case 'bytes':
+      return parseSize(value);
+    case 'texts':
+      return [node.text];
+    default:
+      return node.text;
+  }
+}

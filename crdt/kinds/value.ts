@@ -3,7 +3,7 @@ import { scalarText, textMax } from '../file/field-reader.ts';
 import { filesLevel, type ConfigValue, effectiveValue } from '../files/model.ts';
 import { valueNameError } from '../files/names.ts';
 import type { Form, Kind, Named, ObjectSpec } from './field.ts';
-import { flag, isText, mark, oneLeaf } from './forms.ts';
+import { flag, isText, mark, oneLeaf, checkedName } from './forms.ts';
 
 export interface ValueSpec
   extends ObjectSpec, Omit<ConfigValue, keyof Named | 'isSecret' | 'isPerEnvironment'> {
@@ -38,10 +38,7 @@ export const valueKind: Kind<ConfigValue, ValueSpec, 'values'> = {
     'Configuration values that templates use as `{{config.NAME}}`. A file declares them, and `trellis config set` sets them for an environment.',
   countMax: 1_000,
   level: filesLevel,
-  readName: (name) => {
-    const fault = valueNameError(name);
-    return fault === null ? { name } : { fault };
-  },
+  readName: checkedName(valueNameError),
   otherNames: { value: 'default', about: 'description' },
   fields: {
     default: {

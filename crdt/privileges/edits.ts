@@ -1,7 +1,7 @@
 /** Determines which root-level access to hosts a configuration change would newly grant. */
 import { Reading } from '../document/leaf-reading.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
-import type { LeafPut, LeafValue } from '../document/leaves.ts';
+import { type LeafPut, type LeafMap, withPuts } from '../document/leaves.ts';
 import { segmentsOf } from '../document/pointer.ts';
 import type { ConfigFile } from '../files/model.ts';
 import type { ObjectId } from '../ids.ts';
@@ -14,8 +14,6 @@ import { grantSentences, grantsOf, privilegesOfRoles } from './objects.ts';
 import { newGrants, type Grant, type Rules } from './privilege.ts';
 import { settingPrivilege, settingsOfRoles } from './settings.ts';
 import { levelOf, levelPointer, permissionsLevel } from '../levels.ts';
-
-type Leaves = ReadonlyMap<string, LeafValue>;
 
 export interface Draft {
   readonly kind: ObjectKind;
@@ -40,7 +38,7 @@ export function privilegesOfPuts(
   );
   const sentences: string[] = [];
   const inputs: TemplateInput[] = [];
-  const withOtherPaths = new Map<ObjectId, Leaves>();
+  const withOtherPaths = new Map<ObjectId, LeafMap>();
   for (const [object, own] of Map.groupBy(changes, (put) => put.object)) {
     if (object === 'names') continue;
     if (object === 'settings') {
@@ -50,11 +48,9 @@ export function privilegesOfPuts(
       inputs.push(...own.flatMap(metadataOf));
       continue;
     }
-    const leaves = new Map(document.leaves(object));
-    const before = draftOf(leaves);
-    for (const { pointer, value } of own)
-      if (value === null) leaves.delete(pointer);
-      else leaves.set(pointer, value);
+    const stored = document.leaves(object);
+    const before = draftOf(stored);
+    const leaves = withPuts(stored, own);
     if (own.some(({ pointer }) => pathLeaves.has(segmentsOf(pointer)[0] ?? '')))
       withOtherPaths.set(object, leaves);
     const after = draftOf(leaves);
@@ -106,7 +102,7 @@ function throughNewRoles(
 }
 
 function newlyNested(
-  edited: ReadonlyMap<ObjectId, Leaves>,
+  edited: ReadonlyMap<ObjectId, LeafMap>,
   document: LeafSource,
 ): readonly string[] {
   if (edited.size === 0) return [];
@@ -119,7 +115,7 @@ function newlyNested(
 }
 
 /** Reads an object's fields even if it is incomplete or invalid, because a later edit could complete it. */
-export function draftOf(leaves: Leaves): Draft | null {
+export function draftOf(leaves: LeafMap): Draft | null {
   const kind = objectKinds.find((one) => one === leaves.get('/kind'));
   if (kind === undefined || leaves.get('/deleted') === true) return null;
   const name = String(leaves.get('/name') ?? 'an unnamed object');
@@ -160,12 +156,9 @@ function changedValues(before: Draft | null, after: Draft | null): TemplateInput
   return [before, after].flatMap((one): TemplateInput[] => {
     if (one?.kind !== 'value' && one?.kind !== 'secret') return [];
     const { kind, name, fields } = one;
-    return [
-      ...(kind === 'secret' ? [{ group: 'secret', name } as const] : []),
-      ...(kind === 'value' || fields['isConfig'] === true
-        ? [{ group: 'config', name } as const]
-        : []),
-    ];
+    const config = { group: 'config', name } as const;
+    if (kind === 'value') return [config];
+    return [{ group: 'secret', name }, ...(fields['isConfig'] === true ? [config] : [])];
   });
 }
 

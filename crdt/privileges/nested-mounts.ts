@@ -4,10 +4,8 @@
  */
 import { parseStoragePart } from '../containers/mount-text.ts';
 import { segmentsOf } from '../document/pointer.ts';
-import type { LeafValue } from '../document/leaves.ts';
 import { needsAdmin, normalizePath } from './host-paths.ts';
-
-type Leaves = ReadonlyMap<string, LeafValue>;
+import type { LeafMap } from '../document/leaves.ts';
 
 interface UsedPath {
   readonly user: string;
@@ -27,7 +25,7 @@ export const pathLeaves: ReadonlySet<string> = new Set(
  * Hosts below feature level 8 also count anonymous volumes, which `allowsAnonymous` leaves out.
  */
 export function nestedPaths(
-  objects: readonly Leaves[],
+  objects: readonly LeafMap[],
   allowsAnonymous: boolean,
 ): ReadonlyMap<string, string> {
   const live = objects.filter((leaves) => leaves.get('/deleted') !== true);
@@ -36,12 +34,8 @@ export function nestedPaths(
     (leaves) => leaves.get('/name'),
   );
   const used = live.flatMap((leaves) => {
-    const followed = storage.get(leaves.get('/follows')) ?? [];
-    return pathsOf(
-      leaves,
-      followed.map((one) => String(one.get('/path'))),
-      allowsAnonymous,
-    );
+    const roots = storage.get(leaves.get('/follows'))?.map((one) => String(one.get('/path')));
+    return pathsOf(leaves, roots ?? [], allowsAnonymous);
   });
   const writers = new Map(
     used.flatMap(({ path, user, isWritable }) => (isWritable ? [[path, user]] : [])),
@@ -62,7 +56,7 @@ function parentOf(path: string): string {
 }
 
 function pathsOf(
-  leaves: Leaves,
+  leaves: LeafMap,
   storage: readonly string[],
   allowsAnonymous: boolean,
 ): readonly UsedPath[] {

@@ -100,26 +100,18 @@ function serviceClaims(
 }
 
 function siteClaims(
-  {
-    name,
-    aliases = [],
-    service = '',
-    tls = 'acme',
-    forwardAuth,
-  }: Partial<ObjectOf<'site'>> & { name: string },
+  site: Partial<ObjectOf<'site'>> & { name: string },
   context: ClaimContext,
 ): readonly Claim[] {
+  const { name, aliases = [], service = '', tls = 'acme', forwardAuth } = site;
   const place = placeOfSite(name);
+  const services = [service, parseAuthUrl(forwardAuth)?.service ?? service];
+  const others = services.filter((one) => !context.isOwnService(one));
   return [
     // A path that an admin has set up does not give the project the rest of its domain.
     place.kind === 'tcp' ? ['port', String(place.port)] : ['domain', name],
     ...each('domain', aliases),
-    ...each(
-      'service',
-      [service, parseAuthUrl(forwardAuth)?.service ?? service].filter(
-        (one) => !context.isOwnService(one),
-      ),
-    ),
+    ...each('service', others),
     ...each('certificate', ['acme', 'off'].includes(tls) ? [] : [tls]),
   ];
 }

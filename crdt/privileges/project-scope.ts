@@ -1,6 +1,6 @@
 /** Decides what belongs to a set of projects, and whether an edit stays within them. Every host checks this. */
 import type { LeafSource } from '../document/leaf-source.ts';
-import type { LeafPut, LeafValue } from '../document/leaves.ts';
+import { type LeafPut, type LeafValue, withPuts, type LeafMap } from '../document/leaves.ts';
 import { segmentsOf } from '../document/pointer.ts';
 import type { ObjectId } from '../ids.ts';
 import { commandSource } from '../kinds/object.ts';
@@ -14,7 +14,6 @@ import {
   type Claim,
 } from './project-claims.ts';
 
-type Leaves = ReadonlyMap<string, LeafValue>;
 type Identity = Readonly<Record<'kind' | 'name' | 'source' | 'service' | 'image', string>>;
 
 function identityOf(read: (pointer: string) => LeafValue | undefined): Identity {
@@ -122,10 +121,7 @@ export class ProjectScope {
 
   #ofObject(id: ObjectId, puts: readonly LeafPut[]): readonly string[] {
     const before = this.#document.leaves(id);
-    const after = new Map(before);
-    for (const { pointer, value } of puts)
-      if (value === null) after.delete(pointer);
-      else after.set(pointer, value);
+    const after = withPuts(before, puts);
     const was = identityOf((pointer) => before.get(pointer));
     const is = identityOf((pointer) => after.get(pointer));
     const project = this.#projectOf(is);
@@ -140,7 +136,7 @@ export class ProjectScope {
       .map((claim) => describeClaim(project, claim));
   }
 
-  #claims(project: string, leaves: Leaves): readonly Claim[] {
+  #claims(project: string, leaves: LeafMap): readonly Claim[] {
     const draft = draftOf(leaves);
     if (draft === null) return [];
     return claimsOf(draft, leaves, {

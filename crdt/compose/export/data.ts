@@ -4,7 +4,7 @@ import { parseStoragePart } from '../../containers/mount-text.ts';
 import { networkVolumesOf, type NetworkVolume } from '../../containers/network-volume.ts';
 import { hash32 } from '../../hash32.ts';
 import { defaultNetwork } from '../top-networks.ts';
-import type { DesiredFields } from '../reading.ts';
+import { type DesiredFields, unlessEmpty, withoutUndefined } from '../reading.ts';
 
 /** Project-level state that is collected while the services are exported. */
 export interface ExportContext {
@@ -82,24 +82,17 @@ export function networksIn(service: Service, context: ExportContext): DesiredFie
     const key = declare(network, service, context);
     const more = aliases.filter((alias) => !names.known.includes(alias));
     const address = addresses[network];
-    const declared = {
-      ...(more.length === 0 ? {} : { aliases: more }),
-      ...(address === undefined ? {} : { ipv4_address: address }),
-    };
-    return [key, Object.keys(declared).length === 0 ? null : declared] as const;
+    const declared = withoutUndefined({ aliases: unlessEmpty(more), ipv4_address: address });
+    return [key, unlessEmpty(declared) ?? null] as const;
   });
   const [first] = joined;
   const isUsual = joined.length === 1 && first?.[0] === defaultNetwork && first[1] === null;
+  const listed = unlessEmpty(Object.fromEntries(joined)) ?? [];
   return {
     hostname: names.host,
     domainname: names.domain,
     container_name: names.container,
-    networks:
-      isUsual || networkMode !== undefined
-        ? undefined
-        : joined.length === 0
-          ? []
-          : Object.fromEntries(joined),
+    networks: isUsual || networkMode !== undefined ? undefined : listed,
   };
 }
 

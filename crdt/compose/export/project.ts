@@ -29,7 +29,7 @@ export interface Exported {
 const secretsComment = `Secrets are not included. Trellis uses the stored values for external secrets, and for the variables under \`${extensionKey}.secrets\` that are not set.`;
 
 export function exportContext(exported: Pick<Exported, 'project' | 'services'>): ExportContext {
-  const keys = keysOf(exported);
+  const keys = new Map(exported.services.map((one) => [one.name, keyOf(exported.project, one)]));
   return {
     project: exported.project,
     keyOf: (name) => keys.get(name) ?? name,
@@ -96,18 +96,11 @@ export function composeText(exported: Exported): string {
   return `${comments.map((line) => `# ${line}\n`).join('')}${text}`;
 }
 
-/** Maps the cluster-wide name of each service to its name in the Compose file. */
-function keysOf({
-  project,
-  services,
-}: Pick<Exported, 'project' | 'services'>): ReadonlyMap<string, string> {
-  return new Map(
-    services.map(({ name, networks = {} }) => {
-      const [written = ''] = Object.values(networks)[0] ?? [];
-      if (clusterName(project, written) === name) return [name, written];
-      return [name, name.startsWith(`${project}-`) ? name.slice(project.length + 1) : name];
-    }),
-  );
+/** Returns a service's name in the Compose file. */
+function keyOf(project: string, { name, networks = {} }: Service): string {
+  const [written = ''] = Object.values(networks)[0] ?? [];
+  if (clusterName(project, written) === name) return written;
+  return name.startsWith(`${project}-`) ? name.slice(project.length + 1) : name;
 }
 
 /**
@@ -165,7 +158,7 @@ function commentsOn(exported: Exported, read: ReturnType<typeof readCompose>): r
   const now = new Map(objectsIn(read.ok.text).services.map((service) => [service.name, service]));
   const lost = services.flatMap((service) => {
     const known = now.get(service.name) ?? now.get(clusterName(project, service.name));
-    const fields = differences(service, known, storage === undefined);
+    const fields = differences({ ...service }, { ...known }, storage === undefined);
     return fields.length === 0 ? [] : [`  ${service.name}: ${fields.join(', ')}`];
   });
   const carried = services.filter(({ carries }) => carries !== undefined).map(({ name }) => name);
@@ -206,20 +199,11 @@ const bookkeepingFields: readonly string[] = [
 ];
 
 /** Lists the fields of a service that would change if the exported file were applied. */
-function differences(
-  service: Service,
-  now: Service | undefined,
-  isOther: boolean,
-): readonly string[] {
-  const fields = new Set([...Object.keys(service), ...Object.keys(now ?? {})]);
-  const [before, after] = [service, now].map(
-    (one) => (one ?? {}) as Readonly<Record<string, unknown>>,
-  );
-  return [...fields].filter((field) => {
-    if (bookkeepingFields.includes(field) || (isOther && formatSpecificFields.includes(field)))
-      return false;
-    return comparableJson(before?.[field]) !== comparableJson(after?.[field]);
-  });
+function differences(before: DesiredFields, after: DesiredFields, isOther: boolean): string[] {
+  const ignored = [...bookkeepingFields, ...(isOther ? formatSpecificFields : [])];
+  return Object.keys({ ...before, ...after })
+    .filter((field) => !ignored.includes(field))
+    .filter((field) => comparableJson(before[field]) !== comparableJson(after[field]));
 }
 
 /** Serializes a value for comparison, ignoring the hash of a directory's initial contents. */

@@ -118,24 +118,21 @@ function testIn({ command = [] }: HealthCheck, context: ExportContext): readonly
 
 /** Exports published ports as `ports` and cluster-internal ports as `expose`. */
 function portsIn({ ports, publish = {}, networkMode }: Service): DesiredFields {
-  const ofHost = ({ name, container, host, protocol }: ServicePort): unknown => {
-    const end = protocol === 'tcp' ? '' : `/${protocol}`;
+  const containerPort = ({ container, protocol }: ServicePort): string =>
+    protocol === 'tcp' ? String(container) : `${container}/${protocol}`;
+  const ofHost = (port: ServicePort): unknown => {
+    const { name, container, host, protocol } = port;
+    const inside = containerPort(port);
     const reach = publish[name];
-    if (reach === 'loopback') return `127.0.0.1:${host}:${container}${end}`;
-    if (isHostAddress(reach)) return `${bracketed(reach)}:${host}:${container}${end}`;
-    if (reach === 'cluster' || networkMode === 'host') return `${host}:${container}${end}`;
+    if (reach === 'loopback') return `127.0.0.1:${host}:${inside}`;
+    if (isHostAddress(reach)) return `${bracketed(reach)}:${host}:${inside}`;
+    if (reach === 'cluster' || networkMode === 'host') return `${host}:${inside}`;
     return { target: container, published: String(host), protocol, mode: 'host' };
   };
   const isOpen = ({ host }: ServicePort): boolean => host !== undefined;
   return {
     ports: unlessEmpty(ports.filter(isOpen).map(ofHost)),
-    expose: unlessEmpty(
-      ports
-        .filter((port) => !isOpen(port))
-        .map(({ container, protocol }) =>
-          protocol === 'tcp' ? String(container) : `${container}/${protocol}`,
-        ),
-    ),
+    expose: unlessEmpty(ports.filter((port) => !isOpen(port)).map(containerPort)),
   };
 }
 
@@ -205,15 +202,11 @@ function gpusOf(text: string): unknown {
 function updateIn({ update }: Service): DesiredFields | undefined {
   if (update === undefined) return undefined;
   const { maxUnavailable, order, onFailure, watchMs } = update;
+  const all = maxUnavailable === '100%' ? 0 : undefined;
   const config = withoutUndefined({
     // Compose's `parallelism` takes a count, not a percentage. Only 100% can be exported, as 0, which means all at
     // once.
-    parallelism:
-      typeof maxUnavailable === 'number'
-        ? maxUnavailable
-        : maxUnavailable === '100%'
-          ? 0
-          : undefined,
+    parallelism: typeof maxUnavailable === 'number' ? maxUnavailable : all,
     order,
     failure_action: onFailure === 'halt' ? 'pause' : onFailure,
     monitor: watchMs === undefined ? undefined : seconds(watchMs),

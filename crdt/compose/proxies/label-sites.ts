@@ -3,7 +3,7 @@
  * route is refused if it has a setting that may restrict access and that its site would lack.
  */
 import type { FileNode, Place } from '../../file/file-tree.ts';
-import { nodeAt } from '../nodes.ts';
+import { nodeAt, toPlain } from '../nodes.ts';
 import type { DesiredFields, Named, Project, ServiceReading } from '../reading.ts';
 import { hasGlobalRules, type Route } from './routes.ts';
 import { parseAuthUrl } from '../../addresses/auth-url.ts';
@@ -25,7 +25,8 @@ export function projectSites(
   extension: FileNode | undefined,
   services: readonly ReadService[],
 ): Sites | undefined {
-  const declared = copyOf(nodeAt(extension, 'sites'), project) as Sites | undefined;
+  const node = nodeAt(extension, 'sites');
+  const declared = node && (copyOf(node, project) as Sites);
   if (!project.hasLabelSites) {
     for (const { service, fields } of services) if (service !== null) addSiteHints(service, fields);
     return declared;
@@ -42,22 +43,14 @@ export function projectSites(
     const secure = new Set(routes.flatMap((one) => (one.isPlainHttp ? [] : siteNameOf(one.site))));
     for (const route of routes) {
       const name = siteNameOf(route.site);
-      if (name === null)
-        service.error(
-          route.at,
-          'labels',
-          `has a route without an equivalent (${route.site}); ${byHand}`,
-        );
+      const refuse = (words: string): void => service.error(route.at, 'labels', words);
+      if (name === null) refuse(`has a route without an equivalent (${route.site}); ${byHand}`);
       if (name === null || (route.isPlainHttp && secure.has(name))) continue;
       translated.push({ ...route, name, service });
       if (taken.has(name)) continue;
       const site = siteOf(service, name, route);
       if (Object.hasOwn(found, name) && JSON.stringify(found[name]) !== JSON.stringify(site))
-        service.error(
-          route.at,
-          'labels',
-          `has one of several different routes for ${name}; ${declareAdvice(name)}`,
-        );
+        refuse(`has one of several different routes for ${name}; ${declareAdvice(name)}`);
       found[name] = site;
     }
   }
@@ -74,6 +67,7 @@ type Translated = Route & {
 /** Sites match the longest path, in whole segments. That must not send a request past the rules that it meets today. */
 function refuseOpenedPaths(inner: Translated, all: readonly Translated[]): void {
   const { name, service, at } = inner;
+  const refuse = (words: string): void => service.error(at, 'labels', words);
   const hasMore = (one: Route, other: Route): boolean =>
     one.untranslated.some((setting) => one.harmless?.includes(setting) !== true) ||
     (['allow', 'basicAuth', 'forwardAuth'] as const).some(
@@ -81,15 +75,9 @@ function refuseOpenedPaths(inner: Translated, all: readonly Translated[]): void 
     );
   for (const outer of all.filter((one) => name.startsWith(`${one.name}/`))) {
     if (hasMore(outer, inner) && (outer.priority ?? -Infinity) >= (inner.priority ?? 0))
-      service.error(
-        at,
-        'labels',
-        `gives the protected ${outer.name} priority over ${name}; ${declareAdvice(name)}`,
-      );
+      refuse(`gives the protected ${outer.name} priority over ${name}; ${declareAdvice(name)}`);
     if (hasMore(inner, outer) && outer.service === service && !inner.site.endsWith('/'))
-      service.error(
-        at,
-        'labels',
+      refuse(
         `also protects paths such as ${name}.php, which a site does not cover; if there are none, ${declareAdvice(name)}`,
       );
   }
@@ -154,14 +142,11 @@ function refuseHiddenRules(
 }
 
 /** Copies `x-trellis.sites`, and gives the project's services their cluster-wide names. */
-function copyOf(node: FileNode | undefined, project: Project, key = ''): unknown {
-  if (node?.kind === 'list') return node.items.map((item) => copyOf(item, project));
-  if (node?.kind === 'map')
-    return Object.fromEntries(
-      node.entries.map((one) => [one.key, copyOf(one.value, project, one.key)]),
-    );
-  if (node !== undefined && key === 'forwardAuth') return withClusterName(node.text, project);
-  return node && ((key === 'service' && project.services.get(node.text)) || node.value);
+function copyOf(node: FileNode, project: Project): unknown {
+  return toPlain(node, ({ text, value }, key) => {
+    if (key === 'forwardAuth') return withClusterName(text, project);
+    return (key === 'service' && project.services.get(text)) || value;
+  });
 }
 
 function withClusterName(url: string, { services, containers }: Project): string {

@@ -9,9 +9,10 @@ import { entriesOf, nodeAt } from '../nodes.ts';
 import { ServiceReading, type DesiredFields, type Named, type Project } from '../reading.ts';
 import { warnAt } from '../warnings.ts';
 import { isDistinctive, isHarmlessValue, isSecretName, replacePasswords } from './guess.ts';
-import { type MarkedFiles } from './marked-files.ts';
+import type { MarkedFiles } from './marked-files.ts';
 import { isStorable, type ProjectSecrets } from './project-secrets.ts';
 import { secretsIn } from './uses.ts';
+import type { Service } from '../../objects.ts';
 
 /** The strings of a service that can refer to secrets, without template escapes. */
 interface Texts {
@@ -20,23 +21,22 @@ interface Texts {
   readonly health: readonly string[];
 }
 
-/** `copies` has the converted services for each of the `active` entries. */
+/** `copies` has the converted services for each entry of `project.active`. */
 export function withReferences(
   project: Project,
   marked: MarkedFiles,
-  active: readonly MapEntry[],
   copies: readonly (readonly Named[])[],
 ): readonly (readonly Named[])[] {
   const vault = project.vault!;
   const quiet = { ...project, ...marked.loading, unpassed: new Set<string>() };
-  const all = active.map((entry, i) => {
+  const all = project.active.map((entry, i) => {
     const fields = entriesOf(nodeAt(marked.tree, 'services', entry.key));
     const service = new ServiceReading(quiet, entry, new Map(fields.map((one) => [one.key, one])));
     const read = { ...environmentOf(service), ...commandsOf(service), ...healthOf(service) };
     return markTexts(project, entry, textsOf(copies[i]?.[0]?.[1] ?? {}), textsOf(read));
   });
   const render = renderer(vault, all);
-  return active.map(({ key }, i) =>
+  return project.active.map(({ key }, i) =>
     (copies[i] ?? []).map(([name, fields]): Named => {
       const { env, command, health } = all[i]!;
       const own = new Map([...env].map(([one, text]) => [one, render(text, `${key}.${one}`, one)]));
@@ -55,15 +55,8 @@ export function withReferences(
 }
 
 function textsOf(fields: DesiredFields): Texts {
-  const {
-    env = {},
-    command = [],
-    health,
-  } = fields as {
-    readonly env?: Readonly<Record<string, string>>;
-    readonly command?: readonly string[];
-    readonly health?: { readonly exec: readonly string[] };
-  };
+  const { env = {}, command = [] } = fields as Partial<Service>;
+  const health = fields['health'] as { readonly exec: readonly string[] } | undefined;
   const unescaped = (text: string): string => renderTemplate(text, () => '{{');
   return {
     env: new Map(Object.entries(env).map(([name, text]) => [name, unescaped(text)])),

@@ -15,7 +15,6 @@ import { isMountPoint, like, type Setting } from './setting.ts';
 export const hostSettings = {
   hostPaths: {
     title: 'bind mounts',
-    promotion: 'travels',
     about:
       'Bind mounts of host directories, files and sockets. Maps each container path to a host path, optionally followed by a colon and options.',
     example: "{ /photos: '/mnt/photos:ro' }",
@@ -28,7 +27,6 @@ export const hostSettings = {
   },
   pathScopes: {
     title: 'shared and local host paths',
-    promotion: 'travels',
     about:
       'Marks paths in `hostPaths` that do not pin the service to one host. `shared`: all hosts see the same files. `local`: each host has its own directory, which is created if it is missing.',
     example: '{ /mnt/photos: shared }',
@@ -57,7 +55,6 @@ export const hostSettings = {
   },
   privileged: {
     title: 'privileged mode',
-    promotion: 'travels',
     about: 'Runs the container in privileged mode, with full access to the host.',
     example: 'true',
     as: 'flag',
@@ -66,7 +63,6 @@ export const hostSettings = {
   },
   capAdd: {
     title: 'capabilities',
-    promotion: 'travels',
     about: "Linux capabilities to add to Docker's default set.",
     example: '[NET_ADMIN]',
     as: 'texts',
@@ -77,7 +73,6 @@ export const hostSettings = {
   },
   devices: {
     title: 'devices',
-    promotion: 'travels',
     about: 'Host devices to make available in the container, optionally under a different path.',
     example: "['/dev/ttyUSB0:/dev/modem']",
     as: 'texts',
@@ -88,7 +83,6 @@ export const hostSettings = {
   },
   deviceRules: {
     title: 'device cgroup rules',
-    promotion: 'travels',
     about: 'Device cgroup rules, which allow access to devices that are attached later.',
     example: "['c 189:* rmw']",
     as: 'texts',
@@ -99,7 +93,6 @@ export const hostSettings = {
   },
   gpus: {
     title: 'GPUs',
-    promotion: 'travels',
     about: 'The host GPUs that the container can use: `all`, a count, or specific IDs.',
     example: 'all',
     as: 'text',
@@ -110,7 +103,6 @@ export const hostSettings = {
   },
   runtime: {
     title: 'runtime',
-    promotion: 'travels',
     about: 'The OCI runtime that Docker uses to start the container.',
     example: 'nvidia',
     as: 'text',
@@ -120,7 +112,6 @@ export const hostSettings = {
   },
   networkMode: {
     title: 'network mode',
-    promotion: 'travels',
     about:
       "The container's network mode: `host`, `none`, or `with:SERVICE` to share the network of another service on the same host.",
     example: 'host',
@@ -132,7 +123,6 @@ export const hostSettings = {
   },
   pidMode: {
     title: 'PID namespace',
-    promotion: 'travels',
     about:
       'Shares the PID namespace of the host (`host`) or of another service (`with:SERVICE`), making their processes visible.',
     example: 'host',
@@ -144,7 +134,6 @@ export const hostSettings = {
   },
   ipcMode: {
     title: 'IPC namespace',
-    promotion: 'travels',
     about:
       "The container's IPC namespace, which controls shared memory: its own, the host's, or another service's.",
     example: 'shareable',
@@ -156,7 +145,6 @@ export const hostSettings = {
   },
   cgroupMode: {
     title: 'cgroup namespace',
-    promotion: 'travels',
     about:
       "The container's cgroup namespace: `host` to see the host's cgroups, or `private` to see only its own.",
     example: 'private',
@@ -168,7 +156,6 @@ export const hostSettings = {
   },
   userMode: {
     title: 'user namespace',
-    promotion: 'travels',
     about: "Uses the host's user namespace, even if Docker is configured to remap users.",
     example: 'host',
     as: 'text',
@@ -179,7 +166,6 @@ export const hostSettings = {
   },
   utsMode: {
     title: 'UTS namespace',
-    promotion: 'travels',
     about: "Uses the host's UTS namespace, so the container has the same hostname as the host.",
     example: 'host',
     as: 'text',
@@ -190,7 +176,6 @@ export const hostSettings = {
   },
   securityOptions: {
     title: 'security options',
-    promotion: 'travels',
     about: 'Docker security options, such as AppArmor and seccomp profiles.',
     example: "['apparmor=unconfined']",
     as: 'texts',

@@ -4,7 +4,6 @@ import { like, type Setting } from './setting.ts';
 export const limitSettings = {
   groupAdd: {
     title: 'groups',
-    promotion: 'travels',
     about: "Additional groups for the container's user.",
     example: '[video]',
     as: 'texts',
@@ -15,7 +14,6 @@ export const limitSettings = {
   },
   pidsMax: {
     title: 'process limit',
-    promotion: 'travels',
     about: 'The maximum number of processes and threads in the container.',
     example: '200',
     as: 'count',
@@ -24,7 +22,6 @@ export const limitSettings = {
   },
   cpuSet: {
     title: 'CPU set',
-    promotion: 'travels',
     about: 'The CPUs that the container may run on.',
     example: "'0-2,5'",
     as: 'text',
@@ -35,7 +32,6 @@ export const limitSettings = {
   },
   platform: {
     title: 'platform',
-    promotion: 'travels',
     about:
       'The OS and CPU architecture that the image requires. The service only runs on matching hosts.',
     example: 'linux/arm64',
@@ -47,7 +43,6 @@ export const limitSettings = {
   },
   imageVersion: {
     title: 'image version',
-    promotion: 'travels',
     about:
       'The image, pinned to the digest that its tag had when the service was applied. `apply` sets this field if the hosts have different CPU architectures, so that each ' +
       'pulls its own variant of the same image.',

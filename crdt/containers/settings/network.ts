@@ -5,7 +5,6 @@ import { isAddress, isName, like, type Setting } from './setting.ts';
 export const networkSettings = {
   addresses: {
     title: 'static IP addresses',
-    promotion: 'travels',
     about: "The container's static IP address in each network.",
     example: '{ shop: 172.30.9.53 }',
     as: 'pairs',
@@ -17,7 +16,6 @@ export const networkSettings = {
   },
   subnets: {
     title: 'subnets',
-    promotion: 'travels',
     about:
       "The subnet of each of the service's networks. Services that share a network must use the same subnet.",
     example: "{ shop: '172.30.9.0/24' }",
@@ -30,7 +28,6 @@ export const networkSettings = {
   },
   internal: {
     title: 'network isolation',
-    promotion: 'travels',
     about:
       'Isolates the service in its `networks`, so that it cannot reach other services or hosts.',
     example: 'true',
@@ -40,7 +37,6 @@ export const networkSettings = {
   },
   dns: {
     title: 'DNS servers',
-    promotion: 'travels',
     about: 'The DNS servers that the container uses for names outside the cluster.',
     example: '[10.0.0.53]',
     as: 'texts',
@@ -51,7 +47,6 @@ export const networkSettings = {
   },
   dnsSearch: {
     title: 'DNS search domains',
-    promotion: 'travels',
     about: 'DNS search domains for resolving short names.',
     example: '[example.org]',
     as: 'texts',
@@ -60,7 +55,6 @@ export const networkSettings = {
   },
   dnsOptions: {
     title: 'DNS options',
-    promotion: 'travels',
     about: 'DNS resolver options, as in `resolv.conf`.',
     example: "['ndots:2']",
     as: 'texts',
@@ -69,7 +63,6 @@ export const networkSettings = {
   },
   extraHosts: {
     title: 'extra hosts',
-    promotion: 'travels',
     about:
       "Additional entries for the container's /etc/hosts, mapping names to IP addresses. `host-gateway` stands for the host's address.",
     example: "{ old.test: '10.0.0.7' }",

@@ -14,7 +14,6 @@ function isKeptPart(text: string): boolean {
 export const processSettings = {
   entrypoint: {
     title: 'entrypoint',
-    promotion: 'travels',
     about: "Overrides the image's entrypoint and default command.",
     example: '[/bin/sh, -c]',
     as: 'texts',
@@ -24,7 +23,6 @@ export const processSettings = {
   },
   hostname: {
     title: 'hostname',
-    promotion: 'travels',
     about: 'The hostname inside the container.',
     example: 'mail',
     as: 'text',
@@ -35,7 +33,6 @@ export const processSettings = {
   },
   user: {
     title: 'user',
-    promotion: 'travels',
     about: "The user, and optionally the group, that the container's process runs as.",
     example: "'1000:1000'",
     as: 'text',
@@ -46,7 +43,6 @@ export const processSettings = {
   },
   workingDir: {
     title: 'working directory',
-    promotion: 'travels',
     about: "The working directory of the container's process.",
     example: '/app',
     as: 'text',
@@ -57,7 +53,6 @@ export const processSettings = {
   },
   mounts: {
     title: 'mounts',
-    promotion: 'travels',
     about:
       'Maps container paths to parts of the storage that the service follows. By default the entire storage is mounted at the same path as on the host.',
     example: "{ /data: files, /etc/app: 'conf:ro' }",
@@ -73,7 +68,6 @@ export const processSettings = {
   },
   carries: {
     title: 'distributed files',
-    promotion: 'travels',
     about:
       'Read-only files that are copied to every host that runs the service. Maps each container path to the hash of a packed file or directory. `trellis apply` sets this field for Compose files.',
     example: '{ /etc/app.conf: 5f70bf18a086007016e948b04aed3b82103a36bea41755b6cddfaf10ace3c6ef }',
@@ -86,7 +80,6 @@ export const processSettings = {
   },
   keeps: {
     title: 'writable files',
-    promotion: 'travels',
     about:
       'Makes individual files from `carries` (the files copied to every host) writable. Maps each container path to a file in the storage that the service follows. Changes persist until `carries` refers to a different file.',
     example: '{ /acme.json: single/acme.json }',
@@ -102,7 +95,6 @@ export const processSettings = {
   },
   imageVolumes: {
     title: 'image volumes',
-    promotion: 'travels',
     about:
       'Stores the volumes that the image declares in the storage that the service follows, so that they move with it. Only these volumes and `mounts` are then mounted, not the entire storage.',
     example: 'true',
@@ -112,7 +104,6 @@ export const processSettings = {
   },
   networks: {
     title: 'networks',
-    promotion: 'travels',
     about:
       "Networks shared with other services on the same host. Maps each network to this service's aliases in it. The networks keep working while the Trellis daemon is down.",
     example: '{ shop: [db] }',
@@ -125,7 +116,6 @@ export const processSettings = {
   },
   restart: {
     title: 'restart policy',
-    promotion: 'travels',
     about: 'Whether to restart the container when its process exits. Defaults to `always`.',
     example: 'on-error:3',
     as: 'text',
@@ -136,7 +126,6 @@ export const processSettings = {
   },
   waitFor: {
     title: 'start dependencies',
-    promotion: 'travels',
     about:
       'Services that must be `started`, `healthy` or `done` before this service starts for the first time or after a configuration change. One instance on any host is enough.',
     example: '{ db: healthy }',
@@ -150,7 +139,6 @@ export const processSettings = {
   },
   restartWith: {
     title: 'restart dependencies',
-    promotion: 'travels',
     about: 'Services after whose update or restart this service is restarted too.',
     example: '[api]',
     as: 'texts',
@@ -162,7 +150,6 @@ export const processSettings = {
   },
   imageHealth: {
     title: 'image health check',
-    promotion: 'travels',
     about: "Whether to use the image's health check. Defaults to true.",
     example: 'false',
     as: 'flag',
@@ -171,7 +158,6 @@ export const processSettings = {
   },
   init: {
     title: 'init process',
-    promotion: 'travels',
     about:
       'Whether to run a small init process that reaps zombies and forwards signals. Defaults to true.',
     example: 'false',
@@ -181,7 +167,6 @@ export const processSettings = {
   },
   noNewPrivileges: {
     title: 'privileges',
-    promotion: 'travels',
     about:
       'Whether to prevent processes from gaining privileges, for example through setuid. Defaults to true.',
     example: 'false',
@@ -191,7 +176,6 @@ export const processSettings = {
   },
   readOnly: {
     title: 'read-only root file system',
-    promotion: 'travels',
     about: "Makes the container's root file system read-only. Mounts are not affected.",
     example: 'true',
     as: 'flag',
@@ -200,7 +184,6 @@ export const processSettings = {
   },
   tmpfs: {
     title: 'tmpfs mounts',
-    promotion: 'travels',
     about: 'In-memory directories that are empty at every start, with optional mount options.',
     example: "['/run:size=64m']",
     as: 'texts',
@@ -211,7 +194,6 @@ export const processSettings = {
   },
   shmSize: {
     title: 'shared memory',
-    promotion: 'travels',
     about: 'The size of the shared memory at /dev/shm.',
     example: '256Mi',
     as: 'bytes',
@@ -220,7 +202,6 @@ export const processSettings = {
   },
   ulimits: {
     title: 'ulimits',
-    promotion: 'travels',
     about: 'Resource limits (ulimits) for each process: a soft limit and an optional hard limit.',
     example: "{ nofile: '1024:4096' }",
     as: 'pairs',
@@ -232,7 +213,6 @@ export const processSettings = {
   },
   sysctls: {
     title: 'kernel parameters',
-    promotion: 'travels',
     about: "Namespaced kernel parameters (sysctls) for the container's network and memory.",
     example: "{ net.core.somaxconn: '1024' }",
     as: 'pairs',
@@ -243,7 +223,6 @@ export const processSettings = {
   },
   labels: {
     title: 'labels',
-    promotion: 'travels',
     about: 'Container labels, for tools that read them from Docker.',
     example: '{ team: shop }',
     as: 'pairs',
@@ -253,7 +232,6 @@ export const processSettings = {
   },
   capDrop: {
     title: 'capabilities',
-    promotion: 'travels',
     about: 'Linux capabilities to drop from the container.',
     example: '[NET_RAW]',
     as: 'texts',
@@ -264,7 +242,6 @@ export const processSettings = {
   },
   stopSignal: {
     title: 'stop signal',
-    promotion: 'travels',
     about: "The signal that is sent to stop the container's process.",
     example: 'SIGINT',
     as: 'text',
@@ -275,7 +252,6 @@ export const processSettings = {
   },
   stdin: {
     title: 'standard input',
-    promotion: 'travels',
     about: 'Keeps standard input open.',
     example: 'true',
     as: 'flag',
@@ -284,7 +260,6 @@ export const processSettings = {
   },
   tty: {
     title: 'terminal',
-    promotion: 'travels',
     about: 'Allocates a pseudo-terminal for the container.',
     example: 'true',
     as: 'flag',
@@ -293,7 +268,6 @@ export const processSettings = {
   },
   logSize: {
     title: 'log file size',
-    promotion: 'travels',
     about: 'The maximum size of each log file that Docker keeps.',
     example: '10Mi',
     as: 'bytes',
@@ -302,7 +276,6 @@ export const processSettings = {
   },
   logFiles: {
     title: 'number of log files',
-    promotion: 'travels',
     about: 'The number of log files that Docker keeps.',
     example: '3',
     as: 'count',

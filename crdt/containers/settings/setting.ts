@@ -12,7 +12,7 @@ export interface SettingValues {
   lists: Readonly<Record<string, readonly string[]>>;
 }
 
-type Declared = 'title' | 'promotion' | 'about' | 'example' | 'level' | 'privilege';
+type Declared = 'title' | 'about' | 'example' | 'level' | 'privilege';
 
 export interface Setting extends Required<Pick<Field, Declared>>, Pick<Field, 'isFreeText'> {
   readonly as: keyof SettingValues;
@@ -22,6 +22,8 @@ export interface Setting extends Required<Pick<Field, Declared>>, Pick<Field, 'i
   /** A description of the valid values that completes the error message 'must be …'. */
   readonly words?: string | readonly [type: string, example: string];
   readonly max?: number;
+  /** Set if each environment needs its own value. All other container settings are promoted. */
+  readonly promotion?: 'local';
   /** Set to 'nothing' if changing the setting does not affect running containers. By default they are recreated. */
   readonly change?: 'nothing';
 }

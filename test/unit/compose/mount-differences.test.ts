@@ -1,6 +1,6 @@
 /** Tests the differences from Docker Compose that follow from a project's mounts. */
 import { expect, test } from 'vitest';
-import { mountDifferences } from '../../../crdt/compose/mount-differences.ts';
+import { differencesOf } from '../../../crdt/compose/differences.ts';
 import { readCompose } from '../../../crdt/compose/read.ts';
 import { ExtraFiles } from '../../../daemon/compose/extra-files.ts';
 
@@ -10,7 +10,9 @@ function differencesIn(text: string) {
   const file = { text, fileName: 'compose.yaml', directory: 'shop', files, variables: {} };
   const made = readCompose({ ...file, profiles: [], role: 'main', mayMove: true });
   if ('errors' in made) throw new Error(made.errors[0]?.message);
-  return mountDifferences(made.ok).map(({ code, services }) => [code, ...services]);
+  return differencesOf({ ...made.ok, hasOtherHosts: false, canMove: false, isPlainNetwork: false })
+    .filter(({ code }) => code === 'separate-copy')
+    .map(({ code, services }) => [code, ...services]);
 }
 
 test('names the mounts that do not see writes to the directory that contains them', () => {
