@@ -4,7 +4,7 @@
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import { bytesToHex } from '@noble/hashes/utils.js';
-import type { PackError, ProjectFiles, FilePermissions } from '../../crdt/compose/project-files.ts';
+import type { ProjectFiles, FilePermissions, Packed } from '../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../crdt/file/file-text.ts';
 import { Salting, type ProjectSalt } from './salt.ts';
 import { tarOf, type TarEntry } from './tar.ts';
@@ -24,7 +24,7 @@ export class ExtraFiles implements ProjectFiles {
   /** Directories, such as './data', that the Compose file mounts but the user has not uploaded. */
   readonly missing = new Set<string>();
   readonly #files: ReadonlyMap<string, Uint8Array>;
-  readonly #known = new Map<string, { readonly hash: string } | PackError>();
+  readonly #known = new Map<string, Packed>();
   readonly #salting = new Salting();
 
   constructor(files: readonly ExtraFile[]) {
@@ -63,29 +63,23 @@ export class ExtraFiles implements ProjectFiles {
     return 'missing';
   }
 
-  pack(path: string, rights?: FilePermissions): { readonly hash: string } | PackError {
+  pack(path: string, rights?: FilePermissions): Packed {
     const key = JSON.stringify([plain(path), rights]);
-    const known = this.#known.get(key) ?? this.#pack(path, rights);
+    const known = this.#known.get(key) ?? this.#keep(tarOf(this.#entries(path, rights)));
     this.#known.set(key, known);
     return known;
   }
 
-  packText(text: string, rights: FilePermissions): { readonly hash: string } | PackError {
+  packText(text: string, rights: FilePermissions): Packed {
     return this.#keep(tarOf([{ path: '', bytes: new TextEncoder().encode(text), rights }]));
   }
 
-  #pack(path: string, rights: FilePermissions = {}): { readonly hash: string } | PackError {
-    const file = this.#files.get(plain(path));
-    return this.#keep(
-      tarOf(
-        file === undefined
-          ? withDirectories(this.#below(path))
-          : [{ path: '', bytes: file, rights }],
-      ),
-    );
+  #entries(path: string, rights: FilePermissions = {}): readonly TarEntry[] {
+    const bytes = this.bytes(path);
+    return bytes === null ? withDirectories(this.#below(path)) : [{ path: '', bytes, rights }];
   }
 
-  #keep(plain: Uint8Array): { readonly hash: string } | PackError {
+  #keep(plain: Uint8Array): Packed {
     const { hash, archive } = this.#salting.named(plain, (bytes) => bytesToHex(sha256(bytes)));
     const others = [...this.packed].filter(([known]) => known !== hash);
     const sum = others.reduce((bytes, [, one]) => bytes + one.length, 0);

@@ -18,19 +18,13 @@ export function fileError(
 ): ClusterError {
   const lines = errors.map((error) => lineOf(error, file));
   const all = [...(lines.length === 1 ? [] : [`${lines.length} errors`]), ...lines, ...more];
-  const isTaken =
-    errors.length > 0 &&
-    errors.every(
-      ({ takenPort, message }) => takenPort !== undefined || isOlderPortConflict(message),
-    );
-  const taken = isTaken ? { isTaken } : {};
+  const isTaken = ({ takenPort, message }: FileError): boolean =>
+    takenPort !== undefined || isOlderPortConflict(message);
+  const taken = errors.length > 0 && errors.every(isTaken) && { isTaken: true };
   return new ClusterError('FILE_INVALID', { file, reason: all.join('\n  '), errors, ...taken });
 }
 
-function lineOf(
-  { file: of, line, message }: Pick<ComposeWarning, 'file' | 'line' | 'message'>,
-  file: string,
-): string {
+function lineOf({ file: of, line, message }: ComposeWarning, file: string): string {
   const place = `${of === undefined || of === file ? '' : `${of}, `}line ${line}: `;
   return `${line === 0 ? '' : place}${message}`;
 }

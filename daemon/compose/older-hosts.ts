@@ -40,14 +40,12 @@ export function withoutNewLimits(
     }),
   );
   if (left.length === 0) return { text, notes: [] };
-  const known = services.map(([name, service]) => {
-    const fields = Object.entries(service).filter(([field]) => !later.some((one) => one === field));
-    return [name, Object.fromEntries(fields)] as const;
-  });
   const used = later.filter((name) => services.some(([, service]) => service[name] !== undefined));
   const needed = Math.max(...used.map((name) => levels[name]));
+  for (const [, service] of services)
+    for (const name of used) Reflect.deleteProperty(service, name);
   return {
-    text: JSON.stringify({ ...desired, services: Object.fromEntries(known) }, null, 1),
+    text: JSON.stringify(desired, null, 1),
     notes: [
       `ignored until all hosts are upgraded and you run \`trellis env set level ${needed}\`: ${left.join(', ')}`,
     ],

@@ -42,8 +42,11 @@ export function projectTexts(
   caller: Variables,
 ): ProjectTexts {
   const own = file.envFiles ?? fileIn(files, '', '.env');
-  const read = readAllVariables(own, caller);
-  const names = file.isChosen ? filesNamed(read.ok, file.directory) : [];
+  const textsOf = (texts: readonly ComposeText[], base: string, envFiles = own): ProjectTexts => {
+    const { ok: variables, warnings, errors } = readAllVariables(envFiles, caller);
+    return { first: texts[0]!, more: texts.slice(1), base, variables, envFiles, warnings, errors };
+  };
+  const names = file.isChosen ? filesNamed(readAllVariables(own, caller).ok, file.directory) : [];
   if (names.length === 0) {
     if (file.fileName === '')
       throw new ClusterError('USAGE', {
@@ -54,7 +57,7 @@ export function projectTexts(
     const override = file.isChosen ? overrideOf(files) : [];
     const isNamed = more.some((one) => one.fileName === hintsName);
     const hints = isNamed || (file.isPipe && !file.isChosen) ? [] : fileIn(files, '', hintsName);
-    return textsOf([{ text, fileName }, ...override, ...hints, ...more], '', { own, read });
+    return textsOf([{ text, fileName }, ...override, ...hints, ...more], '');
   }
   const texts = names.map((name) => {
     const text = files.text(name);
@@ -64,18 +67,7 @@ export function projectTexts(
   const base = directoryOf(names[0] ?? '');
   // The first file's directory is the project directory, so its `.env` applies too.
   const more = base === '' || file.envFiles !== undefined ? [] : fileIn(files, base, '.env');
-  const all = [...more, ...own];
-  const hinted = [...texts, ...fileIn(files, base, hintsName)];
-  return textsOf(hinted, base, { own: all, read: readAllVariables(all, caller) });
-}
-
-function textsOf(
-  [first = { text: '', fileName: '' }, ...more]: readonly ComposeText[],
-  base: string,
-  { own, read }: { own: readonly ComposeText[]; read: ReturnType<typeof readAllVariables> },
-): ProjectTexts {
-  const { ok: variables, warnings, errors } = read;
-  return { first, more, base, variables, envFiles: own, warnings, errors };
+  return textsOf([...texts, ...fileIn(files, base, hintsName)], base, [...more, ...own]);
 }
 
 function fileIn(files: ProjectFiles, base: string, name: string): readonly ComposeText[] {

@@ -4,7 +4,6 @@
  */
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import { differencesOf } from '../../crdt/compose/differences.ts';
-import { mountDifferences } from '../../crdt/compose/mount-differences.ts';
 import { ignoredDifferences } from '../../crdt/compose/ignored-differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
@@ -183,7 +182,6 @@ function reportOn(
   const ignored = ignoredDifferences(made, fileName);
   const differences = [
     ...differencesOf({ ...made, hasOtherHosts, canMove, isPlainNetwork: isPlainNetwork === true }),
-    ...mountDifferences(made),
     ...ignored.differences,
   ];
   return {
@@ -258,7 +256,7 @@ async function adoptSalt(
 
 async function fetchProjectInfo(
   client: ComposeClient,
-  { name, text, checkedImages }: Pick<ComposeProject, 'name' | 'text' | 'checkedImages'>,
+  { name, text, checkedImages }: ComposeProject,
 ): Promise<ProjectGround> {
   const images = imagesOnHost(JSON.parse(text) as Desired);
   const info = await askCluster(client, name, {
@@ -389,11 +387,10 @@ class Reader {
    * profiles enabled, because a service may depend on one whose profile the cluster remembers from the last apply.
    */
   first(profiles: readonly string[]): ComposeProject {
-    const as = { role: firstRole, mayMove: true };
-    const made = this.made({ ...as, profiles });
-    if ('ok' in made || this.#texts.errors.length > 0) return this.read({ ...as, profiles });
+    const as = { role: firstRole, mayMove: true, profiles };
+    if ('ok' in this.made(as) || this.#texts.errors.length > 0) return this.read(as);
     const whole = this.made({ ...as, profiles: ['*'] });
-    return 'ok' in whole ? whole.ok : this.read({ ...as, profiles });
+    return 'ok' in whole ? whole.ok : this.read(as);
   }
 }
 

@@ -9,9 +9,9 @@ export { editDocument, tryDocument } from '../operations/edit-document.ts';
 export {
   assertRole,
   editSettings,
+  parseWindowSetting,
   settingItems,
 } from '../operations/environments/edit-settings.ts';
-export { parseWindowSetting } from '../operations/environments/window-setting.ts';
 export { fieldInFile, inFileSyntax } from '../operations/history/format-change.ts';
 export { authorsOf } from '../operations/history/authors.ts';
 export {

@@ -14,6 +14,7 @@ import type {
   PackError,
   ProjectFiles,
   FilePermissions,
+  Packed,
 } from '../../../crdt/compose/project-files.ts';
 import { decodeLeniently } from '../../../crdt/file/file-text.ts';
 import { reasonOf, invalid } from '../../errors.ts';
@@ -37,7 +38,7 @@ export function projectDirectory(
   isRemote = false,
   confinement?: Confinement,
 ): ProjectDirectory {
-  const packed = new Map<string, { readonly hash: string } | PackError>();
+  const packed = new Map<string, Packed>();
   const bytes = new Map<string, Uint8Array>();
   const salting = new Salting();
   const at = (name: string): string =>
@@ -47,7 +48,7 @@ export function projectDirectory(
     bytes.set(named.hash, named.archive);
     return { hash: named.hash };
   };
-  const pack = (name: string, rights?: FilePermissions): { readonly hash: string } | PackError => {
+  const pack = (name: string, rights?: FilePermissions): Packed => {
     const sizes = [...bytes.values()].reduce((sum, one) => sum + one.length, 0);
     const bytesLeft = archiveBytesMax - sizes;
     const archive =

@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { readVariables } from '../../../crdt/compose/env-text.ts';
 import { mergeTags } from '../../../crdt/compose/merge.ts';
-import { entryOf, textIn } from '../../../crdt/compose/nodes.ts';
+import { entryOf, textIn, scalarAt } from '../../../crdt/compose/nodes.ts';
 import { projectName } from '../../../crdt/compose/project-name.ts';
 import { withoutUndefined } from '../../../crdt/compose/reading.ts';
 import { replaceVariables, type Variables } from '../../../crdt/compose/variables.ts';
@@ -28,12 +28,9 @@ export function projectHere(env: Readonly<Record<string, string | undefined>>): 
     const entry = tree === null ? undefined : entryOf(tree, 'name');
     const silent = { unset: () => undefined, error: () => undefined };
     const declared = replaceVariables(textIn(tree ?? undefined, 'name') ?? '', variables, silent);
-    const value = { kind: 'scalar', value: declared, text: declared, line: 1, column: 1 } as const;
-    const name = projectName(
-      { variables, directory: path.basename(directory) },
-      entry === undefined || declared === '' ? undefined : { ...entry, value },
-      errors,
-    );
+    const named =
+      entry && declared !== '' ? { ...entry, value: scalarAt(entry.at, declared) } : undefined;
+    const name = projectName({ variables, directory: path.basename(directory) }, named, errors);
     return errors.count > 0 ? null : name;
   } catch {
     // The Compose file or `.env` may be unreadable for this user. The name is only needed for a hint, so do not fail.

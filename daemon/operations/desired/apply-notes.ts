@@ -13,7 +13,7 @@ import { segmentsOf } from '../../../crdt/document/pointer.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
 import { refuse } from '../../errors.ts';
 
-interface Applied {
+export interface Applied {
   readonly before: EnvView;
   readonly after: EnvView;
   readonly services: readonly string[];

@@ -134,16 +134,13 @@ export const applyOperations: readonly Operation[] = [
   handle(desiredCommands['plan apply'], applyPlan),
 ];
 
-async function diff(
-  context: OperationContext,
-  given: Omit<FileParams, 'overwrite'>,
-): Promise<DiffAnswer> {
+async function diff(context: OperationContext, given: FileParams): Promise<DiffAnswer> {
   const node = nodeOf(context, given);
   const file = await parse(context, node, given);
   const view = node.envView();
   const reader = overlay(node.reader(envDoc(node)), view, []);
   const summary = diffFile({ file, ...sourcesOf(node, given), current: { view, reader } });
-  const { report } = await prepare(context, file, { ...given, overwrite: false, dryRun: true });
+  const { report } = await prepare(context, file, { ...given, dryRun: true });
   const deleted = namesOf(summary, 'delete');
   const shown = given.prune ? summary : summary.filter(({ kind }) => kind !== 'delete');
   return {

@@ -12,7 +12,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { checkPutsLevel } from '../../replication/level-checks.ts';
 import { checkEditSize } from '../../replication/write-errors.ts';
 import { envDoc, nodeOf } from '../member-access.ts';
-import { applyNotes, refuseConflictsWithAbsent, refuseSharedFiles } from './apply-notes.ts';
+import { refuseConflictsWithAbsent, refuseSharedFiles, type Applied } from './apply-notes.ts';
 import {
   refuseManyPorts,
   refuseOwnedPorts,
@@ -25,7 +25,7 @@ import { firstRole, type FirstRole } from '../hosts/first-role.ts';
 import { keepVersions } from '../images/fetch-images.ts';
 import { objectIds } from '../object-ids.ts';
 import type { OperationContext } from '../operation.ts';
-import { viewAfter, overlay } from '../planning/plan-after.ts';
+import { viewAfter, overlay, newProblems } from '../planning/plan-after.ts';
 import { originPuts, type ProjectOrigin } from '../projects/project-origin.ts';
 import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
@@ -57,8 +57,8 @@ export interface FileParams extends ProjectOrigin {
   readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** Additional fields to write in the same configuration change, supplied by a command that generated the file's text. */
   readonly extraPuts?: readonly LeafPut[];
-  readonly prune: boolean;
-  readonly overwrite: boolean;
+  readonly prune?: boolean;
+  readonly overwrite?: boolean;
   /** A role to create and assign to every host if no host has a role yet. */
   readonly firstRole?: string | undefined;
   /** The host on which new storage is initialized. */
@@ -90,7 +90,7 @@ export function compare(
     ...(was === undefined ? {} : { was, project: composeProject(view, given.source) }),
     current: { view, reader },
     lastApplied: last(source) ?? (former === undefined ? null : last(former.name)),
-    options: { prune: given.prune, overwrite: given.overwrite },
+    options: { prune: given.prune === true, overwrite: given.overwrite === true },
     newId,
   });
   const stale = compared.stale.map((one) =>
@@ -131,7 +131,7 @@ export function appliedTo(
   node: NodeApi,
   { services }: DesiredFile,
   { edit, summary }: ApplyResult,
-): Parameters<typeof applyNotes>[0] {
+): Applied {
   const views = { before: node.envView(), after: viewAfter(node, edit.puts) };
   return { ...views, services: services.map(({ name }) => name), summary };
 }
@@ -203,23 +203,16 @@ export async function parse(
 /** Rejects the entire file if its fields, although valid on their own, conflict with the existing state. */
 function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult): void {
   const { edit, summary } = result;
-  const now = node.envView();
-  const before = new Set(now.problems.map((problem) => problem.detail));
-  const after = viewAfter(node, edit.puts);
-  const fresh = after.problems.filter((problem) => !before.has(problem.detail));
-  if (fresh.length === 0) return refuseSameHostPorts(node, given, { before: now, after });
-  const problems = formatProblems(fresh, now, after);
-  const words = problems.map(({ text }) => text);
-  refuseConflictsWithAbsent(words, summary, given.fileName);
-  refuseOwnedPorts(node, given, { before: now, after });
-  const reason = problems
-    .map(({ code, text }) => (code === 'port-taken' ? `${text}; publish another` : text))
-    .join('; ');
-  const taken = problems.every(({ code }) => code === 'port-taken') ? { isTaken: true } : {};
+  const views = { before: node.envView(), after: viewAfter(node, edit.puts) };
+  const fresh = newProblems(node, edit.puts);
+  if (fresh.length === 0) return refuseSameHostPorts(node, given, views);
+  const { others, clashes } = formatProblems(fresh, views);
+  refuseConflictsWithAbsent([...others, ...clashes], summary, given.fileName);
+  refuseOwnedPorts(node, given, views);
+  const reason = [...others, ...clashes.map((text) => `${text}; publish another`)].join('; ');
+  const details = { file: given.fileName, reason, problems: fresh };
   throw new ClusterError('FILE_INVALID', {
-    file: given.fileName,
-    reason,
-    problems: fresh,
-    ...taken,
+    ...details,
+    ...(others.length === 0 && { isTaken: true }),
   });
 }

@@ -66,10 +66,8 @@ function ownerAmong(hosts: readonly OwnPorts[], port: number, role: string): str
   const own = hosts.filter(({ roles }) => roles.includes(role));
   const owners = (own.length > 0 ? own : hosts).filter(({ ports }) => ports.includes(port));
   if (owners.length === 0) return null;
-  const words = `Trellis itself on ${firstOf(
-    owners.map(({ name }) => name),
-    namedMax,
-  )}; choose a different port`;
+  const names = owners.map(({ name }) => name);
+  const words = `Trellis itself on ${firstOf(names, namedMax)}; choose a different port`;
   if (!owners.every(({ apiPort }) => apiPort === port)) return words;
   return `${words}, or move the API on every host: add \`--api 0.0.0.0:PORT\` to TRELLIS_DAEMON_FLAGS in /etc/trellis/daemon.env and run \`systemctl restart trellis\``;
 }

@@ -58,22 +58,17 @@ interface SplitNetworkGroup {
 
 /** Merges pairs of services into one group for each set of services that share the same networks. */
 export function splitNetworkGroups(apart: readonly ApartServices[]): readonly SplitNetworkGroup[] {
-  const byNetwork = new Map<string, Set<string>>();
-  for (const { network, service, other } of apart) {
-    const services = byNetwork.get(network) ?? new Set();
-    byNetwork.set(network, services.add(service).add(other));
-  }
-  const groups = new Map<string, { services: readonly string[]; networks: string[] }>();
-  for (const [network, found] of byNetwork) {
-    const services = [...found].toSorted();
-    const group = groups.get(services.join()) ?? { services, networks: [] };
-    group.networks.push(network);
-    groups.set(services.join(), group);
-  }
-  return [...groups.values()].map(({ services, networks }) => ({
-    services: listed(services, namedMax),
-    networks: `${networks.length === 1 ? 'network' : 'networks'} ${listed(networks, namedMax)}`,
+  const networks = [...Map.groupBy(apart, ({ network }) => network)].map(([name, pairs]) => ({
+    name,
+    services: [...new Set(pairs.flatMap(({ service, other }) => [service, other]))].toSorted(),
   }));
+  return [...Map.groupBy(networks, ({ services }) => services.join()).values()].map((group) => {
+    const names = group.map(({ name }) => name);
+    return {
+      services: listed(group[0]!.services, namedMax),
+      networks: `${names.length === 1 ? 'network' : 'networks'} ${listed(names, namedMax)}`,
+    };
+  });
 }
 
 const namedMax = 5;

@@ -8,13 +8,7 @@ import {
   type PortClash,
   describePortClash,
 } from '../../../crdt/addresses/cluster-ports.ts';
-import {
-  FileErrors,
-  parseTree,
-  type FileNode,
-  type Place,
-  type ErrorDetails,
-} from '../../../crdt/file/file-tree.ts';
+import { FileErrors, parseTree, type ErrorDetails } from '../../../crdt/file/file-tree.ts';
 import { claimsWith, mayShare } from '../../../crdt/addresses/host-claims.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import {
@@ -34,9 +28,8 @@ import { ClusterError } from '../../errors.ts';
 import type { OperationContext } from '../operation.ts';
 import { sshPort, type OwnPorts, type SshHosts } from './file-reading.ts';
 import { hostFactOf } from '../hosts/host-rows.ts';
-import { entryOf } from '../../../crdt/compose/nodes.ts';
+import { entryOf, nodeAt } from '../../../crdt/compose/nodes.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import type { Reason } from '../../../crdt/reason.ts';
 import { callOf } from '../call.ts';
 import { leaseTopic } from '../../exclusive/facts.ts';
 
@@ -59,20 +52,13 @@ const searchedMax = 64 << 10;
  */
 export function formatProblems(
   problems: readonly Problem[],
-  before: EnvView,
-  after: EnvView,
-): Reason<'port-taken' | 'other'>[] {
-  const isWide = isWideIn(after);
-  const unordered = new Set(
-    clusterPortClashes(after.services.values(), { isWide }).map(formatPortClash),
-  );
-  const others = problems
-    .map(({ detail }) => detail)
-    .filter((detail) => !unordered.has(detail))
-    .map((text) => ({ code: 'other' as const, text }));
-  if (others.length === problems.length) return others;
-  const clashes = clashesOf({ before, after }).map(describePortClash);
-  return [...others, ...clashes.map((text) => ({ code: 'port-taken' as const, text }))];
+  views: Views,
+): Record<'others' | 'clashes', readonly string[]> {
+  const all = clusterPortClashes(views.after.services.values(), { isWide: isWideIn(views.after) });
+  const unordered = new Set(all.map(formatPortClash));
+  const others = problems.map(({ detail }) => detail).filter((detail) => !unordered.has(detail));
+  const clashes = others.length === problems.length ? [] : clashesOf(views);
+  return { others, clashes: clashes.map(describePortClash) };
 }
 
 function clashesOf({ before, after }: Views): readonly PortClash[] {
@@ -205,17 +191,14 @@ function refuse(
   const tree = text.length > searchedMax ? null : parseTree(text, new FileErrors(fileName));
   for (const { service, words, ...details } of taken) {
     const path = `services.${service}.ports`;
-    const at = placeOf(tree, service) ?? (isOfFile ? { line: 0, column: 0 } : null);
+    const entry = entryOf(nodeAt(tree ?? undefined, 'services'), service);
+    const found = entryOf(entry?.value, 'ports') ?? entry;
+    const at = found?.at ?? (isOfFile ? { line: 0, column: 0 } : null);
     // Skip a service that is not found in the file's text, because it is defined elsewhere. The caller reports that
     // conflict with a more general message.
     if (at !== null) errors.add(at, path, `${path}: ${words}`, details);
   }
   if (errors.count > 0) throw fileError(fileName, errors.sorted());
-}
-
-function placeOf(tree: FileNode | null, service: string): Place | null {
-  const found = entryOf(entryOf(tree ?? undefined, 'services')?.value, service);
-  return (entryOf(found?.value, 'ports') ?? found)?.at ?? null;
 }
 
 /** Finds the ports that Trellis itself uses on each host. A service that published one of them could not start there. */

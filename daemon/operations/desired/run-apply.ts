@@ -44,7 +44,7 @@ import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
 import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
-import { changesOf, foreignFields, namesOf, applyNotes } from './apply-notes.ts';
+import { changesOf, foreignFields, namesOf, applyNotes, type Applied } from './apply-notes.ts';
 import type { ApplyResult } from '../../../crdt/file/apply-result.ts';
 import type { LeafPut, Edit } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
@@ -63,20 +63,26 @@ import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.t
 import type { ApplyValues } from '../operation-hooks.ts';
 import type { Change } from '../services/service-change.ts';
 import { refuse } from '../../errors.ts';
+import type { Hash } from '../../../crdt/ids.ts';
 
-interface ApplyParams extends FileParams, Change {
-  readonly noPush: boolean;
+interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
+  readonly noPlan?: boolean;
+  readonly noPush?: boolean;
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
-  readonly pull: boolean;
+  readonly pull?: boolean;
 }
 
-export async function apply(context: OperationContext, given: ApplyParams): Promise<ApplyAnswer> {
+export async function apply(
+  context: OperationContext,
+  given: ApplyParams,
+  options: Pick<ParsedFile, 'hasImages' | 'beforeWrite'> = {},
+): Promise<ApplyAnswer> {
   const node = nodeOf(context, given);
   if (!given.dryRun) sessionOf(context, 'apply');
   const file = await parse(context, node, given);
   const was = await parseOriginalText(context, node, given);
-  return await applyParsed(context, given, { file, was });
+  return await applyParsed(context, given, { file, was, ...options });
 }
 
 interface ParsedFile {
@@ -85,7 +91,7 @@ interface ParsedFile {
   /** Set if `extraPuts` has the images, so that none is taken from this host's engine or from a registry. */
   readonly hasImages?: true;
   /** Runs after all validation, and returns the edit to write. */
-  readonly beforeWrite?: (edit: Edit) => Promise<Edit>;
+  readonly beforeWrite?: (edit: Edit) => Edit | Promise<Edit>;
 }
 
 const noImages: ImagesOfFile = {
@@ -119,11 +125,11 @@ export async function applyParsed(
   for (const hooks of operationHooks)
     await hooks.validate?.(context, proposal.inputs, given.fileName);
   await yieldToEventLoop();
+  const storage = storageIn(file, views.after);
   const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), given);
-  const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
+  const disks = await dataDiskWarnings(context, node, storage);
   const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
   const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks, ...denied]);
-  const storage = storageIn(file, views.after);
   const proposed = given.noPlan
     ? null
     : withSpaceWarnings(node, storage, filterPlan(proposal.answer));
@@ -325,8 +331,7 @@ async function waitForReplication(
   given: Pick<ApplyParams, 'timeoutMs'>,
 ): Promise<{ seenBy?: string[] }> {
   if (answer.hash === null) return {};
-  const hash = answer.hash as Parameters<typeof waitForSpread>[1];
-  return { seenBy: await waitForSpread(context, hash, given.timeoutMs) };
+  return { seenBy: await waitForSpread(context, answer.hash as Hash, given.timeoutMs) };
 }
 
 /**
@@ -336,7 +341,7 @@ async function waitForReplication(
 function notesOn(
   node: NodeApi,
   file: DesiredFile,
-  applied: ReturnType<typeof appliedTo>,
+  applied: Applied,
   { images, beginOn }: { images: ImagesOfFile | null; beginOn?: string | undefined },
 ): ApplyNotes {
   const unseenImages = images === null ? [] : unseenOf(applied.after, images);

@@ -75,11 +75,8 @@ export async function survivalNotes(
     const check: HostCheck = (host) =>
       idleReason(host) ?? obstacleTo(service, host) ?? lacks([service], host);
     obstacles.push(...tooFewHosts(service.name, inputs.hosts, check));
-    if (
-      node.envView().failover === 'manual' &&
-      new Set(plan.placements.flatMap((one) => (one.service === service.id ? one.host : []))).size <
-        2
-    )
+    const hosts = plan.placements.flatMap((one) => (one.service === service.id ? one.host : []));
+    if (node.envView().failover === 'manual' && new Set(hosts).size < 2)
       obstacles.push({
         code: 'manual-failover',
         message: `${service.name} runs on one host, and failover is manual.`,
@@ -230,10 +227,8 @@ async function deviceCheck(
 ): Promise<(services: readonly Service[], host: PlanHost) => string | null> {
   const needsGpu = (services: readonly Service[]): boolean =>
     services.some(({ gpus }) => gpus !== undefined);
-  const asked = [...(needsGpu(all) ? gpuDevices : []), ...requiredHostPaths(all)].slice(
-    0,
-    partsMax,
-  );
+  const needed = [...(needsGpu(all) ? gpuDevices : []), ...requiredHostPaths(all)];
+  const asked = needed.slice(0, partsMax);
   const lacking = asked.length === 0 ? null : await lackingParts(context, online, asked);
   return (services, host) => {
     const paths = requiredHostPaths(services);

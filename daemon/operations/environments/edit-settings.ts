@@ -13,8 +13,15 @@ import {
   proposePresent,
   type EditOptions,
 } from '../planning/planning.ts';
-import { ClusterError } from '../../errors.ts';
+import { ClusterError, invalid } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
+import {
+  formatWindows,
+  parseWindows,
+  unknownZoneMessage,
+  zonesOf,
+} from '../../../crdt/window-text.ts';
+import { isTimeZone } from '../../time-zones.ts';
 
 export async function editSettings(
   context: OperationContext,
@@ -36,14 +43,8 @@ export async function editSettings(
 
 /** Splits a setting's value into distinct items. `off` is the empty list. */
 export function settingItems(words: readonly string[]): readonly string[] {
-  const items = [
-    ...new Set(
-      words
-        .join(' ')
-        .replace(/,$/, '')
-        .split(/[\s,]+/),
-    ),
-  ];
+  const text = words.join(' ').replace(/,$/, '');
+  const items = [...new Set(text.split(/[\s,]+/))];
   return items.join() === 'off' ? [] : items;
 }
 
@@ -52,4 +53,14 @@ export function assertRole(node: NodeApi, name: string): void {
   if (node.envView().roles.has(name) || node.hosts().some(({ roles }) => roles.includes(name)))
     return;
   throw new ClusterError('NOT_FOUND', { kind: 'role', name, list: 'trellis role ls' });
+}
+
+/** Parses and normalizes a window. Returns null for 'off'. */
+export function parseWindowSetting(text: string): string | null {
+  if (text === 'off') return null;
+  const spans = parseWindows(text);
+  const unknownZone = zonesOf(text).find((zone) => !isTimeZone(zone));
+  if ('fault' in spans) throw invalid(`window ${spans.fault}; use 'off' for no window`);
+  if (unknownZone !== undefined) throw invalid(unknownZoneMessage(unknownZone));
+  return formatWindows(spans);
 }

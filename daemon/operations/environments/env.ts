@@ -24,9 +24,8 @@ import { handle, type ParamsOf } from '../handle.ts';
 import { leaseFactsOf } from '../../exclusive/reported-leases.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { approvalSetting } from '../planning/approval-setting.ts';
-import { parseWindowSetting } from './window-setting.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
-import { editSettings } from './edit-settings.ts';
+import { editSettings, parseWindowSetting } from './edit-settings.ts';
 import { assertExists, isHome, mayView } from './access.ts';
 import { callOf } from '../call.ts';
 import { settingPut } from '../edit-document.ts';
@@ -228,10 +227,13 @@ async function forceVoters(
   const world = leaseWorld(context, given);
   const { node } = world;
   const removed = removedVoters(world);
-  const voters = survivorsOf(node, given.voters, removed);
-  const named = namesIn(given.dead).map(
-    (one) => removedAs(node, one, removed) ?? findHost(node, one),
-  );
+  const survivors = namesIn(given.voters).map((name) => {
+    const gone = findRemoved(world, name);
+    if (gone === undefined) return findHost(node, name);
+    throw refused(node.env, `${gone.name} was removed from the cluster and cannot vote again`);
+  });
+  const voters = distinct(survivors);
+  const named = namesIn(given.dead).map((name) => findRemoved(world, name) ?? findHost(node, name));
   // Removing a host already declares it dead.
   const dead = distinct([...named, ...removed]);
   const both = voters.find((voter) => dead.some(({ id }) => id === voter.id));
@@ -274,29 +276,12 @@ function removedVoters(world: LeaseWorld): readonly RemovedHost[] {
     .map((id) => ({ id, name: hostName(world, id) }));
 }
 
-function survivorsOf(
-  node: NodeApi,
-  words: readonly string[],
-  removed: readonly RemovedHost[],
-): readonly HostView[] {
-  const hosts = namesIn(words).map((name) => {
-    const gone = removedAs(node, name, removed);
-    if (gone === null) return findHost(node, name);
-    throw refused(node.env, `${gone.name} was removed from the cluster and cannot vote again`);
-  });
-  return distinct(hosts);
-}
-
-/** Finds a removed host by name or ID prefix. A current member with the same name takes precedence. */
-function removedAs(
-  node: NodeApi,
-  name: string,
-  removed: readonly RemovedHost[],
-): RemovedHost | null {
-  if (node.hosts().some((host) => host.name === name)) return null;
-  const isMeant = (one: RemovedHost): boolean =>
-    one.name === name || (name.length >= idPrefixCharsMin && one.id.startsWith(name));
-  return removed.find(isMeant) ?? null;
+/** Finds a removed voter by name or ID prefix. A current member with the same name takes precedence. */
+function findRemoved(world: LeaseWorld, name: string): RemovedHost | undefined {
+  if (world.node.hosts().some((host) => host.name === name)) return undefined;
+  return removedVoters(world).find(
+    (one) => one.name === name || (name.length >= idPrefixCharsMin && one.id.startsWith(name)),
+  );
 }
 
 /**
@@ -386,10 +371,8 @@ function raisedLevel(
 
 /** A guard keeps running its old release after the daemon was upgraded, until it is restarted. */
 function assertGuardsUpgraded(node: NodeApi, wanted: number): void {
-  const old = new Set(
-    leaseFactsOf(node).flatMap(({ host, fact }) => (fact.hasOldGuard ? [host] : [])),
-  );
-  const hosts = envMembers(node).flatMap(({ id, name }) => (old.has(id) ? [name] : []));
+  const old = leaseFactsOf(node).flatMap(({ host, fact }) => (fact.hasOldGuard ? host : []));
+  const hosts = envMembers(node).flatMap(({ id, name }) => (old.includes(id) ? name : []));
   if (hosts.length === 0) return;
   throw new ClusterError('CONFLICT', {
     reason: `the guard process on ${hosts.join(', ')} still runs a release without feature level ${wanted}`,

@@ -45,10 +45,7 @@ async function create(
   if (isRestored)
     return { ...answer, notes: [`${name} has the configuration that it had when it was removed`] };
   const created = context.at(name);
-  await editDocument(created, {
-    message: `create environment ${name}`,
-    puts: newEnvironmentPuts(level),
-  });
+  await editDocument(created, { ...edit, puts: newEnvironmentPuts(level) });
   const notes: string[] = [];
   if (before !== undefined && !empty)
     for (const hooks of operationHooks)
@@ -121,12 +118,8 @@ async function setChain(
     throw invalid('the chain can list each environment only once');
   if (!names.includes(node.env))
     throw invalid(`the chain must include ${node.env}, the environment of this host`);
-  return await write(
-    context,
-    { message: `set the chain to ${names.join(', ')}`.slice(0, 500), puts: [] },
-    names,
-    dryRun,
-  );
+  const message = `set the chain to ${names.join(', ')}`.slice(0, 500);
+  return await write(context, { message, puts: [] }, names, dryRun);
 }
 
 async function remove(

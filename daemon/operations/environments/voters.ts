@@ -27,10 +27,8 @@ export function chooseVoters(node: NodeApi, words: readonly string[]): VoterChoi
   }
   if (first === 'pair') return pair(node, rest);
   if (first === 'witness') return witness(node, rest);
-  return listed(
-    node,
-    parts.map((part) => findHost(node, part)),
-  );
+  const hosts = parts.map((part) => findHost(node, part));
+  return listed(node, hosts);
 }
 
 function pair(node: NodeApi, rest: readonly string[]): VoterChoice {
@@ -68,9 +66,8 @@ function listed(node: NodeApi, hosts: readonly HostView[]): VoterChoice {
     throw invalid(
       `at most ${leaseLimits.votersMax} voters are allowed, but ${voters.length} were specified`,
     );
-  for (const host of voters) {
-    if (host.liveness === 'left') throw invalid(`${host.name} has left the cluster`);
-  }
+  const left = voters.find(({ liveness }) => liveness === 'left');
+  if (left !== undefined) throw invalid(`${left.name} has left the cluster`);
   return {
     voters: voters.map(({ id }) => id).toSorted(compareText),
     warnings: warningsOf(voters, membersOf(node)),

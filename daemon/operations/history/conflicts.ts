@@ -71,9 +71,7 @@ async function pick(
   const shown = JSON.stringify(
     shownValue(chosen.value, isSecret({ object, pointer, value: chosen.value })),
   );
-  const [first] = puts;
-  const others =
-    fields.length === 1 && first !== undefined ? otherEnd(first, node.reader(doc)) : [];
+  const others = puts.length === 1 ? otherEnd(puts[0]!, node.reader(doc)) : [];
   const edit = {
     message: `pick ${shown} for ${subject} ${pointer}`.slice(0, 500),
     puts: [...puts, ...others, ...resolveDuplicateNames(entry, chosen.value)],

@@ -49,30 +49,19 @@ export function removedSince(
   reader: LeafReader,
   changes: readonly PastChange[],
 ): ReadonlySet<LeafPut['object']> {
-  const removals = new Set(changes.filter(isRemoval).map(({ object }) => object));
   const objects = new Set(changes.map(({ object }) => object));
-  return new Set(
-    [...objects].filter(
-      (object) => !removals.has(object) && reader.leaf(object, '/deleted') === true,
-    ),
-  );
-}
-
-function isRemoval({ pointer, value }: LeafPut): boolean {
-  return pointer === '/deleted' && value === true;
+  for (const { object, pointer, value } of changes)
+    if (pointer === '/deleted' && value === true) objects.delete(object);
+  return new Set([...objects].filter((object) => reader.leaf(object, '/deleted') === true));
 }
 
 /**
  * Whether a field write appears in the history. Writes that only set a new object's name or source, or that repeat the
  * previous value, do not.
  */
-export function isVisibleChange({
-  object,
-  pointer,
-  value,
-  before,
-}: Omit<PastChange, 'now'>): boolean {
-  if (isInternal({ object, pointer })) return false;
+export function isVisibleChange(change: Omit<PastChange, 'now'>): boolean {
+  const { pointer, value, before } = change;
+  if (isInternal(change)) return false;
   if (before === null && (pointer === '/name' || pointer === '/source')) return false;
   return before === undefined || !equalLeaves(before, value);
 }

@@ -23,7 +23,7 @@ import {
 import { createYielder } from '../yielding.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
-import { viewAfter } from '../planning/plan-after.ts';
+import { newProblems } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -243,17 +243,15 @@ function keptField(
 ): KeptField {
   const { subject, field } = subjects.placeOf(change);
   const [hash] = change.now;
-  const isChanged = reason === changedSince && hash !== undefined;
-  const other = isChanged ? node.past.edit(hash) : null;
-  const row = other === null ? null : rowOf(node, other);
+  const other = reason === changedSince && hash !== undefined ? node.past.edit(hash) : null;
+  const row = other && rowOf(node, other);
   const by = row && { hash: row.hash, operator: row.operator, at: row.at };
   return { object: subjects.titleOf(subject), field: isWhole ? '' : field, reason, by };
 }
 
 /** Throws CONFLICT if the undo would make a currently valid object invalid. */
 function refuseProblems(node: NodeApi, puts: readonly LeafPut[]): void {
-  const before = new Set(node.envView().problems.map(({ detail }) => detail));
-  const fresh = viewAfter(node, puts).problems.filter(({ detail }) => !before.has(detail));
+  const fresh = newProblems(node, puts);
   if (fresh.length === 0) return;
   const problems = fresh.slice(0, reasonsNamedMax).map(({ detail }) => detail);
   const reason = `restoring the previous values would cause a problem: ${problems.join('; ')}`;

@@ -46,15 +46,16 @@ export function revertOperation(lifecycle: Lifecycle): Operation {
  * a dry run: running the command twice would otherwise revert the revert.
  */
 function sessionsOf(
-  { roster, node }: ClusterAccess,
+  cluster: ClusterAccess,
   { caller }: OperationContext,
   { name, host, login, dryRun }: ParamsOf<(typeof operatorCommands)['operator revert']>,
 ): ReadonlyMap<SessionId, RosterSession> {
+  const { roster } = cluster;
   const keys = new Set(
     roster.operatorsEver().flatMap((one) => (one.name === name ? [hex(one.publicKey)] : [])),
   );
   if (keys.size === 0) throw notFound('operator', name);
-  const hosts = host === undefined ? null : hostsNamed(roster, node, host);
+  const hosts = host === undefined ? null : hostsNamed(cluster, host);
   const isMeant = (one: RosterSession): boolean =>
     keys.has(one.operatorKey) &&
     (hosts === null || hosts.has(one.host)) &&
@@ -65,24 +66,16 @@ function sessionsOf(
       'this would also revert the edits made by your current login',
       `select another host with --host or another login with --login; \`trellis operator revert ${name} --dry-run\` lists both`,
     );
-  const logins = new Set(
-    roster
-      .sessions()
-      .filter(isMeant)
-      .map(({ loginKey }) => loginKey),
-  );
+  const sessions = roster.sessions();
+  const logins = new Set(sessions.filter(isMeant).map(({ loginKey }) => loginKey));
   if (login !== undefined && logins.size === 0)
     throw notFound('login', login, `trellis operator revert ${name} --dry-run`);
-  const all = roster.sessions().filter(({ loginKey }) => logins.has(loginKey));
+  const all = sessions.filter(({ loginKey }) => logins.has(loginKey));
   return new Map(all.map((one) => [one.id, one]));
 }
 
 /** Finds hosts by name or ID prefix, including removed hosts. */
-function hostsNamed(
-  roster: ClusterAccess['roster'],
-  node: Pick<NodeApi, 'allHosts'>,
-  host: string,
-): ReadonlySet<HostId> {
+function hostsNamed({ roster, node }: ClusterAccess, host: string): ReadonlySet<HostId> {
   const found = [
     ...node.allHosts(),
     ...roster.membersEver().map(({ record }) => ({ id: record.hostId, name: record.name })),

@@ -9,8 +9,8 @@ import { levelPointer } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
-import { referencesOf } from '../../../crdt/file/templates.ts';
 import type { ChangeBy } from '../../node-api.ts';
+import { serviceReferencesOf } from '../../../crdt/file/templates.ts';
 
 type Workloads = Pick<EnvView, 'services' | 'storage' | 'roles'>;
 
@@ -46,7 +46,7 @@ export function revertible(
     if (object === 'names') return !lost.has(before as ObjectId) && !isKept(now);
     return !lost.has(object) && !(before === null && isKept(object));
   });
-  return [...left, ...[...toRemove].flatMap((object) => restartsOf(object, byObject, reader))];
+  return [...left, ...[...toRemove].flatMap((id) => restartsOf(byObject.get(id)!, reader))];
 }
 
 function isRemoval({ pointer, now }: ChangeBy): boolean {
@@ -122,27 +122,17 @@ function keepNeeded(
 }
 
 function servicesNeededBy({ dependsOn, waitFor, env, command }: Service): readonly string[] {
-  const refs = referencesOf([...Object.values(env), ...command]);
-  return [
-    ...dependsOn.map(({ service }) => service),
-    ...Object.keys(waitFor ?? {}),
-    ...refs.flatMap((ref) => ('service' in ref ? [ref.service] : [])),
-  ];
+  const refs = serviceReferencesOf([...Object.values(env), ...command]);
+  return [...dependsOn, ...refs].map(({ service }) => service).concat(Object.keys(waitFor ?? {}));
 }
 
 /**
  * Returns the change that clears the restart counter of an object that is being removed. If another operator restarted
  * the object, the counter would otherwise be left behind as its only field.
  */
-function restartsOf(
-  object: ObjectId,
-  byObject: ReadonlyMap<ObjectId, readonly ChangeBy[]>,
-  reader: LeafReader,
-): readonly ChangeBy[] {
-  const own = byObject.get(object) ?? [];
-  const [first] = own;
-  const now = reader.leaf(object, restarts);
-  if (first === undefined || now === null || own.some(({ pointer }) => pointer === restarts))
-    return [];
+function restartsOf(own: readonly ChangeBy[], reader: LeafReader): readonly ChangeBy[] {
+  const first = own[0]!;
+  const now = reader.leaf(first.object, restarts);
+  if (now === null || own.some(({ pointer }) => pointer === restarts)) return [];
   return [{ ...first, pointer: restarts, now, before: null }];
 }

@@ -70,8 +70,6 @@ function versionRow(
   };
 }
 
-const applyOptions = { prune: false, overwrite: false, noPush: true, pull: false };
-
 async function rollBack(
   context: OperationContext,
   given: ParamsOf<(typeof serviceCommands)['project rollback']>,
@@ -83,14 +81,8 @@ async function rollBack(
   const fileName = `version ${version.edit.hash.slice(0, 12)}`;
   const state = restoredState(view, current, version.after, given.keepSecrets);
   const extraPuts = await extraPutsOf(context, project, state);
-  const params = {
-    ...given,
-    ...applyOptions,
-    fileName,
-    extraPuts,
-    text: fileText(state),
-    was: fileText(current),
-  };
+  const texts = { text: fileText(state), was: fileText(current) };
+  const params = { ...given, ...texts, fileName, extraPuts, noPush: true };
   const file = await parse(context, node, params);
   const was = await parseOriginalText(context, node, params);
   const after = viewAfter(node, compare(context, params, file, was).result.edit.puts);
@@ -102,7 +94,7 @@ async function rollBack(
     file,
     was,
     hasImages: true,
-    beforeWrite: async ({ puts }) => {
+    beforeWrite: ({ puts }) => {
       for (const text of kept) context.progress(`${warningMark}${text}`);
       const message = `roll back project ${project} to ${fileName}`;
       return { message, isAtomic: true, puts: [...puts, ...rolledBackPuts(node, puts)] };

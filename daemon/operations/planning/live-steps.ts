@@ -21,6 +21,7 @@ import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
 import { candidatesFor } from '../../plan/leases/candidates.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { formatYield } from '../leases/yielded-hosts.ts';
+import type { HostId } from '../../../crdt/ids.ts';
 
 interface DelayContext {
   readonly inputs: PlanInputs;
@@ -150,23 +151,18 @@ function nameOf({ service, slot }: PlanStep): string {
   return `${service}-${slot}`;
 }
 
-interface HeldInputs {
-  /** The inputs of the active plan, or null if there is none. */
-  readonly before: PlanInputs | null;
-  readonly after: PlanInputs;
-  /** Returns the name of the host that holds a lease, or null if no holder is known. */
-  holderOf(lease: LeaseName): string | null;
-}
-
 /**
  * Adjusts a plan's steps for services and storage that run under a lease. They run on whichever host holds the lease,
  * and the host in the plan is only a preference, so the steps are changed to name the actual holder.
  */
 export function adjustStepsForLeases(
   steps: readonly PlanStep[],
-  inputs: HeldInputs,
+  before: PlanInputs | null,
+  after: PlanInputs,
+  holderOf: (lease: LeaseName) => HostId | null,
 ): readonly PlanStep[] {
-  const { before, after } = inputs;
+  const hosts = [...(before?.hosts ?? []), ...after.hosts];
+  const names = new Map<HostId | null, string>(hosts.map(({ id, name }) => [id, name]));
   const now = subjectsOf(after);
   const previous = before === null ? now : subjectsOf(before);
   return steps.flatMap((step) => {
@@ -174,7 +170,7 @@ export function adjustStepsForLeases(
     const subjects = step.kind === 'stop' ? previous : now;
     const subject = subjects.get(object === 'storage' ? `storage ${service}` : service);
     if (subject === undefined) return [step];
-    const holder = inputs.holderOf(subject.lease);
+    const holder = names.get(holderOf(subject.lease)) ?? null;
     const { title: lease } = subject;
     if (step.kind !== 'move')
       return [

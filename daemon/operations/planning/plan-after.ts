@@ -1,6 +1,6 @@
 /** Computes the configuration and the planner's inputs that a change would produce, before anything is written. */
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
-import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leaves.ts';
+import { type LeafPut, type LeafReader, withPuts } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { changedView } from '../../../crdt/view.ts';
@@ -21,6 +21,11 @@ export function viewAfter(node: NodeApi, puts: readonly LeafPut[]): EnvView {
   );
   views.set(puts, { before, after });
   return after;
+}
+
+export function newProblems(node: NodeApi, puts: readonly LeafPut[]): EnvView['problems'] {
+  const before = new Set(node.envView().problems.map(({ detail }) => detail));
+  return viewAfter(node, puts).problems.filter(({ detail }) => !before.has(detail));
 }
 
 /** Caches the configuration that results from a list of writes, because one apply requests it several times. */
@@ -44,10 +49,10 @@ export function inputsAfter(
  * of existing objects.
  */
 export function overlay(base: LeafReader, view: EnvView, puts: readonly LeafPut[]): LeafSource {
-  const changed = new Map<LeafOwner, Map<string, LeafValue>>();
+  const changed = new Map<LeafOwner, Map<string, LeafPut>>();
   for (const put of puts) {
-    const leaves = changed.get(put.object) ?? new Map<string, LeafValue>();
-    changed.set(put.object, leaves.set(put.pointer, put.value));
+    const leaves = changed.get(put.object) ?? new Map<string, LeafPut>();
+    changed.set(put.object, leaves.set(put.pointer, put));
   }
   const ids = new Set<ObjectId>();
   for (const kind of objectKinds) for (const { id } of objectsOf(view, kind).values()) ids.add(id);
@@ -56,16 +61,9 @@ export function overlay(base: LeafReader, view: EnvView, puts: readonly LeafPut[
   return {
     objectIds: () => ids,
     leaf: (object, pointer) => {
-      const put = changed.get(object);
-      return put?.has(pointer) === true ? (put.get(pointer) ?? null) : base.leaf(object, pointer);
+      const put = changed.get(object)?.get(pointer);
+      return put === undefined ? base.leaf(object, pointer) : put.value;
     },
-    leaves: (object) => {
-      const merged = new Map(base.leaves(object));
-      for (const [pointer, value] of changed.get(object) ?? []) {
-        if (value === null) merged.delete(pointer);
-        else merged.set(pointer, value);
-      }
-      return merged;
-    },
+    leaves: (object) => withPuts(base.leaves(object), changed.get(object)?.values() ?? []),
   };
 }

@@ -158,16 +158,10 @@ function outcomeOf(
   const plan = makePlan(inputs);
   const before = node.committedPlan();
   const after = { inputs, plan };
-  const names = new Map(
-    [...(before?.inputs.hosts ?? []), ...inputs.hosts].map(({ id, name }) => [id, name]),
-  );
   const holders = node.leaseHolders();
   const holderOf = (lease: LeaseName): HostId | null => holders.get(lease)?.host ?? null;
-  const differences = adjustStepsForLeases(diffPlans(before, after, asked), {
-    before: before?.inputs ?? null,
-    after: inputs,
-    holderOf: (lease) => names.get(holderOf(lease) ?? ('' as HostId)) ?? null,
-  });
+  const steps = diffPlans(before, after, asked);
+  const differences = adjustStepsForLeases(steps, before?.inputs ?? null, inputs, holderOf);
   const running = { clusterId: node.clusterId, revisionOf: runningRevisions(node) };
   const judge = createActionPredictor({ before, after, steps: differences, sha256, ...running });
   return { plan, steps: completeSteps(differences, { before, after, judge, holderOf }), judge };

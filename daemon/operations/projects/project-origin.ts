@@ -6,7 +6,6 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import {
-  originLeaf,
   originOf,
   originPointer,
   namesIn,
@@ -45,7 +44,7 @@ export function originPuts(
   if (storage === undefined) return [];
   const reader = overlay(node.reader(envDoc(node)), node.envView(), puts);
   const { directory, profiles, secretChoices, volumeNames } = project;
-  const origin = directory === undefined ? null : originLeaf({ host: node.self.host, directory });
+  const origin = directory === undefined ? null : [node.self.host, directory];
   const wanted: readonly (readonly [pointer: string, value: LeafValue | undefined])[] = [
     [originPointer, origin ?? undefined],
     [profilesPointer, profiles?.length === 0 ? null : profiles],
@@ -81,10 +80,7 @@ export function originRow(
 }
 
 /** Returns a project's images without their tags, keyed by the service names in its file. */
-function imagesOf(
-  node: NodeApi,
-  { name, source }: Pick<Storage, 'name' | 'source'>,
-): Readonly<Record<string, string>> {
+function imagesOf(node: NodeApi, { name, source }: Storage): Readonly<Record<string, string>> {
   const own = [...node.envView().services.values()].filter((service) => service.source === source);
   const plain = (text: string): string => text.replace(`${name}-`, '');
   return Object.fromEntries(
@@ -96,10 +92,10 @@ function imagesOf(
 export function projectsFrom(node: NodeApi, { isSelf }: { isSelf: boolean }): FormerProject[] {
   const { storage } = node.envView();
   const reader = node.reader(envDoc(node));
-  return [...storage.values()].flatMap(({ id, name, source }) => {
-    const origin = originOf(reader.leaf(id, originPointer));
+  return [...storage.values()].flatMap((one) => {
+    const origin = originOf(reader.leaf(one.id, originPointer));
     if (origin === null || (origin.host === node.self.host) !== isSelf) return [];
-    const images = imagesOf(node, { name, source });
-    return [{ name, directory: origin.directory, services: Object.keys(images), images }];
+    const images = imagesOf(node, one);
+    return [{ name: one.name, directory: origin.directory, services: Object.keys(images), images }];
   });
 }

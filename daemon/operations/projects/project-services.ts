@@ -100,7 +100,9 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
       const others = names.flatMap(
         (service) => running.get(service)?.map(({ host }) => host) ?? [],
       );
-      const hosts = new Set([...homeOf(world, name), ...others.toSorted(compareText)]);
+      const holder = holderOfStorage(world, name);
+      const home = holder === null ? [] : [hostName(world, holder.host)];
+      const hosts = new Set([...home, ...others.toSorted(compareText)]);
       return {
         name,
         state: projectState(names.map((service) => rows.get(service)?.state)),
@@ -112,13 +114,4 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
       };
     })
     .toSorted((a, b) => compareText(a.name, b.name));
-}
-
-/**
- * Returns the host that holds the project's storage lease. Empty if the project has no exclusive storage or no host
- * holds it.
- */
-function homeOf(world: LeaseWorld, project: string): readonly string[] {
-  const holder = holderOfStorage(world, project);
-  return holder === null ? [] : [hostName(world, holder.host)];
 }
