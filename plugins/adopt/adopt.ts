@@ -18,7 +18,7 @@ import {
 import type { Outcome } from './answers.ts';
 import type commands from './commands.ts';
 import { copyInUse, requireSpace } from './copy.ts';
-import { hasServices, isCommitted, journalKey, type Entry, type Journal } from './journal.ts';
+import { isCommitted, journalKey, type Entry, type Journal, servicesOf } from './journal.ts';
 import { containerIds, docker, inspectContainers, nameOf, stopOriginals } from './originals.ts';
 import { readFiles, type ProjectFiles } from './project-files.ts';
 import { assertUnshared, survey, type Survey } from './survey.ts';
@@ -36,9 +36,6 @@ const defaults = {
   fileName: 'file',
   prune: true,
   overwrite: true,
-  noPlan: false,
-  noPush: false,
-  pull: false,
   dryRun: false,
   wait: false,
   timeoutMs: undefined,
@@ -57,7 +54,7 @@ export async function adopt(
   if (!given.dryRun) await journal.settle(project);
   const isResumed =
     (journal.find(project)?.phase ?? 'adopted') !== 'adopted' && !isCommitted(node, project);
-  if (!isResumed && (node.envView().storage.has(project) || hasServices(node, project)))
+  if (!isResumed && (node.envView().storage.has(project) || servicesOf(node, project).length > 0))
     refuse(`${project} already exists in Trellis`, `see \`trellis ps --project ${project}\``);
   const found = await survey(context, { ...given, name, project });
   const { files, sources, originals, losses } = found;
@@ -132,16 +129,14 @@ async function planOf(
   const stopped = [...new Set([...request.containers, ...proxies])].filter(
     ({ State }) => State.Running,
   );
+  const started = files.services.map(({ name }) => name);
   return [
     `copy ${formatBytes(bytes)} to ${projectsDir}/${request.project} while the project runs`,
     ...[...sources].map(([part, source]) => `  ${source} to ${part}`),
     ...(stopped.length === 0
       ? []
       : [`stop ${firstOf(stopped.map(nameOf), 10)}, and copy the last changes`]),
-    `start ${firstOf(
-      files.services.map(({ name }) => name),
-      10,
-    )} under Trellis`,
+    `start ${firstOf(started, 10)} under Trellis`,
     ...Object.entries(files.sites).map(describeSite),
     ...(await storedPaths(request.project)).abandoned.map(
       (path) => `move ${path} to the quarantined data, which \`trellis storage ls\` lists`,
@@ -187,29 +182,20 @@ async function prepare(
   if (file.storage?.[0]?.driver === 'iscsi')
     refuse('a project cannot be adopted into an iSCSI volume', 'remove `x-trellis.volume`');
   const value = beginLeaf(awaitingStorage(node, project, '').begin!);
-  const beforeWrite = (edit: Edit): Promise<Edit> => {
+  const beforeWrite = (edit: Edit): Edit => {
     const { id } = viewAfter(node, edit.puts).storage.get(project)!;
     const puts = [
       ...edit.puts.filter(({ pointer }) => pointer !== '/begin'),
       { object: id, pointer: '/begin', value },
     ];
-    return Promise.resolve({
-      ...edit,
-      message: `create storage ${project} for its adoption`,
-      puts,
-    });
+    return { ...edit, message: `create storage ${project} for its adoption`, puts };
   };
   await applyParsed(context, params, { file, was: undefined, beforeWrite });
   const made = node.envView().storage.get(project)!;
   assertMayInitialize(node, made, selfHost(node));
   for (const [image, id] of images) {
-    if (
-      node
-        .envView()
-        .services.values()
-        .some((one) => one.image === image)
-    )
-      continue;
+    const { services } = node.envView();
+    if (services.values().some((one) => one.image === image)) continue;
     // Docker Compose may have given a built image another name.
     if (!image.includes('@')) await docker('tag', id, image);
     await context.remote(node.self.host, callOf('image/push', { image }));
@@ -222,11 +208,9 @@ async function switchOver(
   tools: HostTools,
   found: Survey & { readonly entry: Entry; readonly bytes: number },
 ): Promise<void> {
-  const [node, journal, { entry, sources, bytes }] = [
-    nodeOf(context),
-    tools.plugin(journalKey),
-    found,
-  ];
+  const node = nodeOf(context);
+  const journal = tools.plugin(journalKey);
+  const { entry, sources, bytes } = found;
   const storage = await prepare(context, found);
   const stop = async (): Promise<void> => {
     const existing = await containerIds('--all');
@@ -254,17 +238,13 @@ async function switchOver(
   context.progress('starting the project under Trellis');
   const value = beginLeaf({ host: node.self.host, use: storage.begin!.use + 1 });
   const params = { ...paramsOf(files), wait: true };
-  const beforeWrite = (edit: Edit): Promise<Edit> =>
-    Promise.resolve({
-      ...edit,
-      message: `adopt ${entry.project}`,
-      puts: [...edit.puts, { object: storage.id, pointer: '/begin', value }],
-    });
-  await applyParsed(detached(context), params, {
-    file: await parse(context, node, params),
-    was: undefined,
-    beforeWrite,
+  const beforeWrite = (edit: Edit): Edit => ({
+    ...edit,
+    message: `adopt ${entry.project}`,
+    puts: [...edit.puts, { object: storage.id, pointer: '/begin', value }],
   });
+  const file = await parse(context, node, params);
+  await applyParsed(detached(context), params, { file, was: undefined, beforeWrite });
 }
 
 /** Returns a context for work that must end even if its caller disconnects. */
@@ -278,11 +258,9 @@ async function undo(
   project: string,
   isDryRun: boolean,
 ): Promise<Outcome> {
-  const [node, entry, existing] = [
-    nodeOf(context),
-    journal.find(project),
-    await containerIds('--all'),
-  ];
+  const node = nodeOf(context);
+  const entry = journal.find(project);
+  const existing = await containerIds('--all');
   const storage = node.envView().storage.get(project);
   const leave = `move it out with \`trellis eject ${project} DIRECTORY\``;
   if (entry === undefined || (entry.phase === 'copying' && isCommitted(node, project)))
@@ -301,10 +279,8 @@ async function undo(
   const hasProxy = (await inspectContainers()).some(
     (one) => isProxy(one) && !one.State.Running && entry.originals.some(({ id }) => id === one.Id),
   );
-  const site = node
-    .envView()
-    .sites.values()
-    .find(({ source }) => source !== project);
+  const sites = [...node.envView().sites.values()];
+  const site = sites.find(({ source }) => source !== project);
   if (hasProxy && site !== undefined)
     refuse(
       `the original reverse proxy needs the ports of site ${site.name}`,
@@ -312,11 +288,7 @@ async function undo(
     );
   const plan = [
     `remove ${project} from Trellis`,
-    ...(!hasProxy &&
-    node
-      .envView()
-      .sites.values()
-      .some(({ source }) => source === project)
+    ...(!hasProxy && sites.some(({ source }) => source === project)
       ? [
           'remove its sites; its reverse proxy stays stopped until you undo the adoption that replaced it',
         ]

@@ -147,10 +147,8 @@ async function imagesOf(services: readonly Service[]): Promise<ReadonlyMap<strin
   const [containers, images] = [await inspectContainers(), new Map<string, Image>()];
   for (const { name, image } of services) {
     const container = containers.find(({ Config }) => Config.Labels['trellis.service'] === name);
-    const [found, named] = [
-      await inspectImage(container?.Image ?? image),
-      await inspectImage(image),
-    ];
+    const found = await inspectImage(container?.Image ?? image);
+    const named = await inspectImage(image);
     if (found === undefined) continue;
     const isKept = !image.includes('@') && (named ?? found).Id === found.Id;
     images.set(name, {

@@ -19,6 +19,7 @@ import { instanceRows } from '../../daemon/sdk/services.ts';
 import { writeByRename } from '../shared/managed-file.ts';
 import { oneAtATime } from '../shared/one-at-a-time.ts';
 import { orNull } from '../shared/system-calls.ts';
+import type { Service } from '../../crdt/objects.ts';
 
 const entryShape = z.object({
   project: z.string(),
@@ -45,18 +46,14 @@ const journalState = defineState({
 
 export const journalKey: PluginKey<Journal> = 'adoptions';
 
-export function hasServices(node: NodeApi, project: string): boolean {
-  return node
-    .envView()
-    .services.values()
-    .some(({ source }) => source === project);
+export function servicesOf(node: NodeApi, project: string): readonly Service[] {
+  return [...node.envView().services.values()].filter(({ source }) => source === project);
 }
 
 /** A large edit is saved in parts, and the last one initializes the storage. */
 export function isCommitted(node: NodeApi, project: string): boolean {
-  return (
-    hasServices(node, project) && !isAwaitingRestore(node.envView().storage.get(project) ?? {})
-  );
+  const storage = node.envView().storage.get(project) ?? {};
+  return servicesOf(node, project).length > 0 && !isAwaitingRestore(storage);
 }
 
 export class Journal {
@@ -146,10 +143,7 @@ export class Journal {
         text: `the adoption of ${name} was interrupted, and Docker Compose still runs it`,
         todo: `run \`trellis adopt ${name}\` again, or \`trellis adopt ${name} --undo\``,
       };
-    const isRunning = node
-      .envView()
-      .services.values()
-      .some((one) => one.source === project && one.isEnabled);
+    const isRunning = servicesOf(node, project).some(({ isEnabled }) => isEnabled);
     const filters = [`project=${name}`, 'oneoff=False'].map(
       (label) => `--filter=label=com.docker.compose.${label}`,
     );

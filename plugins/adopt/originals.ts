@@ -28,10 +28,8 @@ export async function containerIds(...options: readonly string[]): Promise<reado
     .filter(Boolean);
 }
 
-export async function inspectContainers(
-  ...options: readonly string[]
-): Promise<readonly Container[]> {
-  const ids = await containerIds('--all', ...options);
+export async function inspectContainers(): Promise<readonly Container[]> {
+  const ids = await containerIds('--all');
   if (ids.length === 0) return [];
   // If a container has been removed since, the command fails but still prints the others.
   const { stdout, stderr } = await runTool('docker', ['container', 'inspect', ...ids]);

@@ -57,10 +57,9 @@ export async function readFiles(
     text:
       files.text(path) ?? refuse(`${path}, from which ${project} was started, is missing`, todo),
   });
-  const [
-    first = refuse(`the containers of ${project} do not name their Compose file`, todo),
-    ...more
-  ] = paths.map(read);
+  const [first, ...more] = paths.map(read);
+  if (first === undefined)
+    refuse(`the containers of ${project} do not name their Compose file`, todo);
   if (dirname(paths[0]!) !== directory)
     refuse(
       `${project} was started with --project-directory`,

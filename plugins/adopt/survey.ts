@@ -3,11 +3,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { firstOf } from '../../crdt/listed.ts';
 import type { Service } from '../../crdt/objects.ts';
-import { ClusterError, refuse } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
-import { callOf } from '../../daemon/sdk/operations.ts';
+import { callOf, notFound } from '../../daemon/sdk/operations.ts';
 import { changesIn, recreateAdvice, sourcesOf } from './compare.ts';
 import type { Sources } from './copy.ts';
 import {
@@ -48,11 +48,7 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   const all = await inspectContainers();
   const containers = composeProjects(all).get(given.name);
   if (containers === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'Docker Compose project on this host',
-      name: given.name,
-      list: 'trellis adopt',
-    });
+    throw notFound('Docker Compose project on this host', given.name, 'trellis adopt');
   const { request, files, proxies } = await withSites(
     context,
     { ...given, containers, sitesFromLabels: false, replaced: [] },
@@ -63,11 +59,10 @@ export async function survey(context: OperationContext, given: Given): Promise<S
     given.project,
     containers.filter((one) => !proxies.includes(one)),
   );
-  const [sources, images, losses] = [
-    new Map<string, string>(),
-    new Map<string, string>(),
-    [] as string[],
-  ];
+  const sources = new Map<string, string>();
+  const images = new Map<string, string>();
+  const losses: string[] = [];
+  const secrets = (files.params['secrets'] ?? {}) as Record<string, string>;
   for (const [container, service] of pairs) {
     for (const [part, source] of await sourcesOf(container, service)) {
       if ((sources.get(part) ?? source) !== source)
@@ -83,13 +78,7 @@ export async function survey(context: OperationContext, given: Given): Promise<S
       !files.services.some(({ waitFor }) => waitFor?.[service.name] === 'done')
     )
       losses.push(`${nameOf(container)} is not running, and would be started`);
-    losses.push(
-      ...(await changesIn(
-        container,
-        service,
-        (files.params['secrets'] ?? {}) as Record<string, string>,
-      )),
-    );
+    losses.push(...(await changesIn(container, service, secrets)));
   }
   const others = all.filter(
     (one) => one.State.Running && !containers.includes(one) && !proxies.includes(one),
@@ -100,7 +89,7 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   const ranked = pairs.map(([container, service]) => originalOf(container, rankOf(service)));
   const top = Math.max(...ranked.map(({ rank }) => rank));
   const originals = [...ranked, ...proxies.map((one) => originalOf(one, top))];
-  losses.push(...effectsOn(others, { containers, proxies, sources }));
+  losses.push(...effectsOn(others, containers, proxies, sources));
   losses.push(...(await earlierData(context, given.project)));
   return { request, files, sources, originals, proxies, images, losses };
 }
@@ -236,11 +225,9 @@ export function assertUnshared(containers: readonly Container[], sources: Source
 
 function effectsOn(
   others: readonly Container[],
-  {
-    containers,
-    proxies,
-    sources,
-  }: Pick<Survey, 'proxies' | 'sources'> & Pick<Request, 'containers'>,
+  containers: readonly Container[],
+  proxies: readonly Container[],
+  sources: Sources,
 ): readonly string[] {
   const networksOf = (one: Container): string[] =>
     Object.keys(one.NetworkSettings.Networks).filter(

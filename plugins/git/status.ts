@@ -9,12 +9,12 @@ import { firstOf } from '../../crdt/listed.ts';
 import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordOf, textOrNull } from '../../crdt/shapes.ts';
-import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import type { GitProject } from './schema.ts';
 import { automationName, deployerOf } from '../tokens/service.ts';
+import { notFound } from '../../daemon/sdk/operations.ts';
 
 export const gitTopic = defineFact(
   'git',
@@ -104,8 +104,9 @@ export function stallOf(node: NodeApi, { project }: GitProject): GitRow['problem
   };
 }
 
-export function gitRow(node: NodeApi, git: GitProject): GitRow {
-  const { project, source, commit, outcome } = git;
+export function gitRow(node: NodeApi, project: string): GitRow {
+  const git = findGitProject(node, project);
+  const { source, commit, outcome } = git;
   const [hold, stall, failure] = [holdOf(node.envView(), git), stallOf(node, git), failureOf(git)];
   const states = {
     paused: git.paused,
@@ -137,9 +138,5 @@ export function gitProjects(node: NodeApi): readonly GitProject[] {
 export function findGitProject(node: NodeApi, name: string): GitProject {
   const git = node.envView().gitProjects?.get(name);
   if (git !== undefined) return git;
-  throw new ClusterError('NOT_FOUND', {
-    kind: 'project with a repository',
-    name,
-    list: 'trellis git ls',
-  });
+  throw notFound('project with a repository', name, 'trellis git ls');
 }

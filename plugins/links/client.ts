@@ -1,14 +1,14 @@
 /** Finds a host of a linked cluster, verifies its identity, and sends it signed requests. */
 import { openAs } from '../../crdt/records.ts';
-import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
+import { asClusterError, refuse } from '../../daemon/errors.ts';
 import { memberOf, sessionOf } from '../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { callOf, type HostTools } from '../../daemon/sdk/operations.ts';
+import { callOf, type HostTools, notFound, forbidden } from '../../daemon/sdk/operations.ts';
 import { openAuthority, pemOf, readIssuingKey } from '../../daemon/sdk/trust.ts';
 import { fromBase64 } from '../../daemon/sdk/codes.ts';
 import type { OutgoingLink } from './answers.ts';
 import { signRequest, type Query } from './request.ts';
-import { outgoingLinks, unknownLink } from './settings.ts';
+import { outgoingLinks } from './settings.ts';
 import { callEndpoint, linkFailed, type Endpoint } from './transport.ts';
 import { isBefore } from '../../crdt/environments.ts';
 import { fieldsOf } from '../../crdt/facts/fact-fields.ts';
@@ -21,10 +21,9 @@ export type LinkTools = Pick<HostTools, 'authority' | 'stateDir' | 'audit'>;
 export function usableLink(context: OperationContext, name: string): OutgoingLink {
   const node = memberOf(context);
   const link = outgoingLinks(node).find((one) => one.name === name);
-  if (link === undefined) throw unknownLink(name);
-  const { operator } = sessionOf(context, `using link ${name}`);
-  if (!context.may('operator', node.env))
-    throw new ClusterError('FORBIDDEN', { operator, action: `use link ${name}` });
+  if (link === undefined) throw notFound('link', name);
+  sessionOf(context, `using link ${name}`);
+  if (!context.may('operator', node.env)) throw forbidden(context, `use link ${name}`);
   if (isBefore(node.chain(), node.homeEnv, name))
     refuse(
       `${name} comes after ${node.homeEnv} in the chain`,

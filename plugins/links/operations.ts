@@ -4,19 +4,13 @@ import type { LeafValue } from '../../crdt/document/leaves.ts';
 import { refuse, invalid } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
-import { assertCanActIn, assertLatest, handle } from '../../daemon/sdk/operations.ts';
+import { assertCanActIn, assertLatest, handle, notFound } from '../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import type { LinkChanged, OutgoingLink } from './answers.ts';
 import { findEndpoint } from './client.ts';
 import commands from './commands.ts';
-import {
-  incomingLinks,
-  incomingPrefix,
-  outgoingLinks,
-  outgoingPrefix,
-  unknownLink,
-} from './settings.ts';
+import { incomingLinks, incomingPrefix, outgoingLinks, outgoingPrefix } from './settings.ts';
 
 /** The limit for each direction. */
 const linksMax = 32;
@@ -62,7 +56,7 @@ export const linkOperations: readonly Operation[] = [
       (one) => node.reader('cluster').leaf('settings', one + name) !== null,
     );
     assertLatest(node, 'remove a link');
-    if (prefix === undefined) throw unknownLink(name);
+    if (prefix === undefined) throw notFound('link', name);
     const saved = await save(context, given, `remove link ${name}`, prefix, null);
     return { ...saved, summary: `Removed link ${name}.` };
   }),

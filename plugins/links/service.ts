@@ -40,31 +40,29 @@ export async function pullFeed(
 }
 
 /**
- * Downloads the published files and images that this host lacks. An interrupted download resumes at the next call.
+ * Downloads the parts of a published file or image that this host lacks. An interrupted download resumes at the next call.
  * A dry run leaves out the layers of images.
  */
 export async function pullBlobs(
   context: OperationContext,
   tools: LinkTools,
   name: string,
-  roots: Iterable<string>,
+  root: string,
   isDryRun = false,
 ): Promise<void> {
   const link = usableLink(context, name);
   let endpoint: Endpoint | undefined;
-  for (const root of roots) {
-    const download: BlobDownload = async ({ hash, offset, signal, write }) => {
-      endpoint ??= await findEndpoint(context, link);
-      context.progress(
-        `${offset > 0 ? 'resuming' : 'downloading'} ${hash.slice(0, 12)} from ${name}`,
-      );
-      const query = { kind: 'blob', root, hash, offset } as const;
-      await read({ ...context, signal }, tools, endpoint, query, write);
-    };
-    const options = { signal: context.signal, download };
-    await context.blobs.fetch(root as Hash, options);
-    if (isDryRun) continue;
-    for (const part of referencedBlobs(context.blobs, [root as Hash]))
-      await context.blobs.fetch(part, options);
-  }
+  const download: BlobDownload = async ({ hash, offset, signal, write }) => {
+    endpoint ??= await findEndpoint(context, link);
+    context.progress(
+      `${offset > 0 ? 'resuming' : 'downloading'} ${hash.slice(0, 12)} from ${name}`,
+    );
+    const query = { kind: 'blob', root, hash, offset } as const;
+    await read({ ...context, signal }, tools, endpoint, query, write);
+  };
+  const options = { signal: context.signal, download };
+  await context.blobs.fetch(root as Hash, options);
+  if (isDryRun) return;
+  for (const part of referencedBlobs(context.blobs, [root as Hash]))
+    await context.blobs.fetch(part, options);
 }

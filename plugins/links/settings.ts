@@ -2,7 +2,6 @@
 import { z } from 'zod';
 import type { LeafReader } from '../../crdt/document/leaves.ts';
 import { nameSchema } from '../../crdt/records.ts';
-import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { addressesMax, clusterIdPattern, type IncomingLink, type OutgoingLink } from './answers.ts';
 
@@ -23,10 +22,6 @@ export function incomingLinks(node: Pick<NodeApi, 'reader'>): readonly IncomingL
   return entries(node.reader('cluster'), incomingPrefix, incomingSchema).map(
     ([name, [cluster, env]]) => ({ name, cluster, env }),
   );
-}
-
-export function unknownLink(name: string): ClusterError {
-  return new ClusterError('NOT_FOUND', { kind: 'link', name, list: 'trellis link ls' });
 }
 
 function entries<Value>(

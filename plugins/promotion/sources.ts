@@ -64,7 +64,7 @@ async function linkSource(
     // The other cluster's environments may have the same names as this one's.
     offers: data.map((offer) => ({ ...offer, origin: name })),
     isPreviousLink: previousName(nodeOf(context)) === name,
-    fetch: (blob, isDryRun) => pullBlobs(context, tools, name, [blob], isDryRun),
+    fetch: (blob, isDryRun) => pullBlobs(context, tools, name, blob, isDryRun),
   };
 }
 

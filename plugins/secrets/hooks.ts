@@ -204,7 +204,6 @@ export default defineHooks({
   ],
 });
 
-/** Checks whether the kernel could write this host's volatile secrets to a disk. */
 export function hasVolatileSecrets(node: NodeApi): boolean {
   const { host } = node.self;
   const hasVault = hostStatuses(node).some((one) => one.host.id === host && one.stored > 0);
@@ -212,7 +211,7 @@ export function hasVolatileSecrets(node: NodeApi): boolean {
   return secrets.some(({ isVolatile }) => isVolatile);
 }
 
-/** `root` is the directory that contains `proc` and `sys`. */
+/** Checks whether the kernel could write volatile secrets to a disk. `root` contains `proc` and `sys`. */
 export function volatileMemoryCheck(root = '/'): CheckResult {
   const read = (path: string): string =>
     existsSync(join(root, path)) ? readFileSync(join(root, path), 'utf8').trim() : '';

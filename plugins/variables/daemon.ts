@@ -1,7 +1,7 @@
 /** Lists and changes the variables of a project. */
 import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
-import { applyParsed, parse, parseOriginalText } from '../../daemon/sdk/apply.ts';
+import { apply } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
@@ -54,29 +54,19 @@ export default definePlugin({
         const params = {
           ...given,
           fileName: `the variables of ${given.source}`,
-          was: fileText(
-            edits.map(({ before }) => before),
-            [],
-          ),
+          was: fileText(edits.map(({ before }) => before)),
           text: fileText(
             edits.map(({ after }) => after),
             created,
           ),
           secrets: Object.fromEntries(secrets),
           extraPuts: edits.flatMap(({ puts }) => puts),
-          noPlan: false,
-          noPush: false,
-          pull: false,
-          prune: false,
-          overwrite: false,
         };
-        const file = await parse(context, node, params);
-        const was = await parseOriginalText(context, node, params);
         const names = firstOf([...new Set(variables.map(({ name }) => name))]);
         const message = `project ${shortSource(given.source)}: change ${names}`.slice(0, 400);
-        const beforeWrite = (edit: Edit): Promise<Edit> => Promise.resolve({ ...edit, message });
+        const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
         // A newer image with the same tag on this host must not be deployed along with a variable.
-        return await applyParsed(context, params, { file, was, hasImages: true, beforeWrite });
+        return await apply(context, params, { hasImages: true, beforeWrite });
       },
     }),
   ],
@@ -149,7 +139,7 @@ function escaped(value: string, previous = ''): string {
     .join('');
 }
 
-function fileText(services: readonly Service[], secrets: readonly string[]): string {
+function fileText(services: readonly Service[], secrets: readonly string[] = []): string {
   return JSON.stringify({
     apiVersion: 'trellis/v1',
     services: Object.fromEntries(services.map((one) => [one.name, objectInFile('service', one)])),

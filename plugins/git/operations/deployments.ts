@@ -33,7 +33,7 @@ export const deploymentOperations: readonly Operation[] = [
   handle(commands['git ls'], (context, given) => {
     const node = memberOf(context, given);
     return gitProjects(node)
-      .map((git) => gitRow(node, git))
+      .map(({ project }) => gitRow(node, project))
       .toSorted((a, b) => compareText(a.project, b.project));
   }),
   handle(commands['git pause'], async (context, { project }) => {
@@ -44,7 +44,7 @@ export const deploymentOperations: readonly Operation[] = [
       message: `pause deployment of ${project} from Git`,
       puts: recordPuts(project, { paused }),
     });
-    return gitRow(node, findGitProject(node, project));
+    return gitRow(node, project);
   }),
   handle(commands['git sync'], (context, given) => request(context, given, given.overwrite, false)),
   handle(commands['git resume'], (context, given) =>
@@ -75,9 +75,7 @@ async function request(
     message: `${isResumed ? 'resume' : 'request'} deployment of ${project} from Git`,
     puts,
   });
-  return noWait
-    ? gitRow(node, findGitProject(node, project))
-    : await waitForOutcome(context, project);
+  return noWait ? gitRow(node, project) : await waitForOutcome(context, project);
 }
 
 /** Waits until the latest request is answered. Throws DEPLOYMENT_FAILED unless its commit runs. */
@@ -92,7 +90,7 @@ export function waitForOutcome(context: OperationContext, project: string): Prom
     const problem = holdOf(node.envView(), git) ?? (isAnswered ? failureOf(git) : stall);
     if (problem !== null)
       throw new ClusterError('DEPLOYMENT_FAILED', { reason: problem.text, todo: problem.todo });
-    return isAnswered ? { ...gitRow(node, git), state: 'deployed', problem: null } : null;
+    return isAnswered ? { ...gitRow(node, project), state: 'deployed', problem: null } : null;
   };
   const timedOut = () => ({ what: `the deployment of ${project}`, todo: 'see `trellis git ls`' });
   return until(context, { timeoutMs: waitMsMax, check, timedOut });

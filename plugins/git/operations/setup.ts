@@ -101,9 +101,7 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
       `${warningMark}${privilege}, and anyone who can push to the repository now controls it`,
     );
   const row =
-    needsKey || given.noWait
-      ? gitRow(node, findGitProject(node, project))
-      : await waitForOutcome(context, project);
+    needsKey || given.noWait ? gitRow(node, project) : await waitForOutcome(context, project);
   return { ...row, needsKey };
 }
 

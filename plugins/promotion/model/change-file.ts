@@ -1,9 +1,10 @@
 /** Writes and reads changes as files. Each field is on a line of its own, which suits version control. */
 import { z } from 'zod';
-import { FileErrors, parseTree, type FileNode } from '../../../crdt/file/file-tree.ts';
+import { FileErrors, parseTree } from '../../../crdt/file/file-tree.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { fileError } from '../../../daemon/sdk/apply.ts';
 import { changeFromJson, changeSchema, includesMax, type Change } from './change.ts';
+import { toPlain } from '../../../crdt/compose/nodes.ts';
 
 const apiVersion = 'trellis/v1';
 const body = { ...changeSchema.shape, includes: changeSchema.shape.includes.default([]) };
@@ -65,7 +66,9 @@ export function parseChangeFile(text: string, file: string): readonly Change[] {
       'it has no `change` field; write it with `trellis change show NAME --format yaml`, or use `trellis apply` for other files';
     throw new ClusterError('FILE_INVALID', { file, reason });
   }
-  const parsed = fileSchema.safeParse(plainValue(tree));
+  // The name 1.10 is not the number 1.1.
+  const plain = toPlain(tree, ({ text, value }, key) => (key === 'change' ? text : value));
+  const parsed = fileSchema.safeParse(plain);
   if (!parsed.success) {
     const issues = parsed.error.issues.slice(0, 5).map(({ path, message }) => {
       const isField = path.slice(0, -1).includes('fields');
@@ -75,11 +78,4 @@ export function parseChangeFile(text: string, file: string): readonly Change[] {
   }
   const included = parsed.data.includes.map(changeFromJson);
   return [...included, changeFromJson({ ...parsed.data, includes: included.map(({ id }) => id) })];
-}
-
-function plainValue(node: FileNode, key = ''): unknown {
-  // The name 1.10 is not the number 1.1.
-  if (node.kind === 'scalar') return key === 'change' ? node.text : node.value;
-  if (node.kind === 'list') return node.items.map((item) => plainValue(item));
-  return Object.fromEntries(node.entries.map((one) => [one.key, plainValue(one.value, one.key)]));
 }

@@ -22,7 +22,7 @@ export interface MergeInput {
   readonly take: ReadonlySet<string>;
   readonly keep: ReadonlySet<string>;
   /** Names the earlier change that the target lacks and that wrote this field, if there is one. */
-  dependencyOf(path: string): string | undefined;
+  dependencyOf?(path: string): string | undefined;
 }
 
 export type Obstacle =
@@ -103,7 +103,7 @@ class Merge {
     const replacesOwn = to !== null && isLocal(this.#current(path));
     if (!replacesOwn && this.#isSeen(path)) return this.#write(path);
     const isTaken = isCovered(path, this.#input.take);
-    if (isTaken && this.#input.dependencyOf(path) === undefined) this.#write(path);
+    if (isTaken && this.#input.dependencyOf?.(path) === undefined) this.#write(path);
     else if (replacesOwn || !equalLeaves(from, to) || path.startsWith(imagePrefix))
       this.#block({ kind: 'conflict', path, values: [this.#current(path), to] });
   }
@@ -139,7 +139,7 @@ class Merge {
 
   #block(obstacle: Obstacle): void {
     const { path } = obstacle;
-    const change = this.#input.dependencyOf(path);
+    const change = this.#input.dependencyOf?.(path);
     this.#obstacles.push(change === undefined ? obstacle : { kind: 'dependency', path, change });
   }
 }

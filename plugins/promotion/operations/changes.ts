@@ -2,7 +2,13 @@
 import { ClusterError } from '../../../daemon/errors.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
-import { forbidden, handle, mayView, type ParamsOf } from '../../../daemon/sdk/operations.ts';
+import {
+  forbidden,
+  handle,
+  mayView,
+  type ParamsOf,
+  notFound,
+} from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { ChangeDetails, ChangeList, ListedChange, PublishAnswer } from '../answers.ts';
@@ -29,11 +35,7 @@ export const changeOperations: readonly Operation[] = [
     const edits = openEditsOf(node.envView()).get(name);
     if (edits === undefined) {
       refuseTakenName(node, name, `undo it with \`trellis change revert ${name}\``);
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'draft or label',
-        name,
-        list: 'trellis change ls',
-      });
+      throw notFound('draft or label', name, 'trellis change ls');
     }
     const puts = edits.map(({ key }) => settingPut(null, 'edits', key));
     return editDocument(context, { message: `remove change set ${name}`, puts });
@@ -144,8 +146,7 @@ async function show(
     const home = [node, ...visible(context)].find(
       (one) => name === undefined || openEditsOf(one.envView()).has(name),
     );
-    if (home === undefined)
-      throw new ClusterError('NOT_FOUND', { kind: 'change set', name, list: 'trellis change ls' });
+    if (home === undefined) throw notFound('change set', name!, 'trellis change ls');
     if (format !== undefined)
       throw new ClusterError('CONFLICT', {
         reason: 'only a published change set can be written as a file',

@@ -6,7 +6,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { applyParsed, parse } from '../../../daemon/sdk/apply.ts';
 import { objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
-import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
 import { withImagePorts } from '../../../daemon/sdk/services.ts';
 import { nodeOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
@@ -40,7 +40,7 @@ export interface Deployment {
   readonly restored?: ReadonlyMap<string, string>;
   /** Set if the changes come from another environment, unlike a draft or a revert. */
   readonly isIncoming?: boolean;
-  dependencyOf(this: void, path: string): string | undefined;
+  dependencyOf?(this: void, path: string): string | undefined;
   /** Returns the records to write together with the fields, and what else the operator must know or answer. */
   review(merged: Merged): {
     readonly puts: readonly LeafPut[];
@@ -50,15 +50,6 @@ export interface Deployment {
     start(): Promise<string>;
   };
 }
-
-const applyOptions = {
-  prune: false,
-  overwrite: false,
-  noPlan: false,
-  noPush: true,
-  pull: false,
-  now: false,
-};
 
 export async function deploy(
   context: OperationContext,
@@ -115,7 +106,7 @@ export async function deploy(
   const extraPuts = [...objects.puts, ...imagePuts, ...choices.puts, ...review.puts];
   const { plan, hash } = await applyParsed(
     context,
-    { ...given, ...applyOptions, text, fileName, set, secrets, extraPuts },
+    { ...given, noPush: true, text, fileName, set, secrets, extraPuts },
     {
       ...objects.files(fileName),
       hasImages: true,
@@ -144,11 +135,7 @@ function choicesOf(
       !stays.has(path) &&
       !steps.some((step) => step.keys().some((one) => isCovered(one, prefixes)))
     )
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'changed field',
-        name: path,
-        list: 'trellis promote --dry-run',
-      });
+      throw notFound('changed field', path, 'trellis promote --dry-run');
   }
   const ended = new Set(take).intersection(stays);
   const apiSites = isIncoming ? apiSitesIn(view, compose(steps)) : [];

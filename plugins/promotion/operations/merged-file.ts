@@ -19,6 +19,7 @@ import type { PromoteAnswer, Question } from '../answers.ts';
 import { isLocal, specOf, type Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf, placeOf } from '../model/paths.ts';
 import { hasPassword } from '../../../crdt/compose/secrets/guess.ts';
+import { blocker } from './questions.ts';
 
 type Objects = { readonly kind: ObjectKind; readonly object: ConfigObject }[];
 
@@ -103,13 +104,11 @@ export class MergedFile {
       ...secretsInTexts(texts),
       ...file.services.flatMap(({ secrets = [] }) => secrets.map(({ secret }) => secret)),
     ]);
-    const find = <Spec extends { name: string }>(
-      name: string,
-      specs: readonly Spec[] = [],
-    ): Spec | undefined => specs.find((one) => one.name === name);
-    const secretOf = (name: string) => find(name, file.secrets) ?? view.secrets.get(name);
+    const secretOf = (name: string) =>
+      file.secrets?.find((one) => one.name === name) ?? view.secrets.get(name);
     const rows = [...names].toSorted().flatMap((name): PromoteAnswer['values'] => {
-      const [value, secret] = [find(name, file.values) ?? view.values.get(name), secretOf(name)];
+      const value = file.values?.find((one) => one.name === name) ?? view.values.get(name);
+      const secret = secretOf(name);
       const own =
         this.#given.get(name) ?? view.values.get(name)?.own ?? view.secrets.get(name)?.version;
       if (value === undefined && secret === undefined) return [];
@@ -152,12 +151,7 @@ export class MergedFile {
     const object = objectFromLeaves(kind, id, leaves);
     if (isProblem(object)) {
       const todo = 'correct the change set, or check the fields given with --keep and --stay';
-      this.questions.push({
-        kind: 'blocker',
-        subject: owner,
-        text: `the result is not valid: ${object.detail}`,
-        todo,
-      });
+      this.questions.push(blocker(owner, `the result is not valid: ${object.detail}`, todo));
       return;
     }
     this.#after.push({ kind, object });

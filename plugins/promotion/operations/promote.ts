@@ -200,7 +200,7 @@ function stepsOf(
   view: EnvView,
   { source, offers }: Chosen,
   sites: ReadonlyMap<string, string>,
-): Pick<Deployment, 'steps' | 'dependencyOf'> {
+): Required<Pick<Deployment, 'steps' | 'dependencyOf'>> {
   const all = [...new Set([...source.offers, ...offers])].map((offer) => ({
     name: offer.change.name,
     fields: renamed(offer.change.fields, sites),

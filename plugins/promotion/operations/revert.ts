@@ -13,6 +13,7 @@ import { localSource } from '../sources.ts';
 import { deploy, type MergeParams } from './deploy.ts';
 import { findOffer } from './select.ts';
 import { listed } from '../../../crdt/listed.ts';
+import { notFound } from '../../../daemon/sdk/operations.ts';
 
 export async function revert(
   context: OperationContext,
@@ -24,11 +25,7 @@ export async function revert(
   const ids = given.names.flatMap((name) => {
     const { change } = findOffer(active, name) ?? {};
     if (change !== undefined) return [change.id, ...change.includes];
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'deployed change set',
-      name,
-      list: 'trellis change ls',
-    });
+    throw notFound('deployed change set', name, 'trellis change ls');
   });
   const offers = active.filter(({ change }) => ids.includes(change.id)).toReversed();
   refuseIntermediate(view, offers, new Set([...given.take, ...given.keep, ...given.stay]));
@@ -41,7 +38,6 @@ export async function revert(
     offers,
     steps: offers.map((entry) => opposite(view, entry)),
     restored: new Map(offers.flatMap(({ own }) => Object.entries(own))),
-    dependencyOf: () => undefined,
     review: () => ({
       puts,
       start: () => Promise.resolve(`revert ${listed(offers.map(({ change }) => change.name))}`),

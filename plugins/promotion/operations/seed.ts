@@ -33,13 +33,7 @@ export async function seedEnvironment(
   );
   const isCopied = (path: string): boolean => !left.has(unitOf(path)) && !left.has(ownerOf(path));
   const steps = [where(difference(new Map(), snapshot), isCopied)];
-  const { writes } = merge({
-    target: snapshotOf(view),
-    steps,
-    take: new Set(),
-    keep: new Set(),
-    dependencyOf: () => undefined,
-  });
+  const { writes } = merge({ target: snapshotOf(view), steps, take: new Set(), keep: new Set() });
   const notes: string[] = [];
   if (left.size > 0)
     notes.push(

@@ -1,9 +1,9 @@
 /** Resolves the names that `promote` and `change publish` take to published changes and unpublished fields. */
 import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { shortSource } from '../../../crdt/file/edit-message.ts';
-import { ClusterError } from '../../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { idPrefixCharsMin } from '../../../daemon/sdk/operations.ts';
+import { idPrefixCharsMin, notFound } from '../../../daemon/sdk/operations.ts';
 import {
   compose,
   imagePathOf,
@@ -80,11 +80,7 @@ function pathsOf(node: NodeApi, offers: readonly Offer[], word: string): readonl
     ({ hash }) => word.length >= idPrefixCharsMin && hash.startsWith(word),
   );
   if (edit === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'change set, project, service or field',
-      name: word,
-      list: 'trellis change ls',
-    });
+    throw notFound('change set, project, service or field', word, 'trellis change ls');
   const overwritten = node.past
     .changes(edit)
     .find(
@@ -127,7 +123,10 @@ export function waitingIn(node: NodeApi, { labels, paths }: Selection): Fields {
         (path) => other.fields.has(path) || other.fields.has(ownerOf(path)),
       );
       if (shared !== undefined)
-        throw dependency(`${edit.name} builds on ${other.name} in ${shared}`, other.name);
+        refuse(
+          `${edit.name} builds on ${other.name} in ${shared}`,
+          `add ${other.name} to the command`,
+        );
     }
   const named = where(waiting, (path) => isCovered(path, paths));
   const images = new Set([...named].map(([path, [, to]]) => imagePathOf(path, to)));
@@ -140,15 +139,11 @@ export function waitingIn(node: NodeApi, { labels, paths }: Selection): Fields {
     [...all].map(([path, [, to]]): [string, Transition] => {
       const owner = ownerOf(path);
       if (waiting.has(owner) && !all.has(owner))
-        throw dependency(
+        refuse(
           `${path} cannot be published alone, because ${owner} is new or was removed`,
-          owner,
+          `add ${owner} to the command`,
         );
       return [path, [baseline.get(path) ?? null, to]];
     }),
   );
-}
-
-function dependency(reason: string, needed: string): ClusterError {
-  return new ClusterError('CONFLICT', { reason, todo: `add ${needed} to the command` });
 }

@@ -89,17 +89,13 @@ export function stateFinder(node: NodeApi): (fields: Fields) => ChangeState {
   const rolling = rolloutFields(node);
   const planned = snapshotOfLists(view, node.committedPlan()?.inputs);
   const next = snapshotOfLists(view, node.planInputs());
+  const stateOf = (path: string): ChangeState | undefined =>
+    equalLeaves(planned.get(path) ?? null, next.get(path) ?? null) ? rolling.get(path) : 'saved';
   return (fields) => {
     const current = where(fields, (path, [, to]) =>
       equalLeaves(snapshotOf(view).get(path) ?? null, to),
     );
-    return worst(
-      [...current.keys()].map((path) =>
-        equalLeaves(planned.get(path) ?? null, next.get(path) ?? null)
-          ? rolling.get(path)
-          : 'saved',
-      ),
-    );
+    return worst([...current.keys()].map(stateOf));
   };
 }
 

@@ -89,7 +89,7 @@ async function linked({ feed = ['v1'], certifiedBy = development } = {}) {
   dev.settings.set('/linkedFrom/production', [prod.id, 'main']);
   const pull = (changes: Partial<OperationContext> = {}) =>
     pullFeed({ ...prod.context, ...changes }, prod.tools, 'dev');
-  const download = (root: string) => pullBlobs(prod.context, prod.tools, 'dev', [root]);
+  const download = (root: string) => pullBlobs(prod.context, prod.tools, 'dev', root);
   return { prod, dev, world, published, pull, download };
 }
 
