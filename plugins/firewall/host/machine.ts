@@ -5,7 +5,7 @@ import { checkVersion } from '../../shared/installation.ts';
 import { toolMissing, runTool, type ToolResult } from '../../shared/tools.ts';
 import type { Interface } from './policy.ts';
 import { hasNetAdmin } from '../../shared/network-rules.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
+import { reasonOf } from '../../shared/reason.ts';
 
 export interface Machine {
   /** A command prefix for every tool, for example to enter another network namespace. */

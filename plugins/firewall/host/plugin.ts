@@ -5,7 +5,6 @@
  * Start reading at `policy.ts` and `table-text.ts`. `reconciler.ts` loads the table, `trial.ts` and `witness.ts` prevent
  * lockouts, and `report.ts` builds the report for users.
  */
-import { join } from 'node:path';
 import { PluginError, type PluginKey } from '../../api.ts';
 import type {
   DesiredView,

@@ -4,7 +4,6 @@ import type { DesiredView } from '../../api.ts';
 import type { ProgramSpec } from '../../shared/managed-program.ts';
 import type { ServerKind } from '../schema.ts';
 import type { DesiredServer } from '../schema/status.ts';
-import { addressPort } from '../../../daemon/sdk/network.ts';
 
 /** The time services that stop while Trellis runs chrony. */
 export const timeUnits = ['chrony.service', 'chronyd.service', 'systemd-timesyncd.service'];
@@ -110,7 +109,9 @@ export function eximConfig(
   networks: readonly string[],
 ): string {
   const name = `${view.hostName}.host.${view.env}.internal`;
-  const targets = upstream.map(({ host, port }) => addressPort(host, port));
+  const targets = upstream.map(
+    ({ host, port }) => `${host.includes(':') ? `[${host}]` : host}:${port}`,
+  );
   const route =
     targets.length === 0
       ? ['driver = redirect', 'allow_defer', 'data = :defer: mail.upstream is not set']
