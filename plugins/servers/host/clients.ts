@@ -65,7 +65,7 @@ async function mentions(paths: readonly string[], addresses: readonly string[]):
   );
 }
 
-/** Writes a drop-in, or removes it if there are no lines. @public */
+/** Writes a drop-in, or removes it if there are no lines. */
 export async function placeDropIn({ path, unit }: DropIn, lines: readonly string[]): Promise<void> {
   const isRetry = failedUnits.has(unit);
   if (lines.length === 0) {
