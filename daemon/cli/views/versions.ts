@@ -5,16 +5,17 @@ import type { ViewContext } from '../view.ts';
 import { planLines, summaryLines } from './parts.ts';
 import type { Style } from '../terminal.ts';
 
-const versionTable = listView<ProjectVersion>('no versions', (row) => ({
-  VERSION: row.isCurrent ? `${row.version} (current)` : row.version,
-  TIME: when(row.at),
-  OPERATOR: row.operator,
-  COMMIT: row.commit?.slice(0, 8) ?? '-',
-  DESCRIPTION: row.message,
-}));
-
 export function versionList(rows: readonly ProjectVersion[], context: ViewContext): string {
-  return versionTable(rows, context) + diffLines(rows[0]?.diff ?? [], context.style).join('\n');
+  const table = listView<ProjectVersion>('no versions', (row) => ({
+    VERSION: row.isCurrent
+      ? `${row.version} (${row === rows[0] ? 'current' : 'same as current'})`
+      : row.version,
+    TIME: when(row.at),
+    OPERATOR: row.operator,
+    COMMIT: row.commit?.slice(0, 8) ?? '-',
+    DESCRIPTION: row.message,
+  }));
+  return table(rows, context) + diffLines(rows[0]?.diff ?? [], context.style).join('\n');
 }
 
 export function rollbackPreview(
