@@ -14,6 +14,7 @@ import {
   splitNetworkGroups,
   formatImageToBuild,
   formatUnseenImage,
+  formatUnusedFiles,
 } from '../../operations/desired/format-notes.ts';
 import { formatStep } from '../../operations/planning/format-steps.ts';
 import { ago, planTable, state, recordTable } from '../layout.ts';
@@ -80,11 +81,7 @@ export function noteLines(
       : [
           `${absent.join(', ')} ${are} no longer in the file but ${are} still deployed: run \`${prune}\` to remove ${them}`,
         ]),
-    ...unused.map(({ path, service, instead }) =>
-      service === undefined
-        ? `${path} is no longer used; its data is kept`
-        : `${service} now uses ${instead} without the data in ${path}: that data is kept, and is used again if you restore the old name`,
-    ),
+    ...unused.map(formatUnusedFiles),
     ...splitNetworkGroups(apart).map(
       ({ services, networks }) =>
         `${services} share ${networks} but may run on different hosts: across hosts they can reach each other only on the ports that \`trellis names show\` lists`,

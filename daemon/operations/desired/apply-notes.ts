@@ -121,8 +121,8 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
 
 const filesShownMax = 100;
 
-/** Finds directories that this apply leaves unused: their storage still exists, but no service writes to them anymore. */
-function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
+/** Finds directories that an edit leaves unused: their storage still exists, but no service writes to them anymore. */
+export function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
   const used = [...after.services.keys()].flatMap((name) => [
     ...writtenPaths(after, name).values(),
   ]);
@@ -134,8 +134,8 @@ function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
       const instead = now.get(target);
       // If a service now mounts a parent or child of its old directory, still report the old one, because the container
       // sees different files at that mount point.
-      const isSeen = used.some((one) => pathsOverlap(one, path));
-      if (found.has(path) || instead === path || (instead === undefined && isSeen)) continue;
+      const isSeen = instead === undefined && used.some((one) => pathsOverlap(one, path));
+      if (found.has(path) || instead === path || isSeen) continue;
       found.set(path, { path, ...(instead === undefined ? {} : { service: name, instead }) });
     }
   }

@@ -9,6 +9,7 @@ import type {
   ApartServices,
   ImageToBuild,
   UnseenImage,
+  UnusedFiles,
 } from './apply-answers.ts';
 import { formatWaiting } from '../services/dependents.ts';
 
@@ -47,6 +48,12 @@ export function formatExistingStorage({
     ? `run \`trellis lease switch ${storage} --to ${beginOn}\` to move it`
     : `run \`trellis storage init ${storage} --on ${beginOn}\` to use the files on ${beginOn} instead`;
   return `storage ${storage} already exists${stays}: ${todo}`;
+}
+
+export function formatUnusedFiles({ path, service, instead }: UnusedFiles): string {
+  return service === undefined
+    ? `${path} is no longer used; its data is kept`
+    : `${service} now uses ${instead} without the data in ${path}: that data is kept, and is used again if you restore the old name`;
 }
 
 interface SplitNetworkGroup {

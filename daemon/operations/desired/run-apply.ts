@@ -42,6 +42,7 @@ import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
+import { formatUnusedFiles } from './format-notes.ts';
 import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { changesOf, foreignFields, namesOf, applyNotes, type Applied } from './apply-notes.ts';
@@ -90,6 +91,8 @@ interface ParsedFile {
   readonly was: DesiredFile | undefined;
   /** Set if `extraPuts` has the images, so that none is taken from this host's engine or from a registry. */
   readonly hasImages?: true;
+  /** Adds the data that is no longer mounted to the plan's warnings, for callers whose answer has no `unused`. */
+  readonly warnsOfUnused?: true;
   /** Runs after all validation, and returns the edit to write. */
   readonly beforeWrite?: (edit: Edit) => Edit | Promise<Edit>;
 }
@@ -106,7 +109,7 @@ const noImages: ImagesOfFile = {
 export async function applyParsed(
   context: OperationContext,
   given: ApplyParams,
-  { file, was, hasImages, beforeWrite }: ParsedFile,
+  { file, was, hasImages, warnsOfUnused, beforeWrite }: ParsedFile,
 ): Promise<ApplyAnswer> {
   const node = nodeOf(context);
   const before = node.envView();
@@ -129,11 +132,12 @@ export async function applyParsed(
   const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), given);
   const disks = await dataDiskWarnings(context, node, storage);
   const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
-  const filterPlan = relevantPlanFilter(node, file, [...bound, ...disks, ...denied]);
+  const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
+  const unused = warnsOfUnused ? notes.unused.map(formatUnusedFiles) : [];
+  const filterPlan = relevantPlanFilter(node, file, [...unused, ...bound, ...disks, ...denied]);
   const proposed = given.noPlan
     ? null
     : withSpaceWarnings(node, storage, filterPlan(proposal.answer));
-  const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
   const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
   const survival = await survivalNotes(context, proposal, given.source);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
@@ -158,8 +162,7 @@ export async function applyParsed(
   // Another host finishes the deployment of a commit if this one fails, and then needs the images and files.
   if (context.editing?.commit) await waitForCopies(context, namesIn(file), inputsAfter(node, puts));
   const { hash, changed } = await editAndRemoveImages(context, edit, next);
-  const pushed = brought.images;
-  const done: ApplyAnswer = { ...answer, hash, changed, ...changesOf(fresh.summary), pushed };
+  const done = { ...answer, hash, changed, ...changesOf(fresh.summary), pushed: brought.images };
   const isWaiting = given.wait || given.watchMs !== undefined;
   if (given.noPlan)
     return isWaiting ? { ...done, ...(await waitForReplication(context, done, given)) } : done;

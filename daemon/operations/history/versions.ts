@@ -94,6 +94,7 @@ async function rollBack(
     file,
     was,
     hasImages: true,
+    warnsOfUnused: true,
     beforeWrite: ({ puts }) => {
       for (const text of kept) context.progress(`${warningMark}${text}`);
       const message = `roll back project ${project} to ${fileName}`;

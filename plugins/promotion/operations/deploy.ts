@@ -110,6 +110,7 @@ export async function deploy(
     {
       ...objects.files(fileName),
       hasImages: true,
+      warnsOfUnused: true,
       beforeWrite: async (edit) => {
         tryDocument(context, edit);
         const mark = isIncoming && { source: promotionSource };

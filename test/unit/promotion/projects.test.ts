@@ -257,3 +257,29 @@ test('the preview and `change show` print the difference between the Compose fil
       'service shop-web (changed)\n    environment:\n  -   MODE: fast\n  +   MODE: slow\n',
     );
 });
+
+test('every command that renames a volume warns of the data that it leaves behind', async () => {
+  const chain = await chainOf();
+  const withVolume = (name: string) => ({
+    services: { db: { image: 'demo/db:1', volumes: [`${name}:/data`] } },
+    volumes: { [name]: {} },
+  });
+  await succeeds(apply(chain, 'staging', withVolume('old')));
+  const first = await chain.promote();
+  chain.world.pass(60_000);
+  await succeeds(apply(chain, 'staging', withVolume('new')));
+  expect((await cli(chain, 'promote --dry-run')).out).toMatch(/without the data in \S+\/old/);
+  const second = await chain.promote();
+  for (const line of [
+    'change revert staging-2',
+    `project rollback shop --to ${first.hash}`,
+    'service rollback shop-db',
+    `history undo ${second.hash}`,
+  ]) {
+    const { out, error } = await cli(chain, `${line} --dry-run`);
+    expect(out + error, line).toMatch(/without the data in \S+\/new/);
+  }
+  await succeeds(cli(chain, 'change revert staging-2 --yes'));
+  const { out } = await cli(chain, 'project versions shop');
+  expect(out.match(/\(.*current\)/g)).toEqual(['(current)', '(same as current)']);
+});
