@@ -48,6 +48,8 @@ export const entrySchema = offerSchema.extend({
   batch: z.int().optional(),
   /** The fields in which this environment kept its own value. */
   kept: z.array(z.string()).default([]),
+  /** The fields whose rollout had failed here when the change was published. */
+  failed: z.array(z.string()).optional(),
 });
 export type Entry = z.output<typeof entrySchema>;
 

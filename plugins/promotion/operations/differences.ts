@@ -9,6 +9,7 @@ import { fieldRow } from '../model/display.ts';
 import { renamed, renamedPath, snapshotOf, ownValues } from '../model/fields.ts';
 import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/ledger.ts';
 import { imagePrefix, isCovered, ownerOf, travels } from '../model/paths.ts';
+import { undoneOf } from '../model/undone.ts';
 
 /** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
 function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
@@ -17,7 +18,8 @@ function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
   for (const { change } of ledgerOf(view).active) {
     const state = ledger.entries.has(change.id) ? 'was reverted' : 'is pending';
     for (const path of renamed(change.fields, ledger.sites).keys()) {
-      if (hasChange(ledger, change.id)) causes.delete(path);
+      if (hasChange(ledger, change.id) && !undoneOf(other).get(change.id)?.has(path))
+        causes.delete(path);
       else causes.set(path, `${change.name} ${state} in ${other.env}`);
     }
   }
@@ -64,12 +66,14 @@ export function differences(
 export const hotfixesOf = memoized((view: EnvView) =>
   memoized((previous: EnvView): readonly string[] => {
     const [here, there, back] = [snapshotOf(view), snapshotOf(previous), siteNames(previous, view)];
+    const undone = [...undoneOf(view).values()];
     return [...causesIn(view, previous).keys()].filter((path) => {
       const own = renamedPath(path, back);
       const isShared =
         there.has(ownerOf(path)) && here.has(ownerOf(own)) && baselineOf(view).has(ownerOf(own));
       return (
         isShared &&
+        !undone.some((paths) => paths.has(own)) &&
         travels(path) &&
         !isCovered(path, ledgerOf(previous).stays) &&
         !equalLeaves(here.get(own) ?? null, there.get(path) ?? null)

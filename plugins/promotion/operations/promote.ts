@@ -22,6 +22,7 @@ import { hasChange, ledgerOf, openEditsOf, waitingOf } from '../model/ledger.ts'
 import type { Merged } from '../model/merge.ts';
 import { imagePrefix, isCovered, ownerOf } from '../model/paths.ts';
 import { settingPut, type Offer, entryPut, offerOf } from '../model/records.ts';
+import { isInEffect, undoneOf } from '../model/undone.ts';
 import { confirmUntested, untestedIn } from '../rules/untested.ts';
 import { fileSource, localSource, openSource, type Source } from '../sources.ts';
 import { deploy, type Deployment, type MergeParams } from './deploy.ts';
@@ -93,7 +94,13 @@ export async function promote(
     };
   };
   const deployment = { source, offers, steps, sites, dependencyOf, review };
-  return await deploy(context, given, { ...deployment, isIncoming: source.name !== node.env });
+  const isIncoming = source.name !== node.env;
+  return await deploy(context, given, { ...deployment, isIncoming }).catch((error: unknown) => {
+    if (!(error instanceof ClusterError) || error.code !== 'SERVICE_FAILED') throw error;
+    const revert = `trellis change revert ${offers.map(({ change }) => change.name).join(' ')} --env ${node.env}`;
+    const todo = `${String(error.details['todo'])}; to undo the whole promotion, run \`${revert}\``;
+    throw new ClusterError(error.code, { ...error.details, todo });
+  });
 }
 
 async function choose(context: OperationContext, tools: HostTools, given: Given): Promise<Chosen> {
@@ -106,9 +113,7 @@ async function choose(context: OperationContext, tools: HostTools, given: Given)
         command: 'promote',
       });
     const source = fileSource(context, text, given.fileName);
-    const offers = source.offers.filter(
-      ({ change }) => !hasChange(ledgerOf(node.envView()), change.id),
-    );
+    const offers = source.offers.filter(({ change }) => !isInEffect(node.envView(), change.id));
     return { source, offers, warnings: [] };
   }
   const drafts = [...openEditsOf(node.envView())].filter(
@@ -129,7 +134,8 @@ async function choose(context: OperationContext, tools: HostTools, given: Given)
 }
 
 function chooseFrom(context: OperationContext, source: Source, what: readonly string[]): Chosen {
-  const ledger = ledgerOf(nodeOf(context).envView());
+  const view = nodeOf(context).envView();
+  const ledger = ledgerOf(view);
   const there = source.context;
   const node = nodeOf(there ?? context);
   const selection = select(node, source.offers, what);
@@ -137,26 +143,28 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
   const waiting = there === undefined || what.length === 0 ? all : waitingIn(node, selection);
   const mayPublish = there !== undefined && context.may('operator', source.name);
   const fresh = mayPublish && waiting.size > 0 ? [newOffer(there, waiting)] : [];
-  const lacking = source.offers.filter(({ change }) => !hasChange(ledger, change.id));
+  const lacking = source.offers.filter(({ change }) => !isInEffect(view, change.id));
   const matching = lacking.filter(
     ({ change }) =>
       what.length === 0 || change.fields.keys().some((path) => isCovered(path, selection.paths)),
   );
-  // A change that was reverted here comes back only by name, or together with a later change of one of its objects.
   const news = [...matching.filter(({ change }) => !ledger.entries.has(change.id)), ...fresh];
-  const owners = new Set(news.flatMap(({ change }) => [...change.fields.keys()].map(ownerOf)));
+  const later = compose(news.map(({ change }) => renamed(change.fields, ledger.sites)));
   const wanted = matching.filter(
-    (offer) =>
-      news.includes(offer) || offer.change.fields.keys().some((path) => owners.has(ownerOf(path))),
+    (offer) => news.includes(offer) || returnsWith(view, offer, later),
   );
   const ids = new Set([
     ...selection.ids,
     ...wanted.flatMap(({ change }) => [change.id, ...change.includes]),
   ]);
   const published = lacking.filter(({ change }) => ids.has(change.id));
-  const warnings = published
-    .filter(({ change }) => ledger.entries.has(change.id))
-    .map(({ change }) => `${change.name} was reverted here, and is deployed again`);
+  const warnings = lacking.flatMap(({ change: { id, name } }) => {
+    if (ids.has(id) && ledger.entries.has(id))
+      return `${name} was reverted here, and is deployed again`;
+    const paths = undoneOf(view).get(id);
+    if (paths === undefined) return [];
+    return `${name} was rolled back here in ${firstOf([...paths])}; deploy it again with \`trellis promote ${name}\``;
+  });
   if (waiting.size > 0 && !mayPublish)
     warnings.push(
       `${source.name} has unpublished fields, which only one of its operators can publish`,
@@ -175,6 +183,17 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
     warnings,
     ...(there && offer && { publish: () => publish(there, offer) }),
   };
+}
+
+/** Whether later changes bring back one that was reverted here. Otherwise it comes back only by name. */
+function returnsWith(view: EnvView, { change }: Offer, later: Fields): boolean {
+  const undone = undoneOf(view).get(change.id);
+  // A field may have been set back as a hotfix, which a change of another field must not overwrite.
+  if (undone !== undefined)
+    return undone.values().some((path) => later.has(path) && snapshotOf(view).has(ownerOf(path)));
+  const objectsIn = (fields: Fields): ReadonlySet<string> =>
+    new Set([...fields.keys().map(ownerOf), ...servicesOf(view, fields)]);
+  return !objectsIn(renamed(change.fields, ledgerOf(view).sites)).isDisjointFrom(objectsIn(later));
 }
 
 function permissionQuestions(
@@ -206,9 +225,14 @@ function stepsOf(
     fields: renamed(offer.change.fields, sites),
     isChosen: offers.includes(offer),
     isHere: hasChange(ledgerOf(view), offer.change.id),
+    undone: undoneOf(view).get(offer.change.id),
   }));
-  const steps = all.flatMap(({ fields, isChosen }, index) => {
+  const steps = all.flatMap(({ fields, isChosen, undone }, index) => {
     if (!isChosen) return [];
+    if (undone !== undefined) {
+      const images = [...undone].map((path) => imagePathOf(path, fields.get(path)?.[1] ?? null));
+      return where(fields, (path) => undone.has(path) || images.includes(path));
+    }
     const later = all.slice(index + 1).filter(({ isHere }) => isHere);
     return where(fields, (path) => !later.some((one) => one.fields.has(path)));
   });
@@ -219,7 +243,7 @@ function stepsOf(
         isChosen && (fields.has(path) || fields.keys().some((one) => isCovered(one, prefixes))),
     );
     const writer = all.slice(0, first).findLast(({ fields }) => fields.has(path));
-    return writer?.isHere === false ? writer.name : undefined;
+    return writer?.isHere === false || writer?.undone?.has(path) ? writer.name : undefined;
   };
   return { steps, dependencyOf };
 }
@@ -247,7 +271,9 @@ function entryPuts(
   const values = new Map(snapshotOf(view));
   const local = [...ownValues(view)];
   const skipped = new Set(merged.kept);
-  return offers.map((offer, index) => {
+  return offers.flatMap((offer, index) => {
+    // A change that was rolled back still has its record.
+    if (undoneOf(view).has(offer.change.id)) return [];
     const step = steps[index]!;
     const before = new Map<string, LeafValue>();
     const kept: string[] = [];
@@ -293,7 +319,8 @@ async function resume(
   const view = node.envView();
   const states = statesIn(node);
   const open = ledgerOf(view).active.filter(
-    ({ action, change }) => action === 'promoted' && states.get(change.id) !== 'deployed',
+    ({ action, change }) =>
+      action === 'promoted' && !['deployed', 'reverted'].includes(states.get(change.id)!),
   );
   const isUnplanned = open.some(({ change }) => states.get(change.id) === 'saved');
   const proposal = isUnplanned && context.may('operator', node.env) ? proposePresent(node) : null;

@@ -5,10 +5,13 @@ import { editDocument } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { includesMax, makeChange } from '../model/change.ts';
-import { renamed, type Fields } from '../model/fields.ts';
+import { renamed, snapshotOf, type Fields } from '../model/fields.ts';
 import { hasChange, ledgerOf, openEditsOf } from '../model/ledger.ts';
 import { entryPut, type Offer } from '../model/records.ts';
 import { authorsOf } from './past-writes.ts';
+import { rolloutFields } from './states.ts';
+import { firstOf } from '../../../crdt/listed.ts';
+import { warningMark } from '../../../daemon/operations/wire.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 
 export function refuseTakenName(node: NodeApi, name: string, todo = 'choose a new name'): void {
@@ -77,7 +80,16 @@ export async function publish(context: OperationContext, offer: Offer): Promise<
   const ledger = ledgerOf(node.envView());
   if (hasChange(ledger, offer.change.id)) return;
   refuseTakenName(node, offer.change.name);
-  const put = entryPut({ ...offer, seq: ledger.nextSeq, action: 'published' });
+  const [rolling, current] = [rolloutFields(node), snapshotOf(node.envView())];
+  const unproven = [...offer.change.fields].flatMap(([path, [, to]]) =>
+    rolling.has(path) && isSameValue(current.get(path) ?? null, to) ? path : [],
+  );
+  const failed = unproven.filter((path) => rolling.get(path) === 'failed');
+  if (unproven.length > 0)
+    context.progress(
+      `${warningMark}the rollout of ${firstOf(unproven)} has ${failed.length > 0 ? 'failed' : 'not finished'} in ${node.env}`,
+    );
+  const put = entryPut({ ...offer, seq: ledger.nextSeq, action: 'published', failed });
   await editDocument(context, { message: `publish ${offer.change.name}`, puts: [put] });
 }
 

@@ -15,6 +15,7 @@ import {
 } from '../model/fields.ts';
 import { ledgerOf } from '../model/ledger.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import { undoneOf } from '../model/undone.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ConfigFile } from '../../../crdt/files/model.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
@@ -109,7 +110,9 @@ export function statesIn(
   const blamed = new Set<string>();
   for (const [id, { action, change }] of [...entries].toReversed()) {
     const fields = where(renamed(change.fields, sites), (path) => !blamed.has(ownerOf(path)));
-    own.set(id, action === 'reverted' ? action : stateOf(fields));
+    const state = action === 'reverted' ? action : stateOf(fields);
+    // Rolling back one service must not hide that another one is still failing.
+    own.set(id, state === 'deployed' && undoneOf(node.envView()).has(id) ? 'reverted' : state);
     if (own.get(id) === 'failed') for (const path of fields.keys()) blamed.add(ownerOf(path));
   }
   return new Map(

@@ -45,10 +45,11 @@ export function untestedIn(
   const current = snapshotOf(previous.envView());
   const untested = where(all, (own, [, to]) => {
     const path = renamedPath(own, names);
-    return (
-      unknown.has(path) ||
-      (rolling.get(path) === 'failed' && equalLeaves(current.get(path) ?? null, to))
+    if (equalLeaves(current.get(path) ?? null, to)) return rolling.get(path) === 'failed';
+    const published = ledgerOf(previous.envView()).active.findLast(
+      ({ change }) => change.fields.has(path) && equalLeaves(change.fields.get(path)![1], to),
     );
+    return unknown.has(path) || published?.failed?.includes(path) === true;
   });
   return neverHad(node, untested);
 }

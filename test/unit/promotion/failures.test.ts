@@ -107,3 +107,15 @@ test('a change whose rollout fails is listed as failed, and counts as untested',
   );
   expect((await cli(chain, 'promote --yes --wait')).exit).not.toBe(0);
 });
+
+test('a change that was published while it failed stays untested after staging is repaired', async () => {
+  const chain = await deployed();
+  chain.world.behaviors.set('shop', { successor: { refuses: 'it ended: exit code 1' } });
+  await chain.apply('staging', withShop({ image: 'demo/shop:bad' }));
+  chain.world.pass(60_000);
+  await chain.call('change/publish', { name: 'bad', env: 'staging' });
+  await chain.apply('staging', withShop({}));
+  expect((await chain.refused('cluster/promote', { what: ['bad'] })).code).toBe('UNTESTED_CHANGE');
+  const { error } = await cli(chain, 'promote bad --yes --confirm-env prod --wait');
+  expect(error).toContain('trellis change revert bad --env prod');
+});
