@@ -135,9 +135,8 @@ export async function applyParsed(
   const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
   const unused = warnsOfUnused ? notes.unused.map(formatUnusedFiles) : [];
   const filterPlan = relevantPlanFilter(node, file, [...unused, ...bound, ...disks, ...denied]);
-  const proposed = given.noPlan
-    ? null
-    : withSpaceWarnings(node, storage, filterPlan(proposal.answer));
+  const relevant = filterPlan(proposal.answer);
+  const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
   const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
   const survival = await survivalNotes(context, proposal, given.source);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
@@ -153,7 +152,7 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
-  if (!given.noPlan) reportWarnings(context, filterPlan(proposal.answer));
+  if (!given.noPlan) reportWarnings(context, relevant);
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
@@ -173,10 +172,9 @@ export async function applyParsed(
   // Report the steps relative to the plan from before the change, so that they show what this apply does.
   const news = filterPlan(withPrivileges(final, proposal, namesIn(file)));
   const plan = withSpaceWarnings(node, storageIn(file, node.envView()), news);
-  const planned: ApplyAnswer = { ...done, plan };
-  if (!isWaiting) return planned;
+  if (!isWaiting) return { ...done, plan };
   context.progress(hash !== null || final.isNews ? changeIsMade : nothingIsChanged, plan.services);
-  return await waitUntilRunning(context, given, file, planned);
+  return await waitUntilRunning(context, given, file, { ...done, plan });
 }
 
 /** Summarizes an apply, including the existing secrets, values and images that it replaces. */

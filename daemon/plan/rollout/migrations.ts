@@ -102,7 +102,7 @@ export function migrationWarning(
       .toSorted();
     return first === undefined
       ? `storage ${name} has no snapshot from before the update, so check the data or restore a backup`
-      : `after reverting all services and jobs of the update, restore the before-update snapshot with \`trellis storage rollback ${name} --to ${first}\`, which discards all later writes`;
+      : `after reverting all services and jobs of the update, restore the before-update snapshot with \`trellis storage rollback ${name} --to ${first}\`, which undoes all later writes`;
   });
   const remedy =
     remedies.join('; ') || 'there is no snapshot of it, so check the data or restore a backup';

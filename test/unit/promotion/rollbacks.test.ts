@@ -61,7 +61,7 @@ test('a field that was set back by hand survives a change of another field', asy
 test('a reverted change of a file returns with a later change of its service', async () => {
   const chain = await deployed();
   const version = (content: string, image = shop.image) => ({
-    ...withShop({ image, files: [{ file: 'conf', path: '/app.conf' }] }),
+    ...withShop({ image, files: [{ file: 'conf', mount: '/app.conf' }] }),
     files: { conf: { content } },
   });
   for (const content of ['a', 'b']) {
