@@ -73,13 +73,15 @@ const protectedFields: ReadonlySet<string> = new Set([
 
 /** Warns about secret variables in fields that cannot refer to a secret, and refuses those whose value is missing. */
 export function checkOtherFields(project: Project, { tree }: MarkedFiles): void {
-  const { markers } = project.vault!;
+  const { markers, options } = project.vault!;
+  const todo = (name: string): string =>
+    options.protectsStored === true ? 'pass it in `environment` instead' : `set ${name} in .env`;
   const visit = (path: string, field: FileNode): void => {
     for (const node of scalarsIn(field))
       for (const marker of new Set(markers.in(node.text))) {
         const { name, text } = markers.get(marker)!;
         const words = `${path} uses ${name}, but only \`environment\`, \`command\` and \`healthcheck\` can refer to a secret`;
-        if (markers.areIn(text)) project.errors.add(node, path, `${words}; set ${name} in .env`);
+        if (markers.areIn(text)) project.errors.add(node, path, `${words}; ${todo(name)}`);
         else warnAt(project.warnings, node, path, `${words}: every host can read its value`);
       }
   };
@@ -89,7 +91,8 @@ export function checkOtherFields(project: Project, { tree }: MarkedFiles): void 
   for (const section of ['volumes', 'networks'])
     for (const { key, value } of entriesOf(nodeAt(tree, section))) visit(join(section, key), value);
   for (const marker of new Set(markers.in(JSON.stringify(project.builds)))) {
-    const words = `a \`build\` section uses ${markers.get(marker)!.name}, but cannot read stored secrets; set it in .env`;
+    const { name } = markers.get(marker)!;
+    const words = `a \`build\` section uses ${name}, but cannot read stored secrets; ${todo(name)}`;
     project.errors.add({ line: 0, column: 0 }, 'services', words);
   }
 }

@@ -36,6 +36,13 @@ export function secretMountOf(service: ServiceReading, wanted: WantedFile): Secr
   const own = section === 'secrets' ? name : `configs.${name}`;
   const choice = vault.choice(own, name);
   const secret = vault.nameOf(`${section} ${name}`, own);
+  const text = 'text' in declared.from ? declared.from.text : '';
+  const variable = vault.markers.get(text)?.name;
+  const stored = `${service.project.name}.${variable}`;
+  const mayKeep = vault.isStored(secret) && vault.options.protectsStored !== true;
+  if (variable !== undefined && vault.isStored(stored) && (!mayKeep || stored === secret))
+    return externalMount(service, vault, wanted, vault.keep(stored));
+  if (vault.markers.areIn(text)) reportUnfilled(service, wanted, mayKeep);
   const isLikely = section === 'secrets' || markedConfigs.has(name) || vault.isStored(secret);
   const contents = isLikely || choice === 'secret' ? contentsOf(service, declared, secret) : null;
   // A value that only the cluster has cannot be uploaded, whatever the user chose.
@@ -60,16 +67,26 @@ export function secretMountOf(service: ServiceReading, wanted: WantedFile): Secr
   return null;
 }
 
+/** Reports an entry that uses a variable whose value only the cluster has. */
+function reportUnfilled(service: ServiceReading, wanted: WantedFile, mayKeep: boolean): void {
+  const { at, section, name } = wanted;
+  const words = `refers to ${name}, which uses a stored secret that cannot be inserted into a file`;
+  const secret = `${service.project.name}.${name}`;
+  const todo = `store the whole file with \`trellis secret put ${secret}\`, and mount it under \`secrets\` with \`{ external: true, name: ${secret} }\``;
+  if (mayKeep) service.warn(at, section, `${words}; the stored file is kept, without any edits`);
+  else service.error(at, section, `${words}; ${todo}`);
+}
+
 function externalMount(
   service: ServiceReading,
   vault: ProjectSecrets,
-  { at, name, target, rights }: WantedFile,
+  { at, section, name, target, rights }: WantedFile,
   secret: string,
 ): SecretMount {
   const nameFault = secretNameError(secret);
   const reason = nameFault === null ? mountFault(target, rights) : `its name ${nameFault}`;
   if (reason !== null)
-    service.error(at, 'secrets', `refers to ${name}, which cannot be mounted because ${reason}`);
+    service.error(at, section, `refers to ${name}, which cannot be mounted because ${reason}`);
   // A secret that `trellis secret put` created must outlive the project.
   if (vault.options.stored[secret] === service.project.name) vault.keep(secret);
   return mountOf(secret, target, rights);

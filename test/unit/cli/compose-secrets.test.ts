@@ -160,6 +160,30 @@ test('with --keep-secrets, sends the same project from a directory that has no v
   expect(JSON.parse(kept.text)).toEqual(JSON.parse(first.text));
 });
 
+test('never silently ignores an edit to a config that uses a stored password', async () => {
+  const config = (content: string): void =>
+    project(
+      'environment: [API_TOKEN], configs: [ini]',
+      `configs: { ini: { content: '${content}' } }`,
+    );
+  const fromGit = () => apply('--keep-secrets', '--confine', dir, '--project', 'shop');
+  config('pw=$API_TOKEN');
+  write('.env', 'API_TOKEN=zq1');
+  await apply();
+  remove('.env');
+  config('new=on pw=$API_TOKEN');
+  const kept = await apply('--keep-secrets');
+  expect([kept.code, kept.said]).toEqual([0, expect.stringContaining('without any edits')]);
+  const { code, said } = await fromGit();
+  expect([code === 0, said]).toEqual([false, expect.stringContaining('secret put shop.ini')]);
+  config('$API_TOKEN');
+  expect(objectsIn((await fromGit()).text).services[0]?.secrets).toEqual([
+    { secret: 'shop.API_TOKEN', file: '/ini' },
+  ]);
+  project("entrypoint: [run, '$API_TOKEN']");
+  expect((await fromGit()).said).toContain('pass it in `environment` instead');
+});
+
 test('recommends --keep-secrets only if it would keep a missing secret', async () => {
   project('environment: [DB_PASSWORD, MODE]');
   write('.env', 'DB_PASSWORD=zq1\nMODE=fast');
