@@ -14,6 +14,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import type { UnseenImage } from '../desired/apply-answers.ts';
 import { uploadedImage } from './convert-image.ts';
+import { storedVersion } from './image-config.ts';
 import type { ImageRow } from './image-answers.ts';
 import { dependentsOf } from '../services/dependents.ts';
 import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
@@ -47,6 +48,7 @@ interface PullOptions {
   readonly looks?: PullPolicies | undefined;
   /** Check the registries again for all tags, except those for which the file sets another pull policy. */
   readonly pull?: boolean;
+  readonly overwrite?: boolean;
 }
 
 export interface ImagesOfFile {
@@ -81,10 +83,10 @@ export async function imagesOf(
   context: OperationContext,
   node: NodeApi,
   file: DesiredFile,
-  { looks = {}, pull = false, uploaded }: PullOptions,
+  { looks = {}, pull = false, uploaded, overwrite = false }: PullOptions,
 ): Promise<ImagesOfFile> {
   const { runtime } = context;
-  const uploads = await changedUploads(context, node, uploaded);
+  const uploads = await changedUploads(context, { uploaded, overwrite });
   const here = uploads.map(({ reference }) => reference);
   const due: string[] = [];
   const platforms = new Map(uploads.map(({ reference, platform }) => [reference, platform!]));
@@ -119,7 +121,8 @@ export async function imagesOf(
       if (isPulled && hasRegistry(image) && look !== 'built') continue;
       const id = await runtime.localImageId(image);
       if (id !== null) {
-        if (!(await shouldPushLocalImage(context, runtime, { image, id, entry, look }))) continue;
+        const local = { image, id, entry, look, isForced: overwrite && look === 'built' };
+        if (!(await shouldPushLocalImage(context, runtime, local))) continue;
         here.push(image);
         const platform = await runtime.imagePlatform(image);
         if (platform !== null) platforms.set(image, platform);
@@ -135,9 +138,7 @@ export async function imagesOf(
   } catch (error) {
     // A host without a container engine can still apply files for other hosts to run.
     if (asClusterError(error).code !== 'ENGINE_UNREACHABLE') throw error;
-    context.progress(
-      'the container engine on this host is not responding; skipping the check for local images',
-    );
+    context.progress(engineUnreachable);
     isLookedFor = false;
   }
   refuseUnrunnable(node, file.services, platforms);
@@ -156,18 +157,35 @@ function isSharedWithOthers(context: OperationContext, image: string, isDue: boo
   return isShared;
 }
 
+/** Throws STALE for an image that was rolled back: a previous version that is newer than the current one. */
 async function changedUploads(
   context: OperationContext,
-  node: NodeApi,
-  uploaded: PullOptions['uploaded'] = {},
+  { uploaded = {}, overwrite = false }: PullOptions,
 ): Promise<readonly ImageRow[]> {
-  const { images } = node.envView();
-  const changed = Object.entries(uploaded).filter(
-    ([image, hash]) => images.get(image)?.manifest !== hash,
-  );
-  return await Promise.all(
-    changed.map(([image, hash]) => uploadedImage(context.blobs, image, hash)),
-  );
+  const createdMs = async (entry: ImageEntry | undefined): Promise<number> =>
+    (await storedVersion(context, entry)).stored?.createdMs ?? NaN;
+  const rows: ImageRow[] = [];
+  for (const [image, hash] of Object.entries(uploaded)) {
+    const current = nodeOf(context).envView().images.get(image);
+    if (current?.manifest === hash) continue;
+    const previous = previousImages(context).find(
+      (one) => one.reference === image && one.manifest === hash,
+    );
+    if (!overwrite && previous && (await createdMs(previous)) > (await createdMs(current)))
+      throw new ClusterError('STALE', {
+        what: `image ${image} was rolled back, so it has`,
+        since: 'this build was applied',
+        look: 'trellis history',
+        override: '--overwrite',
+      });
+    rows.push(await uploadedImage(context.blobs, image, hash));
+  }
+  return rows;
+}
+
+function previousImages(context: OperationContext): readonly ImageEntry[] {
+  const changes = nodeOf(context).committedPlan()?.inputs.changes ?? [];
+  return changes.flatMap(previousVersionsOf).flatMap(({ formerImage }) => formerImage ?? []);
 }
 
 /** Whether an image's tag is due to be checked again. Also true if the time of the last check is unknown. */
@@ -194,6 +212,8 @@ export function unseenOf(
 }
 
 const unseenShownMax = 20;
+const engineUnreachable =
+  'the container engine on this host is not responding; skipping the check for local images';
 const builtImageMissing = "the image was built, but this host's container engine does not have it";
 
 interface LocalImage {
@@ -201,12 +221,13 @@ interface LocalImage {
   readonly id: string;
   readonly entry: ImageEntry | undefined;
   readonly look: PullPolicies[string] | undefined;
+  readonly isForced: boolean;
 }
 
 async function shouldPushLocalImage(
   context: OperationContext,
   runtime: ContainerRuntime,
-  { image, id, entry, look }: LocalImage,
+  { image, id, entry, look, isForced }: LocalImage,
 ): Promise<boolean> {
   if (entry === undefined) return true;
   if (id === entry.imageId) return false;
@@ -221,8 +242,7 @@ async function shouldPushLocalImage(
     return false;
   }
   // Do not push a newer local image if a service was deliberately rolled back from it.
-  const changes = how === 'newer' ? (nodeOf(context).committedPlan()?.inputs.changes ?? []) : [];
-  for (const one of changes.flatMap(previousVersionsOf).flatMap((old) => old.formerImage ?? [])) {
+  for (const one of how === 'newer' && !isForced ? previousImages(context) : []) {
     const isSame = one.reference === image && (await runtime.compareImage(image, one)) === 'same';
     if (!isSame && one.imageId !== id) continue;
     context.progress(

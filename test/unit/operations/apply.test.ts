@@ -1,3 +1,7 @@
+import { createHash } from 'node:crypto';
+import { mkdtempDisposable, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { ApplyAnswer } from '../../../daemon/operations/desired/desired-answers.ts';
 import type { PlanAnswer } from '../../../daemon/operations/edit-answers.ts';
@@ -12,6 +16,9 @@ import { serviceOperations } from '../../../daemon/operations/services/service.t
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
+import type { Hash } from '../../../crdt/ids.ts';
+import type { Blobs } from '../../../plugins/api.ts';
+import { encodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { eventually } from '../../await.ts';
 import { FakeNode, runOperation, session } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
@@ -793,6 +800,35 @@ services:
     const compareImage: typeof runtime.compareImage = async (_, { imageId }) =>
       imageId === 'sha256:1' ? 'same' : 'newer';
     expect((await apply(file(), {}, { runtime: { ...runtime, compareImage } })).pushed).toEqual([]);
+    // A deployment from Git must run what it has built.
+    id = 'sha256:1';
+    const forced = { overwrite: true, looks: { 'demo/site:1': 'built' } };
+    expect((await apply(file(), forced, options)).pushed).toEqual(['demo/site:1']);
+  });
+
+  test.each([
+    ['refuses to upload an image that was rolled back, without --overwrite', '2025', 'STALE'],
+    ['uploads the older image of a reverted commit', '2027', 'pushed 1'],
+  ])('%s', async (_, currentYear, outcome) => {
+    await using directory = await mkdtempDisposable(join(tmpdir(), 'trellis-uploads-'));
+    const path = (hash: string): string => join(directory.path, hash);
+    const put: Blobs['put'] = async (source) => {
+      const bytes = source as Uint8Array;
+      const hash = createHash('sha256').update(bytes).digest('hex') as Hash;
+      await writeFile(path(hash), bytes);
+      return { hash, sizeBytes: bytes.length };
+    };
+    const upload = async (created: string, overwrite = false): Promise<string> => {
+      const fields = { created, os: 'linux', architecture: 'amd64', rootfs: { diff_ids: [] } };
+      const config = await put(Buffer.from(JSON.stringify(fields)));
+      const uploaded = { 'demo/site:1': (await put(encodeManifest({ config, layers: [] }))).hash };
+      const blobs = { path, put, has: () => true };
+      return `pushed ${(await apply(file(), { uploaded, overwrite }, { blobs })).pushed.length}`;
+    };
+    await upload('2026');
+    await upload(currentYear);
+    expect(await upload('2026').catch(({ code }: ClusterError) => code)).toBe(outcome);
+    expect(await upload('2026', true)).toBe(outcome === 'STALE' ? 'pushed 1' : 'pushed 0');
   });
 
   test('--wait returns once all hosts have the edit and all of its services are healthy', async () => {
