@@ -12,6 +12,7 @@ import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { secretsFor } from '../vault/needs.ts';
 import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';
+import { automationSecret } from '../../tokens/service.ts';
 import { repositoryPasswords } from './repository-passwords.ts';
 
 export interface ExposedSecret extends Secret {
@@ -65,18 +66,28 @@ export function secretsSeenBy(context: OperationContext, host: string): readonly
   return readableBy(context, findHost(node, host));
 }
 
+/** Returns how to replace the token of an automation, or null for any other secret. */
+export function tokenAdvice(secret: string): string | null {
+  const prefix = automationSecret('token', '');
+  if (!secret.startsWith(prefix)) return null;
+  return `run \`trellis token rm ${secret.slice(prefix.length)}\`, and then repeat the project's \`git add\` or \`image auto-update\``;
+}
+
 /** Tells the operator how to change the secrets. `renewArguments` selects the generated ones. */
 export function exposureWarnings(
   reader: string,
   secrets: readonly ExposedSecret[],
   renewArguments?: string,
 ): readonly string[] {
-  const passwords = secrets.flatMap(({ name, isPassword }) => (isPassword ? name : []));
-  const plain = secrets.filter(({ isPassword }) => !isPassword);
+  const specialAdvice = ({ name, isPassword }: ExposedSecret): string | null =>
+    isPassword
+      ? `it is the password of a backup repository; change it with \`trellis secret put ${name} --add-key\`, and then remove the old one with \`restic key remove\``
+      : tokenAdvice(name);
+  const plain = secrets.filter((secret) => specialAdvice(secret) === null);
   const generated = plain.flatMap(({ name, generate }) => (generate === undefined ? [] : name));
   const others = plain.flatMap(({ name, generate }) => (generate === undefined ? name : []));
-  const warning = (names: readonly string[], todo: string): readonly string[] =>
-    names.length === 0
+  const warning = (names: readonly string[], todo: string | null): readonly string[] =>
+    names.length === 0 || todo === null
       ? []
       : [
           `${reader} could read ${names.length === 1 ? 'secret' : 'secrets'} ${listed(names, names.length)}: ${todo}`,
@@ -88,12 +99,7 @@ export function exposureWarnings(
   return [
     ...warning(generated, `run \`trellis secret renew ${renewArguments ?? generated.join(' ')}\``),
     ...warning(others, `revoke the old value where it was issued, and run ${put}`),
-    ...passwords.flatMap((name) =>
-      warning(
-        [name],
-        `it is the password of a backup repository; change it with \`trellis secret put ${name} --add-key\`, and then remove the old one with \`restic key remove\``,
-      ),
-    ),
+    ...secrets.flatMap((secret) => warning([secret.name], specialAdvice(secret))),
   ];
 }
 

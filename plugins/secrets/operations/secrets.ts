@@ -6,7 +6,7 @@ import { secretsInTexts } from '../../../crdt/file/templates.ts';
 import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { firstOf } from '../../../crdt/listed.ts';
-import { ClusterError, invalid } from '../../../daemon/errors.ts';
+import { ClusterError, invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {
   authorsOf,
@@ -29,7 +29,7 @@ import type { SecretChange, SecretRow } from './answers.ts';
 import { decodeValue, prepareValues, type PreparedValues } from './new-values.ts';
 import { waitForHostFiles } from '../../files/service.ts';
 import { credentialError, credentialUsers, refuseCredentialsInUse } from '../credentials.ts';
-import { exposureWarnings, secretsSeenBy, type ExposedSecret } from './exposure.ts';
+import { exposureWarnings, secretsSeenBy, tokenAdvice, type ExposedSecret } from './exposure.ts';
 import {
   approvePasswords,
   repositoryPasswords,
@@ -43,6 +43,8 @@ const nothingStored = { storedOn: [], notStoredOn: [] };
 export const secretOperations: readonly Operation[] = [
   handle(commands['secret ls'], (context, given) => rowsOf(nodeOf(context, given), given.prefix)),
   handle(commands['secret put'], (context, given) => {
+    const todo = tokenAdvice(given.name);
+    if (todo !== null) refuse(`${given.name} is a token that Trellis creates itself`, todo);
     const value = decodeValue(given.name, given.secretValue, given.encoding);
     return putValues(context, given, new Map([[given.name, value]]));
   }),
@@ -78,10 +80,10 @@ export const secretOperations: readonly Operation[] = [
     ];
     const manual = secrets.find(({ generate }) => generate === undefined);
     if (manual !== undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${manual.name} is not generated`,
-        todo: `set a new value with \`trellis secret put ${manual.name}\``,
-      });
+      refuse(
+        `secret ${manual.name} is not generated`,
+        `set a new value with \`trellis secret put ${manual.name}\``,
+      );
     const values = secrets.map((secret) => ({ secret, value: null }));
     const answer: SecretChange =
       values.length === 0
@@ -95,10 +97,10 @@ export const secretOperations: readonly Operation[] = [
     const secret = findSecret(nodeOf(context, given), given.name);
     const { name, previous } = secret;
     if (previous === undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${name} has no previous value`,
-        todo: `set a new value with \`trellis secret put ${name}\``,
-      });
+      refuse(
+        `secret ${name} has no previous value`,
+        `set a new value with \`trellis secret put ${name}\``,
+      );
     const puts = versionPuts(secret, previous);
     await approvePasswords(context, [{ secret, next: { version: previous }, puts }], given);
     return await change(context, given, 'roll back', {
@@ -114,18 +116,18 @@ export const secretOperations: readonly Operation[] = [
     const users = usersBySecret(node.planInputs());
     const used = names.find((name) => users.has(name));
     if (used !== undefined)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${used} is used by ${firstOf(users.get(used) ?? [])}`,
-        todo: 'remove it from the files that refer to it, and apply them first',
-      });
+      refuse(
+        `secret ${used} is used by ${firstOf(users.get(used) ?? [])}`,
+        'remove it from the files that refer to it, and apply them first',
+      );
     refuseCredentialsInUse(node, names, given.force);
     const passwords = repositoryPasswords(node);
     const password = names.find((name) => passwords.has(name));
     if (password !== undefined && !given.force)
-      throw new ClusterError('CONFLICT', {
-        reason: `secret ${password} is the password of the removed repository ${passwords.get(password)}, whose backups cannot be read without it`,
-        todo: 'add --force if you have a copy of the password or no longer need those backups',
-      });
+      refuse(
+        `secret ${password} is the password of the removed repository ${passwords.get(password)}, whose backups cannot be read without it`,
+        'add --force if you have a copy of the password or no longer need those backups',
+      );
     const message = `remove secret ${firstOf(names)}`.slice(0, 400);
     const actions = names.map((name) => `remove secret ${name}`);
     return editAndPlan(context, { ...given, actions }, { message, puts });
@@ -170,15 +172,15 @@ function refuseUnsuitable(name: string, known: Secret | undefined, isVolatile: b
   const fault = secretNameError(name);
   if (fault !== null) throw new ClusterError('INVALID', { reason: `a secret's name ${fault}` });
   if (known?.isPerHost === true)
-    throw new ClusterError('CONFLICT', {
-      reason: `secret ${name} is generated for each host`,
-      todo: `generate new values with \`trellis secret renew ${name}\``,
-    });
+    refuse(
+      `secret ${name} is generated for each host`,
+      `generate new values with \`trellis secret renew ${name}\``,
+    );
   if (known !== undefined && isVolatile && known.isVolatile !== true)
-    throw new ClusterError('CONFLICT', {
-      reason: `secret ${name} already exists and is persistent`,
-      todo: 'declare it with `volatile: true` in a file, and apply that file first',
-    });
+    refuse(
+      `secret ${name} already exists and is persistent`,
+      'declare it with `volatile: true` in a file, and apply that file first',
+    );
 }
 
 function refuseBinary(node: NodeApi, name: string): void {

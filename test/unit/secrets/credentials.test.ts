@@ -138,6 +138,15 @@ describe("the DNS hook's secret", () => {
   });
 });
 
+test('the token of an automation is replaced by revoking it, and not with `secret put`', async () => {
+  const name = 'trellis:token:git-prod-blog';
+  const advice = 'run `trellis token rm git-prod-blog`';
+  await run('secret/import', { secrets: { [name]: 'token' } });
+  await expect(put(name, 'junk')).rejects.toThrow(advice);
+  const { warnings } = await run('secret/renew', { seenBy: 'h3' });
+  expect(warnings).toEqual([expect.stringContaining(advice)]);
+});
+
 describe('with secrets for two roles', () => {
   const renew = (seenBy: string): Promise<SecretChange> => run('secret/renew', { seenBy });
   const remove = (host: string): Promise<EditAnswer> => run('host/remove', { host, force: true });
