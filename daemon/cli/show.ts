@@ -19,6 +19,8 @@ const interruptMessages: Partial<Record<ProgressCode, string>> = {
 
 export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>> {
   const { terminal, options } = run;
+  // A call that is repeated after a confirmation sends its warnings again.
+  const warned = new Set<string>();
   return {
     onProgress: (text, plan = [], code?) => {
       if (plan.length > 0 && !options.isJson) {
@@ -31,8 +33,9 @@ export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>>
       const { style } = terminal;
       const words = plainText(text);
       if (code !== undefined && terminal.showProgress !== undefined) terminal.showProgress(words);
-      else if (code !== 'detail')
+      else if (code !== 'detail' && !warned.has(text))
         terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));
+      if (text.startsWith(warningMark)) warned.add(text);
     },
   };
 }

@@ -38,7 +38,7 @@ export interface Problem {
   /** Set if the problem keeps the host from applying its configuration. The host retries until it is fixed. */
   readonly holdsUp?: true;
   /** The field of the `status` response that lists a notice. Without it, the notice appears only as a finding. */
-  readonly statusField?: 'setAside' | 'replication';
+  readonly statusField?: 'setAside' | 'replication' | 'deployments';
 }
 
 /** A problem as a check finds it. The code and severity default to those of the check. */

@@ -43,6 +43,7 @@ export function statusIn(seen: Situation): StatusAnswer {
   const differences = differencesIn(seen);
   const placing = placingRemarks(seen);
   const setAside = noticesIn(seen, 'setAside');
+  const deployments = noticesIn(seen, 'deployments');
   const replication = [
     ...noticesIn(seen, 'replication'),
     ...seen.background.map(({ summary, details }) => `${summary} (${details})`),
@@ -73,6 +74,7 @@ export function statusIn(seen: Situation): StatusAnswer {
     ...(replication.length > 0 && { replication }),
     ...(seen.drains.length > 0 && { drains: seen.drains }),
     ...(placing.length > 0 && { placing }),
+    ...(deployments.length > 0 && { deployments }),
   };
 }
 

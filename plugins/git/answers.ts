@@ -9,6 +9,7 @@ export interface GitRow {
     | 'waiting'
     | 'deploying'
     | 'deployed'
+    | 'stopped'
     | 'failed'
     | 'stalled'
     | 'drifted'

@@ -166,11 +166,11 @@ export default section('desired state', {
 });
 
 function stateLine({ project, state, commit, branch, warnings }: GitRow): string {
-  if (state === 'deployed')
-    return [
-      ...warnings.map((text) => `warning: ${text}`),
-      `${project} runs commit ${shortCommit(commit ?? '')} of branch ${branch}`,
-    ].join('\n');
+  const notes = warnings.map((text) => `warning: ${text}\n`).join('');
+  const version = `commit ${shortCommit(commit ?? '')} of branch ${branch}`;
+  if (state === 'deployed') return `${notes}${project} runs ${version}`;
+  if (state === 'stopped')
+    return `${notes}${version} is applied, but stopped services have not run it; start them with \`trellis project start ${project} --wait\``;
   if (state === 'paused')
     return `paused ${project}; continue with \`trellis git resume ${project}\``;
   return `requested a deployment of ${project}; follow it with \`trellis git ls\``;

@@ -74,7 +74,8 @@ function check(
     gitProjects(node).flatMap((git) => {
       const problem = problemOf(node, git);
       const objects = [{ kind: 'project', name: git.project }] as const;
-      return problem === null ? [] : { subject: subjectOf(git), objects, ...problem };
+      if (problem === null) return [];
+      return { subject: subjectOf(git), objects, statusField: 'deployments', ...problem };
     });
   return { code, severity: 'warn', isAdvisory: true, skipsDoctor: true, find };
 }

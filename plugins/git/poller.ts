@@ -169,7 +169,9 @@ export class Poller {
         await this.#builds.run(async () => {
           commit = await new Remote(options).checkOut(directory, head);
           step('building and applying');
-          warnings = await applyCommit(git, { directory, commit, socket, token, signal });
+          const known = this.#node.committedPlan()?.plan.warnings ?? [];
+          const all = await applyCommit(git, { directory, commit, socket, token, signal });
+          warnings = all.filter((warning) => !known.includes(warning));
         });
       }
       step('waiting for the services of');

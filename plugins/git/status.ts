@@ -104,6 +104,12 @@ export function stallOf(node: NodeApi, { project }: GitProject): GitRow['problem
   };
 }
 
+/** Returns the state of a project whose last commit has not failed. */
+export function appliedState(node: NodeApi, project: string): 'deployed' | 'stopped' {
+  const services = node.envView().services.values();
+  return services.some((one) => one.source === project && !one.isEnabled) ? 'stopped' : 'deployed';
+}
+
 export function gitRow(node: NodeApi, project: string): GitRow {
   const git = findGitProject(node, project);
   const { source, commit, outcome } = git;
@@ -121,7 +127,7 @@ export function gitRow(node: NodeApi, project: string): GitRow {
     url: source.url,
     branch: source.branch,
     state: (Object.entries(states).find(([, holds]) => holds)?.[0] ??
-      'deployed') as GitRow['state'],
+      appliedState(node, project)) as GitRow['state'],
     commit,
     attemptedAt: outcome?.[2] ?? null,
     host: deployerOf(node)?.name ?? null,

@@ -15,7 +15,8 @@ export async function checkGit(run: Run): Promise<void> {
   if (first === undefined) return;
   for (let round = 0; round < roundsMax; round++) {
     const { state, commit, problem } = (await read())!;
-    if (state === 'deployed' && commit !== first.commit) return await run.checkDisks();
+    if (['deployed', 'stopped'].includes(state) && commit !== first.commit)
+      return await run.checkDisks();
     if (problem?.text.includes('`trellis git add`'))
       await run.operator.run(host, `git add ${gitArgs}`);
     if (state === 'paused' || state === 'drifted')

@@ -39,6 +39,7 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     ...(data.setAside ?? []),
     ...(data.drains ?? []),
     ...(data.placing ?? []),
+    ...(data.deployments ?? []),
     ...(data.encryption === 'off'
       ? ['encryption between hosts is off; turn it on with `trellis env set network.encrypt on`']
       : []),

@@ -70,6 +70,8 @@ export interface StatusAnswer {
    * overcommitted. Omitted if there is none, and by older releases.
    */
   readonly placing?: readonly string[];
+  /** Why projects do not follow their Git repositories. This does not affect `ok`. */
+  readonly deployments?: readonly string[];
 }
 
 export interface EventRow {

@@ -16,6 +16,7 @@ import { handle, reportStep, until, type ParamsOf } from '../../../daemon/sdk/op
 import { errorCharsMax, shortCommit, type GitRow } from '../answers.ts';
 import { recordPuts } from '../schema.ts';
 import {
+  appliedState,
   driftOf,
   failureOf,
   findGitProject,
@@ -78,7 +79,7 @@ async function request(
   return noWait ? gitRow(node, project) : await waitForOutcome(context, project);
 }
 
-/** Waits until the latest request is answered. Throws DEPLOYMENT_FAILED unless its commit runs. */
+/** Waits until the latest request is answered. Throws DEPLOYMENT_FAILED unless its commit is applied. */
 export function waitForOutcome(context: OperationContext, project: string): Promise<GitRow> {
   const node = nodeOf(context);
   let shown = '';
@@ -90,7 +91,8 @@ export function waitForOutcome(context: OperationContext, project: string): Prom
     const problem = holdOf(node.envView(), git) ?? (isAnswered ? failureOf(git) : stall);
     if (problem !== null)
       throw new ClusterError('DEPLOYMENT_FAILED', { reason: problem.text, todo: problem.todo });
-    return isAnswered ? { ...gitRow(node, project), state: 'deployed', problem: null } : null;
+    const state = appliedState(node, project);
+    return isAnswered ? { ...gitRow(node, project), state, problem: null } : null;
   };
   const timedOut = () => ({ what: `the deployment of ${project}`, todo: 'see `trellis git ls`' });
   return until(context, { timeoutMs: waitMsMax, check, timedOut });
@@ -114,7 +116,9 @@ async function finish(
   // A host that has lost the lease may be cut off, and then sees failures that do not exist.
   context.signal.throwIfAborted();
   const outcome = [hash, given.request, isoOf(context.clock.wallMs()), error] as const;
-  const message = `commit ${shortCommit(hash)} of ${project} ${error === '' ? 'is deployed' : 'failed to deploy'}`;
+  const isStopped = appliedState(node, project) === 'stopped';
+  const success = isStopped ? 'is applied, but has stopped services' : 'is deployed';
+  const message = `commit ${shortCommit(hash)} of ${project} ${error === '' ? success : 'failed to deploy'}`;
   await editDocument(context, {
     message,
     puts: recordPuts(project, {

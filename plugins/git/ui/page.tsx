@@ -23,6 +23,7 @@ const badges = {
   waiting: { tone: 'idle', label: 'Waiting' },
   deploying: { tone: 'idle', label: 'Deploying' },
   deployed: { tone: 'ok', label: 'Deployed' },
+  stopped: { tone: 'idle', label: 'Stopped' },
   failed: { tone: 'bad', label: 'Failed' },
   stalled: { tone: 'warn', label: 'Stalled' },
   drifted: { tone: 'warn', label: 'Changed outside Git' },
