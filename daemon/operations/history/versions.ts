@@ -89,7 +89,7 @@ async function rollBack(
   refuseOrphans(view, after);
   await fetchContents(context, view, after);
   const diff = await compareDefinitions(current, state, context.isViewer);
-  const kept = keptWarnings(state, version.after);
+  const kept = [...keptWarnings(state, version.after), ...secretWarnings(current, state)];
   const { hash, changed, plan, seenBy } = await applyParsed(context, params, {
     file,
     was,
@@ -151,4 +151,11 @@ function rolledBackPuts(node: NodeApi, puts: readonly LeafPut[]): readonly LeafP
       const pointers = new Set([...earlier, ...written.get(id)!.map(({ pointer }) => pointer)]);
       return { object: id, pointer: rolledBackPointer, value: [...pointers] };
     });
+}
+
+function secretWarnings(current: ProjectState, state: ProjectState): readonly string[] {
+  const text = 'returns to its previous value, which a database or provider may no longer accept';
+  return differingObjects(current, state)
+    .filter((title) => state.get(title)?.kind === 'secret')
+    .map((title) => `${title} ${text}; --keep-secrets avoids that`);
 }

@@ -164,7 +164,7 @@ test('restores the previous value of a secret, and reports an older one', async 
     expect(hash).toBeNull();
     expect(warnings?.[0]).toContain('secret shop.API_TOKEN is not rolled back');
   }
-  await rollBack(second);
+  expect((await rollBack(second)).warnings?.join()).toContain('--keep-secrets');
   expect(value()).toBe(previous);
   await deploy({ web: web(2) });
   await expect(rollBack(second)).rejects.toThrow('trellis secret put shop.API_TOKEN');
