@@ -8,7 +8,6 @@ export const pluginContracts = [
   'clock.ts',
   'errors.ts',
   'health/problem.ts',
-  'operations/member-access.ts',
   'operations/operation-hooks.ts',
   'operations/operation.ts',
   'operations/wire.ts',

@@ -1,7 +1,7 @@
 /** The registry of environments and their order (the chain), which are settings of the `cluster` document. */
 import { compareText } from './codec.ts';
 import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
-import { pointerOf, segmentsOf } from './document/pointer.ts';
+import { pointerOf, segmentsOf } from './document/leaves.ts';
 
 export const clusterDoc = 'cluster';
 

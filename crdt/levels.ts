@@ -6,9 +6,8 @@
 import { isHostAddress } from './addresses/host-address.ts';
 import type { Shape } from './kinds/field.ts';
 import { objectKinds, tableOf, type ObjectKind } from './kinds/kinds.ts';
-import type { LeafPut, LeafReader, LeafValue } from './document/leaves.ts';
+import { segmentsOf, type LeafPut, type LeafReader, type LeafValue } from './document/leaves.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
-import { segmentsOf } from './document/pointer.ts';
 import { pluginSchemas } from '../plugins/generated/schema.ts';
 import { hostServiceOf, hostServicesLevel } from './containers/host-services.ts';
 import { approvalLevel } from './approval.ts';

@@ -1,12 +1,11 @@
 /** Reads an environment's settings from the replicated configuration: hosts, images, cluster port numbers and policies. */
 import { compareText } from './codec.ts';
 import type { Hash, HostId } from './ids.ts';
-import type { LeafValue } from './document/leaves.ts';
+import { segmentsOf, type LeafValue } from './document/leaves.ts';
 import type { DrainOptions, EnvView, HostSettings } from './model.ts';
 import { firstLevel, levelOf } from './levels.ts';
 import { readImagePorts } from './containers/image-ports.ts';
 import { isServiceNumber } from './addresses/numbers.ts';
-import { segmentsOf } from './document/pointer.ts';
 import { isAddressIndex } from './addresses/service-address.ts';
 import { isWindowText } from './window-text.ts';
 import type { ImageEntry } from './objects.ts';

@@ -25,7 +25,7 @@ import { loopbackKey } from './addresses/host-claims.ts';
 import { imagePortsOf } from './containers/image-ports.ts';
 import { firstLevel, narrowPortsLevel, serviceAddressLevel } from './levels.ts';
 import { chosenNumber, freeNumber, resolveNumbers } from './addresses/numbers.ts';
-import { pointerOf } from './document/pointer.ts';
+import { pointerOf } from './document/leaves.ts';
 import { addressIndexRange } from './addresses/service-address.ts';
 import { fileProblems } from './files/problems.ts';
 import { readSettings, type Settings } from './settings.ts';

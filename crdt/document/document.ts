@@ -15,8 +15,7 @@ import * as A from '@automerge/automerge';
 import { compareText } from '../codec.ts';
 import type { Hash, ObjectId, SessionId } from '../ids.ts';
 import type { LeafSource } from './leaf-source.ts';
-import type { LeafPut, LeafReader, LeafValue } from './leaves.ts';
-import { equalLeaves } from './pointer.ts';
+import { equalLeaves, type LeafPut, type LeafReader, type LeafValue } from './leaves.ts';
 import { jsonOrNull } from '../json.ts';
 
 export type Container = ObjectId | 'names' | 'settings';

@@ -4,9 +4,8 @@
  */
 import { compareText } from '../codec.ts';
 import type { ObjectId } from '../ids.ts';
-import type { LeafValue } from './leaves.ts';
+import { pointerOf, segmentsOf, type LeafValue } from './leaves.ts';
 import type { Problem } from './problem.ts';
-import { pointerOf, segmentsOf } from './pointer.ts';
 
 export class LeafSet {
   readonly map = new Map<string, LeafValue>();

@@ -1,7 +1,7 @@
 /**
- * Types for leaves, the individual fields of the replicated configuration. A leaf is a scalar value addressed by an
- * object and a JSON pointer. `kinds/` and `view.ts` define what leaves mean, and `document.ts` defines how they are
- * stored.
+ * Leaves are the individual fields of the replicated configuration. A leaf is a scalar value addressed by an
+ * object and a JSON pointer (RFC 6901). `kinds/` and `view.ts` define what leaves mean, and `document.ts` defines how
+ * they are stored.
  */
 import type { ObjectId } from '../ids.ts';
 import type { ApprovalMark } from '../approval.ts';
@@ -58,4 +58,28 @@ export function withPuts(before: LeafMap, puts: Iterable<LeafPut>): LeafMap {
     if (value === null) after.delete(pointer);
     else after.set(pointer, value);
   return after;
+}
+
+export function pointerOf(...segments: readonly string[]): string {
+  return segments.map((segment) => `/${escapeSegment(segment)}`).join('');
+}
+
+/** Splits a pointer into unescaped segments. Returns an empty list if the string is not a pointer. */
+export function segmentsOf(pointer: string): string[] {
+  if (!pointer.startsWith('/')) return [];
+  const segments = pointer.slice(1).split('/');
+  if (!pointer.includes('~')) return segments;
+  return segments.map((segment) => segment.replaceAll('~1', '/').replaceAll('~0', '~'));
+}
+
+/** Whether two values of a configuration field are equal. Lists are compared by content. */
+export function equalLeaves(a: LeafValue, b: LeafValue): boolean {
+  if (a === b) return true;
+  return Array.isArray(a) && Array.isArray(b) && JSON.stringify(a) === JSON.stringify(b);
+}
+
+function escapeSegment(segment: string): string {
+  return segment.includes('~') || segment.includes('/')
+    ? segment.replaceAll('~', '~0').replaceAll('/', '~1')
+    : segment;
 }

@@ -29,7 +29,7 @@ import {
   objectFromLeaves,
 } from '../kinds/object.ts';
 import type { EnvView } from '../model.ts';
-import { equalLeaves, pointerOf } from '../document/pointer.ts';
+import { equalLeaves, pointerOf } from '../document/leaves.ts';
 import type { ApplyResult, ChangeSummary, FieldChange, StaleField } from './apply-result.ts';
 import { editMessage } from './edit-message.ts';
 import { addressPuts, numberPuts } from './number-allocation.ts';

@@ -1,8 +1,7 @@
 /** Allocates and frees the cluster-internal port numbers and IP addresses of services when a file is applied. */
 import { chosenNumber, freeNumber, isServiceNumber } from '../addresses/numbers.ts';
 import { addressIndexRange } from '../addresses/service-address.ts';
-import type { LeafPut, LeafReader } from '../document/leaves.ts';
-import { pointerOf } from '../document/pointer.ts';
+import { pointerOf, type LeafPut, type LeafReader } from '../document/leaves.ts';
 import type { EnvView } from '../model.ts';
 import type { ChangeSummary } from './apply-result.ts';
 import type { DesiredFile } from './desired-file.ts';

@@ -1,7 +1,7 @@
 /** Defines a service's `dependsOn` field. */
 import { listOf } from '../file/field-reader.ts';
 import type { Dependency, Service } from '../objects.ts';
-import { pointerOf } from '../document/pointer.ts';
+import { pointerOf } from '../document/leaves.ts';
 import { longDependencies } from '../file/short-forms.ts';
 import type { Form, PartsOf } from './field.ts';
 import { isText, nameOf, oneOf } from './forms.ts';

@@ -12,8 +12,7 @@ import {
   type Reader,
   texts,
 } from '../file/field-reader.ts';
-import type { LeafValue } from '../document/leaves.ts';
-import { pointerOf, segmentsOf } from '../document/pointer.ts';
+import { pointerOf, segmentsOf, type LeafValue } from '../document/leaves.ts';
 import type { Form, Schema } from './field.ts';
 import type { ReadName } from '../addresses/site-name.ts';
 

@@ -2,7 +2,7 @@
 import { FieldReader, isNull, type Reader } from '../file/field-reader.ts';
 import { fieldsOf, type FileErrors, type FileNode, type MapEntry } from '../file/file-tree.ts';
 import type { LeafSet, Reading } from '../document/leaf-reading.ts';
-import { segmentsOf } from '../document/pointer.ts';
+import { segmentsOf } from '../document/leaves.ts';
 import type { Described, Form, Part, Parts, PartsOf, Schema, Kind } from './field.ts';
 import { memoized } from '../memoized.ts';
 

@@ -6,7 +6,7 @@ import { choice, listOf, type FieldReader } from '../file/field-reader.ts';
 import { FileErrors, type FileNode } from '../file/file-tree.ts';
 import { hostAddressHint, isHostAddress, readHostAddress } from '../addresses/host-address.ts';
 import type { PortReach, Service, ServicePort } from '../objects.ts';
-import { pointerOf } from '../document/pointer.ts';
+import { pointerOf } from '../document/leaves.ts';
 import { addressesOverlap, bindAddressOf, type BindAddress } from '../addresses/bind-addresses.ts';
 import { longPorts } from '../file/short-forms.ts';
 import type { Form, PartsOf } from './field.ts';

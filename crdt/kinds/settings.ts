@@ -4,8 +4,7 @@ import type { ContainerSettings, SettingName } from '../containers/container-set
 import type { Setting } from '../containers/settings/setting.ts';
 import { formatSize, parseSize } from '../durations.ts';
 import type { Reading } from '../document/leaf-reading.ts';
-import type { LeafValue } from '../document/leaves.ts';
-import { pointerOf } from '../document/pointer.ts';
+import { pointerOf, type LeafValue } from '../document/leaves.ts';
 import { settingExpectation, describeSetting, settingError } from '../containers/setting-values.ts';
 import type { Field, Form, Schema } from './field.ts';
 import { countOf, flagOf, valueOf, reportInvalid, reportLimit } from '../file/field-reader.ts';

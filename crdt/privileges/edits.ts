@@ -1,8 +1,7 @@
 /** Determines which root-level access to hosts a configuration change would newly grant. */
 import { Reading } from '../document/leaf-reading.ts';
 import type { LeafSource } from '../document/leaf-source.ts';
-import { type LeafPut, type LeafMap, withPuts } from '../document/leaves.ts';
-import { segmentsOf } from '../document/pointer.ts';
+import { segmentsOf, withPuts, type LeafMap, type LeafPut } from '../document/leaves.ts';
 import type { ConfigFile } from '../files/model.ts';
 import type { ObjectId } from '../ids.ts';
 import type { Described } from '../kinds/field.ts';

@@ -3,9 +3,8 @@
  * link to any host file, and Docker would follow the link the next time it starts a container that mounts the path.
  */
 import { parseStoragePart } from '../containers/mount-text.ts';
-import { segmentsOf } from '../document/pointer.ts';
+import { segmentsOf, type LeafMap } from '../document/leaves.ts';
 import { needsAdmin, normalizePath } from './host-paths.ts';
-import type { LeafMap } from '../document/leaves.ts';
 
 interface UsedPath {
   readonly user: string;

@@ -1,7 +1,7 @@
 /** Decides what belongs to a set of projects, and whether an edit stays within them. Every host checks this. */
 import type { LeafSource } from '../document/leaf-source.ts';
 import { type LeafPut, type LeafValue, withPuts, type LeafMap } from '../document/leaves.ts';
-import { segmentsOf } from '../document/pointer.ts';
+import { segmentsOf } from '../document/leaves.ts';
 import type { ObjectId } from '../ids.ts';
 import { commandSource } from '../kinds/object.ts';
 import { draftOf } from './edits.ts';

@@ -5,7 +5,7 @@
  */
 import type { Operation } from '../operations/operation.ts';
 import type { Command, Flag, Positional, Section } from './spec.ts';
-import type { View } from './view.ts';
+import type { View } from './terminal.ts';
 
 /** Carries a type that `npm run generate` turns into a JSON Schema. */
 export interface Typed<Type> {

@@ -1,7 +1,7 @@
 /** Runs one CLI command, from parsing its arguments to returning its exit code. */
 import { homedir } from 'node:os';
 import { asClusterError, ClusterError, errorTable, refuse } from '../errors.ts';
-import { parseArgs, type Parsed } from './args.ts';
+import { parseArgs, rejectForeignCommand, type Parsed } from './args.ts';
 import { makeClient, type Client, type Params, type TypedClient } from './client.ts';
 import { type Context, localContext, selectContext } from './contexts/saved.ts';
 import { Interrupted, interruptedExit } from './interrupted.ts';
@@ -9,7 +9,6 @@ import { plainText } from './plain-text.ts';
 import { show, callOperation, withProgressCleanup } from './show.ts';
 import { socketPath } from './socket.ts';
 import type { Command, Run } from './spec.ts';
-import { rejectForeignCommand } from './args.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';

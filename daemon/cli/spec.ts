@@ -1,8 +1,7 @@
 /** Types for the command table, which defines the CLI once for the parser, help, completion and tests. */
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { Params, TypedClient } from './client.ts';
-import type { Terminal } from './terminal.ts';
-import type { View } from './view.ts';
+import type { Terminal, View } from './terminal.ts';
 import type { ClusterError } from '../errors.ts';
 
 /**

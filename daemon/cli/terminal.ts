@@ -3,6 +3,7 @@ import { interruptedExit } from './interrupted.ts';
 import { ProgressLine } from './progress-line.ts';
 import { untilDrained } from '../operations/wire-lines.ts';
 import { invalid } from '../errors.ts';
+import type { Params } from './client.ts';
 
 export interface Terminal {
   readonly env: Readonly<Record<string, string | undefined>>;
@@ -120,3 +121,11 @@ async function readAll(stdin: NodeJS.ReadStream, bytesMax: number): Promise<Buff
   }
   return Buffer.concat(chunks);
 }
+
+export interface ViewContext {
+  readonly style: Style;
+  readonly params: Params;
+}
+
+/** Formats a response for stdout. An empty string prints nothing. */
+export type View<Answer = never> = (data: Answer, context: ViewContext) => string;

@@ -15,7 +15,7 @@ import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
 import type { HostRow, RoleRow } from '../operations/hosts/host-answers.ts';
 import type { InstanceRow } from '../operations/services/service-answers.ts';
-import { removedError } from '../operations/member-access.ts';
+import { removedError } from '../operations/operation.ts';
 import { conflictRows } from '../operations/history/conflicts.ts';
 import { eventRows } from '../operations/overview/events.ts';
 import { hostRows, instanceRows, hasKnownState } from '../operations/hosts/host-rows.ts';

@@ -1,11 +1,10 @@
 /** `trellis status`: compares the cluster with its desired state. It uses only local data, so it responds quickly. */
 import type { LeaseApi } from '../exclusive/api.ts';
-import { nodeOf } from '../operations/member-access.ts';
+import { nodeOf, type Operation } from '../operations/operation.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { StatusAnswer } from '../operations/overview/overview-answers.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import type { ServiceRow } from '../operations/services/service-answers.ts';
-import type { Operation } from '../operations/operation.ts';
 import { serviceAlertKind } from './alerts/alert.ts';
 import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from './services/health-classes.ts';

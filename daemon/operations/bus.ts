@@ -15,7 +15,7 @@ import { auditedParams } from './audit/audited-params.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
 import type { EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
-import { envDoc, removedError } from './member-access.ts';
+import { envDoc, removedError } from './operation.ts';
 import { notFound } from './only-match.ts';
 import type { Access, Caller, Operation, OperationContext, StreamIo } from './operation.ts';
 import { valueAt, invalidParams } from './param-errors.ts';

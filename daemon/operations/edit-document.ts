@@ -1,11 +1,9 @@
 /** Promise-based helpers for changing the configuration that is replicated to all hosts. */
-import type { Edit, LeafPut, LeafValue } from '../../crdt/document/leaves.ts';
+import { pointerOf, type Edit, type LeafPut, type LeafValue } from '../../crdt/document/leaves.ts';
 import { ClusterError, reasonOf } from '../errors.ts';
 import type { DocName, EditReceipt, NodeApi } from '../node-api.ts';
-import type { OperationContext } from './operation.ts';
-import { nodeOf, sessionOf, envDoc } from './member-access.ts';
+import { envDoc, nodeOf, sessionOf, type OperationContext } from './operation.ts';
 import { envMembers } from '../exclusive/members.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
 
 /** Builds the write of one of the environment's settings. Null removes the setting. */
 export function settingPut(path: readonly string[], value: LeafValue): LeafPut {

@@ -2,8 +2,7 @@
 import type { HostView } from '../../crdt/model.ts';
 import { ClusterError, refuse } from '../errors.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { OperationContext, StreamIo } from './operation.ts';
-import { removedError } from './member-access.ts';
+import { removedError, type OperationContext, type StreamIo } from './operation.ts';
 import { assertHome, isHome } from './environments/access.ts';
 import type { TypedCall } from './call.ts';
 import { notFound, onlyMatch } from './only-match.ts';

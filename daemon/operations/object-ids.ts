@@ -7,8 +7,7 @@ import { hex, type ObjectId } from '../../crdt/ids.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import { systemCrypto } from '../crypto.ts';
 import type { NodeApi } from '../node-api.ts';
-import { envDoc } from './member-access.ts';
-import type { OperationContext } from './operation.ts';
+import { envDoc, type OperationContext } from './operation.ts';
 
 const idBytes = 8;
 

@@ -1,13 +1,14 @@
 /**
  * Defines an operation, the unit behind every CLI command, API route and web UI action. `bus.ts` validates, authorizes,
- * audits and logs all operations in one place. Operations know nothing about HTTP or terminals.
+ * audits and logs all operations in one place. Operations know nothing about HTTP or terminals. They get their node and session
+ * from the functions at the end, which throw if the host has no cluster or no operator is logged in.
  */
 import type { ZodType } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
-import type { EditSession, NodeApi } from '../node-api.ts';
+import type { DocName, EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows, ProgressCode } from './wire.ts';
@@ -16,6 +17,7 @@ import type { AskFact } from '../member/current-facts.ts';
 import type { TypedCall } from './call.ts';
 import type { Timers } from '../../plugins/timers.ts';
 import type { ProjectScope } from '../../crdt/privileges/project-scope.ts';
+import { ClusterError, invalid } from '../errors.ts';
 
 /** The caller of an operation. Without a login, the local root user can read everything and act on this host only. */
 export interface Caller {
@@ -153,4 +155,55 @@ export interface OperationContext {
   remote<Answer>(host: HostId, call: TypedCall<Answer>, io?: StreamIo): Promise<Answer>;
   /** Asks a host for its current status. It needs no session. */
   readonly askFact: AskFact;
+}
+
+export function nodeOf(context: OperationContext, given?: { env?: string | undefined }): NodeApi {
+  const { node } = context;
+  if (node === null) throw new ClusterError('NOT_INITIALISED');
+  // The bus has selected the node, so a mismatch means that the operation cannot act in another environment.
+  if ((given?.env ?? node.env) === node.env) return node;
+  throw invalid(
+    `this command acts in environment ${node.env}, not ${given?.env}; run the command on a host in that environment`,
+  );
+}
+
+/**
+ * Like `nodeOf`, but throws HOST_REMOVED on a removed host. Use it for reports about other hosts, which a removed host
+ * cannot reach and would all list as dead.
+ */
+export function memberOf(context: OperationContext, given?: { env?: string | undefined }): NodeApi {
+  const node = nodeOf(context, given);
+  refuseRemoved(node);
+  return node;
+}
+
+/** Throws HOST_REMOVED if this host was removed. The error explains how to rejoin. */
+export function refuseRemoved(node: NodeApi): void {
+  const removed = removedError(node);
+  if (removed !== null) throw removed;
+}
+
+export function sessionOf(context: OperationContext, action: string): EditSession {
+  const { session } = context.caller;
+  if (session === null) throw new ClusterError('LOGIN_REQUIRED', { action });
+  return session;
+}
+
+export function envDoc(node: Pick<NodeApi, 'env'>): DocName {
+  return `env/${node.env}`;
+}
+
+/** Returns the error that explains why this host is no longer a member, or null if it still is one. */
+export function removedError(node: NodeApi): ClusterError | null {
+  const exclusion = node.exclusion();
+  if (exclusion === null) return null;
+  if (exclusion.how === 'surplus') {
+    return new ClusterError('CONFLICT', {
+      reason:
+        'this host is excluded from the cluster: its invitation was used more often than allowed, or another host has the same ID',
+      todo: 'run `trellis leave` on this host, then join with a new invitation',
+    });
+  }
+  const reason = exclusion.how === 'left' ? 'it left the cluster' : exclusion.reason;
+  return new ClusterError('HOST_REMOVED', { cluster: node.clusterName, reason });
 }

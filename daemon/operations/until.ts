@@ -3,8 +3,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import { waitMsDefault, waitMsMax } from '../cli/flags.ts';
 import { ClusterError, type ErrorDetails } from '../errors.ts';
 import { hostNames } from '../host-names.ts';
-import type { OperationContext } from './operation.ts';
-import { nodeOf, refuseRemoved } from './member-access.ts';
+import { nodeOf, refuseRemoved, type OperationContext } from './operation.ts';
 import { roundedSeconds } from './format-time.ts';
 
 const recheckIntervalMs = 250;

@@ -23,8 +23,7 @@ import { formatMoves, rebalanced } from './placement/rebalancing.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover/failover-input.ts';
 import { compareText } from '../../crdt/codec.ts';
-import { emptyDynamics } from './leases/candidate-dynamics.ts';
-import { eligibleCandidates } from './leases/candidates.ts';
+import { eligibleCandidates, emptyDynamics } from './leases/candidates.ts';
 import { committedInputs, leaseSubjects } from './leases/leases.ts';
 import { hasSameLists } from './files/member-lists.ts';
 

@@ -4,7 +4,7 @@ import type { EnvView } from '../../crdt/model.ts';
 import { EnvViewCache } from '../../crdt/view.ts';
 import type { DocName } from '../node-api.ts';
 import { readSettings } from '../../crdt/settings.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf } from '../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
 import { isTexts } from '../../crdt/kinds/forms.ts';
 

@@ -4,7 +4,7 @@
  */
 import type { ObjectId } from '../../crdt/ids.ts';
 import type { Edit, LeafPut, LeafReader, LeafValue } from '../../crdt/document/leaves.ts';
-import { segmentsOf } from '../../crdt/document/pointer.ts';
+import { segmentsOf } from '../../crdt/document/leaves.ts';
 import type { LeafSource } from '../../crdt/document/leaf-source.ts';
 import type { Field } from '../../crdt/kinds/field.ts';
 import { runOnce } from '../../crdt/kinds/run.ts';

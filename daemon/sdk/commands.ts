@@ -3,7 +3,7 @@ export { command, section, typed } from '../cli/command.ts';
 export { containerCommands, imagePattern, overrideFlag } from '../cli/commands/containers.ts';
 export { fileFlags } from '../cli/commands/desired.ts';
 export type { Run, ToConfirm } from '../cli/spec.ts';
-export type { ViewContext } from '../cli/view.ts';
+export type { ViewContext } from '../cli/terminal.ts';
 export { applyReport } from '../cli/views/desired.ts';
 export { edited } from '../cli/views/edits.ts';
 export { editedText, planLines } from '../cli/views/parts.ts';

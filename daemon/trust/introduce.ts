@@ -11,8 +11,7 @@
  */
 import { z } from 'zod';
 import { hex, type NodeId } from '../../crdt/ids.ts';
-import { openAs, signedBytes } from '../../crdt/records.ts';
-import type { MemberRecord, SignedBytes } from '../../crdt/records.ts';
+import { openAs, signedBytes, type MemberRecord, type SignedBytes } from '../../crdt/records.ts';
 import { systemCrypto } from '../crypto.ts';
 import { ClusterError, invalid } from '../errors.ts';
 import { postToPeer } from './join-client.ts';

@@ -1,6 +1,6 @@
 /** Makes accounts take part in `apply --wait`, `history undo --wait`, `leave` and `operator rm`. */
 import { commandSource } from '../../crdt/kinds/object.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { accountsOnHosts, waitForAccounts } from './operations/hosts.ts';
 import { firstOf } from '../../crdt/listed.ts';

@@ -7,7 +7,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { handle, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { assertRole, editAndPlan, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import commands from './commands.ts';
 import { addressRows, addressConflicts, waitForHolders } from './status.ts';

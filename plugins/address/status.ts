@@ -5,8 +5,7 @@ import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import { addressTopic, unreported, addressesMax } from './schema/status.ts';
 import { floatingRoles, type FloatingAddressRow } from './service.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/sdk/operations.ts';
 import { hostTopic } from '../../crdt/facts/host-fact.ts';
 

@@ -1,8 +1,7 @@
 /** `trellis adopt`. The project's storage waits for its data until one edit initializes it and adds the services. */
 import { firstOf } from '../../crdt/listed.ts';
 import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { apply, applyParsed, describeDifference, parse } from '../../daemon/sdk/apply.ts';
 import { callOf, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { reasonOf } from '../shared/reason.ts';

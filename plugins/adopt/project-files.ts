@@ -5,8 +5,7 @@ import { parseDocument } from 'yaml';
 import { objectsIn } from '../../crdt/compose/export/objects.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import {
   projectDirectory,
   readProject,

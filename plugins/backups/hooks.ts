@@ -4,7 +4,7 @@ import { ClusterError } from '../../daemon/errors.ts';
 import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { PluginError } from '../api.ts';
 import { checkVersion } from '../shared/installation.ts';

@@ -9,15 +9,15 @@ import { CopyGate } from './copy-gate.ts';
 import type { Targets } from './host/targets.ts';
 import { PoolFiles } from './pool-files.ts';
 import {
-  type BlockFact,
   blockRecords,
   copiesPerPoolMax,
+  freeStepBytes,
+  type BlockFact,
   type CopyReply,
   type CopyRequest,
-  freeStepBytes,
+  type CopyState,
   type PoolRecord,
 } from './records.ts';
-import type { CopyState } from './records.ts';
 
 export interface Reservation {
   readonly pool: string;

@@ -2,8 +2,7 @@
 import { callOf, isHome, runOn } from '../../daemon/sdk/operations.ts';
 import { describeProvider } from './format.ts';
 import { defineHooks, type OperationHooks } from '../../daemon/operations/operation-hooks.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { managersOf } from './operations.ts';
 import { ClusterError, asClusterError, invalid } from '../../daemon/errors.ts';

@@ -2,7 +2,7 @@
 import commands from './commands.ts';
 import { findHost, handle, until, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import {
   findService,
   isExclusive,

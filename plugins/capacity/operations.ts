@@ -4,7 +4,7 @@ import commands from './commands.ts';
 import type { HostView } from '../../crdt/model.ts';
 import { handle, type HostTools } from '../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
-import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, sessionOf } from '../../daemon/operations/operation.ts';
 import { demands } from './scaling/demand.ts';
 import { rentingRoles } from './status.ts';
 import type { HostContext } from '../../daemon/plugin.ts';

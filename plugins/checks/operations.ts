@@ -14,7 +14,7 @@ import {
   type HostTools,
 } from '../../daemon/sdk/operations.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
-import { memberOf } from '../../daemon/operations/member-access.ts';
+import { memberOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { agentKey } from './agent/agent.ts';
 import { matchesText } from './agent/log-watch.ts';

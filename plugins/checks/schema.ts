@@ -1,6 +1,5 @@
 /** Adds checks, and the listings that admins have accepted, to the configuration. */
-import type { LeafValue } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafValue } from '../../crdt/document/leaves.ts';
 import type { FileErrors, FileNode } from '../../crdt/file/file-tree.ts';
 import { keysIn, reporterFor } from '../../crdt/file/locate.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';

@@ -2,7 +2,7 @@
 import { formatDuration, parseDuration } from '../../crdt/durations.ts';
 import { invalid } from '../../daemon/errors.ts';
 import { objectRefs } from '../../daemon/health/problem.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { lifetimePointer } from './schema.ts';

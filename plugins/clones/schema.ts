@@ -1,5 +1,5 @@
 /** Adds the machines that operators have confirmed, and the lifetime of hosts, to the configuration. */
-import { pointerOf, segmentsOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, segmentsOf } from '../../crdt/document/leaves.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 
 declare module '../../crdt/plugin-schema.ts' {

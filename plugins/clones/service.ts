@@ -1,13 +1,11 @@
 /** What the clones plugin offers to other plugins. */
-import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { heldKey, isHeld } from '../../crdt/held-hosts.ts';
 import type { HostId } from '../../crdt/ids.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { confirmationPointer } from './schema.ts';
 import { sightingsOf } from './sightings.ts';
 

@@ -2,8 +2,7 @@
 import { createReadStream, statSync } from 'node:fs';
 import { carriedBlobs } from '../../crdt/containers/carried-blobs.ts';
 import type { LeafSource } from '../../crdt/document/leaf-source.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { blobsOf } from '../../crdt/files/model.ts';
 import { isAtOrBelow } from '../../crdt/files/names.ts';
 import { isHeld } from '../../crdt/held-hosts.ts';
@@ -13,7 +12,7 @@ import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
-import { envDoc } from '../../daemon/operations/member-access.ts';
+import { envDoc } from '../../daemon/operations/operation.ts';
 import { totpRequirement } from '../../daemon/sdk/trust.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { vaultKey } from '../secrets/service.ts';

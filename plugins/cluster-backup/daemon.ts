@@ -2,7 +2,7 @@
 import { isAbsolute } from 'node:path';
 import { ClusterError, invalid } from '../../daemon/errors.ts';
 import { callOf, handle, runOn } from '../../daemon/sdk/operations.ts';
-import { memberOf } from '../../daemon/operations/member-access.ts';
+import { memberOf } from '../../daemon/operations/operation.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
 import { definePlugin } from '../../daemon/plugin.ts';

@@ -2,7 +2,7 @@
 import type { LeafValue } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { invalid } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import {
   defineHooks,
   type Check,

@@ -14,9 +14,8 @@ import {
   requestApproval,
 } from '../../daemon/sdk/edits.ts';
 import { isoOf } from '../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { RestoreRequest } from '../../daemon/operations/operation-hooks.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
 import {
   dnsLabelOf,
   parseRecovery,

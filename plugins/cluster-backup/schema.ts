@@ -1,5 +1,5 @@
 /** Adds the settings of the daily backup, and what a restored cluster remembers of its source. */
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf } from '../../crdt/document/leaves.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 
 declare module '../../crdt/plugin-schema.ts' {

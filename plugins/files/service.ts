@@ -3,8 +3,7 @@ import { filesTopic } from './schema/files-fact.ts';
 import { listed } from '../../crdt/listed.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/sdk/operations.ts';
 
 /** Waits for the files on all online hosts; unreachable hosts are skipped. Throws SERVICE_FAILED or TIMED_OUT. */

@@ -2,9 +2,8 @@
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';

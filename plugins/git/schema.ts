@@ -1,7 +1,6 @@
 /** The repository of each project, which only admins change, and the record of its deployments. */
 import { z } from 'zod';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { jsonOrNull } from '../../crdt/json.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import {

@@ -3,7 +3,7 @@ import { createReadStream } from 'node:fs';
 import { z } from 'zod';
 import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
 import { callOf, handle } from '../../daemon/sdk/operations.ts';
-import { sessionOf, nodeOf } from '../../daemon/operations/member-access.ts';
+import { sessionOf, nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { findEndpoint, read, usableLink, type LinkTools } from './client.ts';
 import commands from './commands.ts';

@@ -5,7 +5,7 @@ import { refuse, invalid } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
 import { assertCanActIn, assertLatest, handle, notFound } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import type { LinkChanged, OutgoingLink } from './answers.ts';
 import { findEndpoint } from './client.ts';

@@ -6,7 +6,7 @@ import { addressGroup, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { ClusterError, invalid } from '../../daemon/errors.ts';
 import { referencedBlobs } from '../docker/images/manifest.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
-import { memberOf } from '../../daemon/operations/member-access.ts';
+import { memberOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { TokenBuckets } from '../../daemon/sdk/trust.ts';
 import { base64 } from '../../daemon/sdk/codes.ts';

@@ -2,7 +2,7 @@
 import { formatDuration, formatSize } from '../../crdt/durations.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { assertRole, editAndPlan } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { settingParsers } from './schema.ts';
 import { settingPointer } from '../../crdt/plugin-schema.ts';

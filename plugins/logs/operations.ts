@@ -9,7 +9,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { findService, serviceNamed, servicesOfProject } from '../../daemon/sdk/services.ts';
 import type { LogSearchAnswer } from './answers.ts';

@@ -11,9 +11,8 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isRoutable } from '../../daemon/sdk/plan.ts';
 import type { NameRow } from '../../daemon/sdk/answers.ts';
 import { callOf, findHost, handle, runOn } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type Operation } from '../../daemon/operations/operation.ts';
 import { hostFactOf, instancesOf, serviceName } from '../../daemon/sdk/services.ts';
-import type { Operation } from '../../daemon/operations/operation.ts';
 import { namesPlugin } from './host/names.ts';
 
 export const namesOperations: readonly Operation[] = [

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { tunnelTopic } from '../../crdt/facts/tunnel-fact.ts';
 import { handle, selfHost } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { withReconcile } from '../../daemon/sdk/member.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';

@@ -1,5 +1,5 @@
 /** `trellis channel …`. */
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf } from '../../crdt/document/leaves.ts';
 import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import { listed } from '../../crdt/listed.ts';
 import { ClusterError, invalid, reasonOf } from '../../daemon/errors.ts';
@@ -13,7 +13,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { mailRelays } from '../servers/service.ts';
 import type { ChannelAdded, ChannelTest } from './answers.ts';

@@ -14,8 +14,7 @@ import {
 } from '../../daemon/sdk/apply.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { callOf, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type commands from './commands.ts';
 import { shippedNames } from './names.ts';
 

@@ -3,8 +3,7 @@ import commands from './commands.ts';
 import { readSiteName } from '../../crdt/addresses/site-name.ts';
 import { networkName } from '../../crdt/compose/top-networks.ts';
 import { imageNameError } from '../../crdt/containers/image-name.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { segmentsOf } from '../../crdt/document/pointer.ts';
+import { segmentsOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import { secretNameError } from '../../crdt/files/secrets.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import {
@@ -14,7 +13,7 @@ import {
   type Claim,
 } from '../../crdt/privileges/project-claims.ts';
 import { invalid } from '../../daemon/errors.ts';
-import { envDoc, nodeOf } from '../../daemon/operations/member-access.ts';
+import { envDoc, nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { handle } from '../../daemon/sdk/operations.ts';

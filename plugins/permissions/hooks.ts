@@ -6,7 +6,7 @@ import {
 } from '../../crdt/privileges/host-paths.ts';
 import { refuse, invalid } from '../../daemon/errors.ts';
 import { editSettings, viewAfter } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';

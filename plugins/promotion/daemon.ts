@@ -1,6 +1,6 @@
 /** Promotes changes between environments. */
 import { assertExists, forbidden, handle, mayView } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { laterOf } from './chain.ts';
 import commands from './commands.ts';

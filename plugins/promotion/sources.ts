@@ -2,8 +2,7 @@
 import type { Hash } from '../../crdt/ids.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { ensureBlob } from '../../daemon/sdk/network.ts';
-import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { assertCanActIn, forbidden, mayView, type HostTools } from '../../daemon/sdk/operations.ts';
 import { previousName, previousOf } from './chain.ts';
 import { parseChangeFile } from './model/change-file.ts';

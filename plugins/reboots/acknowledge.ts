@@ -5,7 +5,7 @@ import { count } from '../../crdt/listed.ts';
 import { problemId } from '../../daemon/health/problem.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import { findHost } from '../../daemon/sdk/operations.ts';
-import { memberOf, nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf, sessionOf } from '../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { editAndPlan, type EditOptions } from '../../daemon/sdk/edits.ts';
 import { acknowledgeMachine } from '../clones/service.ts';

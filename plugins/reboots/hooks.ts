@@ -1,7 +1,7 @@
 /** Reports reboots, and adds `env set release` and `env set reboots`. */
 import { invalid } from '../../daemon/errors.ts';
 import { editAndPlan, parseWindowSetting } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { acknowledgeAlerts } from './acknowledge.ts';
 import { hostNotes, rebootChecks } from './problems.ts';

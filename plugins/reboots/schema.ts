@@ -1,6 +1,5 @@
 /** Adds the rules for reboots, and the operators' acknowledgments of them, to the configuration. */
-import type { LeafValue } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafValue } from '../../crdt/document/leaves.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 import { isWindowText } from '../../crdt/window-text.ts';
 

@@ -16,8 +16,7 @@ import {
   refuseUnrunnable,
   removalPuts,
 } from '../../daemon/sdk/images.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { Uploads } from './uploads.ts';
 import { isRented } from '../../crdt/rented-hosts.ts';
 import { callOf, type ParamsOf } from '../../daemon/sdk/operations.ts';

@@ -15,13 +15,12 @@ import {
 } from './vault/status.ts';
 import { exposureHooks } from './operations/exposure.ts';
 import { refuseCredentialsInUse } from './credentials.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { withheldReason } from '../reboots/service.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import { ClusterError } from '../../daemon/errors.ts';
 import { objectIds } from '../../daemon/sdk/edits.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
 import {
   decodeValue,
   prepareValues,

@@ -1,5 +1,5 @@
 import { handle } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import commands from './commands.ts';
 import { RunningServers } from './host/plugin.ts';

@@ -3,9 +3,8 @@ import { readHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError, invalid } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { assertRole, editSettings, settingItems } from '../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../daemon/operations/operation-hooks.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
 import { until } from '../../daemon/sdk/operations.ts';
 import {
   formatUpstream,

@@ -1,5 +1,5 @@
 /** Makes sites take part in `apply`, `history undo`, `env set` and the alerts. */
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { withoutTakenPorts } from './operations/port-takeover.ts';
 import { waitForBalancers } from './operations/balancer.ts';

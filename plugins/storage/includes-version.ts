@@ -2,10 +2,10 @@
 import type {
   InheritedVersion,
   StorageFact,
+  StorageFactRow,
   StorageVersion,
 } from '../../crdt/facts/storage-fact.ts';
 import { isIn } from './host/state.ts';
-import type { StorageFactRow } from '../../crdt/facts/storage-fact.ts';
 
 /** Whether the host is a primary that has this data, or has kept it as the last primary of removed storage. */
 export function primaryIncludes(fact: StorageFact, wanted: InheritedVersion): boolean {

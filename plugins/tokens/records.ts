@@ -1,8 +1,7 @@
 /** Creates and revokes the operator records of tokens. */
 import { seal } from '../../crdt/records.ts';
 import { ClusterError, refuse } from '../../daemon/errors.ts';
-import { nodeOf, sessionOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import {

@@ -2,8 +2,7 @@
 import commands from './commands.ts';
 import { isOnline } from '../../crdt/model.ts';
 import { ClusterError, reasonOf } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { editDocument, parseWindowSetting } from '../../daemon/sdk/edits.ts';
 import {

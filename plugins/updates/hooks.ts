@@ -1,6 +1,6 @@
 /** Adds `env set updates.check`. */
 import { invalid } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';
 import { checkPointer } from './schema.ts';

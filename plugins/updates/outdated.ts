@@ -6,8 +6,7 @@ import { isRegistrySecret, registryOf } from '../../crdt/containers/registries.t
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import { reasonOf } from '../../daemon/errors.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
 import { nearestHost, reportStep } from '../../daemon/sdk/operations.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';

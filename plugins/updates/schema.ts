@@ -1,5 +1,5 @@
 /** The settings for image updates. */
-import { segmentsOf } from '../../crdt/document/pointer.ts';
+import { segmentsOf } from '../../crdt/document/leaves.ts';
 import { defineSchema } from '../../crdt/plugin-schema.ts';
 
 export interface AutoUpdate {

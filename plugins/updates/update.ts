@@ -2,13 +2,11 @@
 import type commands from './commands.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
-import { envDoc, nodeOf } from '../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { waitOrUndo } from '../../daemon/sdk/apply.ts';
 import { editAndPlan, editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
 import { putOf, readConfig } from '../../daemon/sdk/images.ts';

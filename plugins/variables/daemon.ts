@@ -5,7 +5,7 @@ import { apply } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';

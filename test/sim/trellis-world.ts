@@ -1,22 +1,18 @@
 /** Simulates a cluster of N hosts that are all members from the start. Their container engines outlive their daemons. */
 import { objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { ServiceSpec } from '../../crdt/kinds/service.ts';
-import { pointerOf } from '../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../crdt/ids.ts';
-import type { LeafPut } from '../../crdt/document/leaves.ts';
 import { defaultConfig, type Config } from '../../daemon/config.ts';
 import type { TrellisNode } from '../../daemon/node.ts';
 import { ClusterKit, type KitHost } from '../cluster-kit.ts';
 import { documentsDifference } from './checkers/equal-documents.ts';
 import { SimCrypto } from './sim-crypto.ts';
-import { SimEngine } from './sim-engine.ts';
-import type { Engine, EngineChange, EngineOptions } from './sim-engine.ts';
+import { SimEngine, type Engine, type EngineChange, type EngineOptions } from './sim-engine.ts';
 import { SimRandom } from './sim-random.ts';
 import type { Target } from './target.ts';
-import { TrellisSimNode } from './trellis-node.ts';
-import type { DaemonComponents, TrellisSimOptions } from './trellis-node.ts';
-import { World } from './world.ts';
-import type { SimNode, SimPorts, WorldOptions } from './world.ts';
+import { TrellisSimNode, type DaemonComponents, type TrellisSimOptions } from './trellis-node.ts';
+import { World, type SimNode, type SimPorts, type WorldOptions } from './world.ts';
 import type { SignedBytes } from '../../crdt/records.ts';
 
 export interface TrellisWorldOptions extends Omit<

@@ -1,8 +1,7 @@
 /** Compares objects as text: Compose services as in a Compose file, and other objects as in a desired-state file. */
 import { diffArrays } from 'diff';
 import { compareText } from '../../codec.ts';
-import type { LeafMap } from '../../document/leaves.ts';
-import { equalLeaves, segmentsOf } from '../../document/pointer.ts';
+import { equalLeaves, segmentsOf, type LeafMap } from '../../document/leaves.ts';
 import { hideInLeaf, hideInObject } from '../../file/redaction.ts';
 import type { ObjectId } from '../../ids.ts';
 import type { ConfigObject } from '../../kinds/kinds.ts';

@@ -1,7 +1,6 @@
 /** Implements `trellis help [COMMAND]` and `trellis help file [FIELD]`. */
-import { findCommand, parseArgs, usageError } from '../args.ts';
+import { findCommand, parseArgs, rejectForeignCommand, usageError } from '../args.ts';
 import { allCommands, commandHelp, groupHelp, overview } from '../help.ts';
-import { rejectForeignCommand } from '../args.ts';
 import type { Run } from '../spec.ts';
 
 export async function run(run: Run): Promise<void> {

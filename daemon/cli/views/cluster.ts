@@ -12,7 +12,7 @@ import type {
   RestoreOutcome,
 } from '../../operations/cluster/lifecycle.ts';
 import { pairs, when, listView } from '../layout.ts';
-import type { ViewContext } from '../view.ts';
+import type { ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';
 import { passphraseLines } from './operators.ts';
 import type { LeaveAnswer, WhoAnswer } from '../../operations/cluster/cluster-answers.ts';

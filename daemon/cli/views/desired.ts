@@ -8,7 +8,7 @@ import type { ConflictRow } from '../../operations/history/history-answers.ts';
 import type { PlanAnswer, AdviceAnswer, PendingApproval } from '../../operations/edit-answers.ts';
 import { inFileSyntax, formatUndoChange } from '../../operations/history/format-change.ts';
 import { value, when, recordTable } from '../layout.ts';
-import type { Style } from '../terminal.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
 import {
@@ -20,7 +20,6 @@ import {
   type ProjectReport,
 } from '../../compose/project-report.ts';
 import { count, listed, firstOf } from '../../../crdt/listed.ts';
-import type { ViewContext } from '../view.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 import { camelCase } from '../args.ts';
 

@@ -1,6 +1,6 @@
 /** Formats the response of commands that change the configuration. */
 import type { EditAnswer } from '../../operations/edit-answers.ts';
-import type { ViewContext } from '../view.ts';
+import type { ViewContext } from '../terminal.ts';
 import { editedText } from './parts.ts';
 
 export function edited(data: EditAnswer, { style }: ViewContext): string {

@@ -11,10 +11,9 @@ import {
   formatKeptField,
 } from '../../operations/history/format-change.ts';
 import { table, value, when } from '../layout.ts';
-import type { Style } from '../terminal.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { editedText, planLines, summaryLines } from './parts.ts';
 import { count } from '../../../crdt/listed.ts';
-import type { ViewContext } from '../view.ts';
 
 export function historyList(rows: readonly HistoryRow[], { style, params }: ViewContext): string {
   if (rows.length === 0) return 'no changes';

@@ -9,8 +9,7 @@ import type {
   RoleRow,
 } from '../../operations/hosts/host-answers.ts';
 import { ago, pairs, size, state, listView } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { editedText, instanceTable } from './parts.ts';
 import type { InventoryFact } from '../../../crdt/facts/inventory-fact.ts';
 

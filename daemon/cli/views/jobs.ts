@@ -3,8 +3,7 @@ import type { JobHistory, JobRow, RunRow } from '../../operations/jobs/job-answe
 import { formatSkipped } from '../../operations/jobs/skipped-runs.ts';
 import { pairs, when, listView, recordTable } from '../layout.ts';
 import { plainText } from '../plain-text.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 
 const noJobs =
   'no jobs; to make a service a job, set its `run` field: see `trellis help file services.run`';

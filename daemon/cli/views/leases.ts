@@ -10,8 +10,7 @@ import type {
 } from '../../operations/leases/lease-answers.ts';
 import type { EnvDetails, EnvRow } from '../../operations/environments/env-answers.ts';
 import { ago, pairs, state, table, when, listView } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';
 
 export function leaseTable(rows: readonly LeaseRow[], context: ViewContext): string {

@@ -6,8 +6,7 @@ import type {
   UsageHistory,
 } from '../../operations/hosts/load-answers.ts';
 import { size, table } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { availabilityPeriods, availabilityText, usageRows, lastOf } from '../../load/usage.ts';
 
 const levels = '▁▂▃▄▅▆▇█';

@@ -1,8 +1,7 @@
 /** Formats the cluster map as text: a table of hosts by group, and a table of the services and storage on them. */
 import type { MapAnswer, MapBox, MapRelation, MapTone } from '../../map/response.ts';
 import { table, when } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { count } from '../../../crdt/listed.ts';
 
 export function mapText(map: MapAnswer, { style }: ViewContext): string {

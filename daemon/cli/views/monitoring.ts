@@ -4,8 +4,7 @@ import type { StatusAnswer, AlertRow } from '../../operations/overview/overview-
 import type { AuditRow, StrangerRow } from '../../operations/cluster/cluster-answers.ts';
 import { serviceTotals, hasWarning } from '../../health/services/health-classes.ts';
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { serviceTable } from './services.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';

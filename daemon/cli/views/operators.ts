@@ -18,8 +18,7 @@ import type {
 } from '../../operations/cluster/cluster-answers.ts';
 import { loginLinkLines } from '../../operations/operators/format-login-link.ts';
 import { table, when, listView, recordTable } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
 
 const noOperators = 'no operators; create one with `trellis operator recover`';

@@ -9,8 +9,7 @@ import type {
 } from '../../operations/services/service-answers.ts';
 import type { ProjectRow, ProjectDetails } from '../../operations/projects/project-answers.ts';
 import { ago, pairs, size, state, table, listView } from '../layout.ts';
-import type { Style } from '../terminal.ts';
-import type { ViewContext } from '../view.ts';
+import type { Style, ViewContext } from '../terminal.ts';
 import { jobPairs } from './jobs.ts';
 import { editedText, instanceTable, planLines } from './parts.ts';
 import { isServiceHealthy } from '../../health/services/health-classes.ts';

@@ -1,10 +1,10 @@
 /** Merges the alerts of all hosts into the rows of API responses. */
 import { compareText } from '../../../crdt/codec.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { resolvedAlertIds } from './find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../../operations/member-access.ts';
+import { envDoc } from '../../operations/operation.ts';
 import { isoOf } from '../../operations/format-time.ts';
 import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';

@@ -15,7 +15,7 @@ import { leaseChecks, leasePortOf } from './doctor-leases.ts';
 import { programsCheck } from './doctor-programs.ts';
 import { bad, good, warn, resultOf, type CheckResult, type NamedCheck } from './check-result.ts';
 import { findHost, runOn, selfHost } from '../../operations/find-host.ts';
-import { nodeOf, removedError } from '../../operations/member-access.ts';
+import { nodeOf, removedError } from '../../operations/operation.ts';
 import { hostFactOf } from '../../operations/hosts/host-rows.ts';
 import type { Operation, OperationContext } from '../../operations/operation.ts';
 import { serviceProblems } from '../alerts/service-problems.ts';

@@ -31,8 +31,7 @@ import type {
   StoreCopies,
   Watch,
 } from '../wire/messages.ts';
-import { compareBallots } from '../model.ts';
-import type { Ballot, Epoch, LeaseName } from '../model.ts';
+import { compareBallots, type Ballot, type Epoch, type LeaseName } from '../model.ts';
 import { isSameOwner, longAgoMs, type VoterLease } from './voter-lease.ts';
 import type { LastGrant } from '../guard-api.ts';
 import { VoterLeases, type VoterLeasePorts, type VoterLeaseState } from './voter-leases.ts';

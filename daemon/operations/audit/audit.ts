@@ -5,10 +5,9 @@
 import type { NodeId } from '../../../crdt/ids.ts';
 import { findHost, runOn } from '../find-host.ts';
 import { isoOf } from '../format-time.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type Operation } from '../operation.ts';
 import { auditedParams } from './audited-params.ts';
 import type { AuditRow, StrangerRow } from '../cluster/cluster-answers.ts';
-import type { Operation } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts';
 import { handle } from '../handle.ts';

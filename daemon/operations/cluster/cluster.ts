@@ -7,7 +7,7 @@ import { ClusterError, invalid } from '../../errors.ts';
 import { dnsLabelOf } from '../../trust/identity.ts';
 import { roleChoices } from '../hosts/role-conflicts.ts';
 import { handle } from '../handle.ts';
-import { refuseRemoved, removedError, nodeOf } from '../member-access.ts';
+import { refuseRemoved, removedError, nodeOf } from '../operation.ts';
 import { apiPortDefault, metaParam, withPort } from './host-params.ts';
 import { inviteOperations, type InviteDeps } from './invite.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';

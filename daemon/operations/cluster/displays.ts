@@ -2,9 +2,8 @@
 import type { Displays } from '../../trust/displays.ts';
 import { handle } from '../handle.ts';
 import { isoOf } from '../format-time.ts';
-import { refuseRemoved, sessionOf } from '../member-access.ts';
+import { refuseRemoved, sessionOf, type Operation } from '../operation.ts';
 import { clusterOf, type Lifecycle } from './lifecycle.ts';
-import type { Operation } from '../operation.ts';
 import { operatorCommands } from '../../cli/commands/operators.ts';
 
 export interface DisplayDeps {

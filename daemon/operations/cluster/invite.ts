@@ -18,14 +18,13 @@ import {
 import type { RosterAccess, RosterMember } from '../../trust/roster-access.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { isoOf } from '../format-time.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type Operation } from '../operation.ts';
 import { until } from '../until.ts';
 import { firstRoleName } from '../hosts/first-role.ts';
 import { apiPortDefault, metaParam, withPort, ttlParam } from './host-params.ts';
 import type { InvitedHost } from './invite-answers.ts';
 import { formatInviteProgress } from './format-invite-progress.ts';
 import { clusterOf, signerOf, type ClusterAccess, type Lifecycle } from './lifecycle.ts';
-import type { Operation } from '../operation.ts';
 import { clusterCommands } from '../../cli/commands/cluster.ts';
 import { reportedAttempts, progressTopic, type HostAttempt } from '../../trust/join-progress.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';

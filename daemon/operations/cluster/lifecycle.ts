@@ -10,8 +10,7 @@ import type { SessionKeyring, Logins } from '../../trust/login.ts';
 import type { ClusterOptions, RestoredOperators } from '../../trust/authority.ts';
 import type { PluginKey } from '../../../plugins/api.ts';
 import type { RosterAccess } from '../../trust/roster-access.ts';
-import { sessionOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { sessionOf, type OperationContext } from '../operation.ts';
 import type { SoleCopy } from '../data/copy-survey.ts';
 
 export interface Lifecycle {

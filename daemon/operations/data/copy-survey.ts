@@ -3,8 +3,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import type { AskFact } from '../../member/current-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
 
 /** Data that exists on one host, and that no other online host is known to have. */

@@ -9,8 +9,7 @@ import { ClusterError } from '../../errors.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { envDoc, type OperationContext } from '../operation.ts';
 
 export interface StorageReport {
   readonly host: HostView;

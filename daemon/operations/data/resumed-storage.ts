@@ -7,8 +7,7 @@ import { envMembers } from '../../exclusive/members.ts';
 import { isVoterMajority } from '../../exclusive/reported-leases.ts';
 import { askedFactsLevel } from '../../member/current-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { envDoc, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { warningMark } from '../wire.ts';
 import {

@@ -9,7 +9,7 @@ import { writtenData, writtenPaths } from '../../plan/data/written-paths.ts';
 import type { ApartServices, ApplyNotes, UnusedFiles, ForeignFields } from './apply-answers.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { ApplyAnswer } from './desired-answers.ts';
 import { refuse } from '../../errors.ts';
 

@@ -11,7 +11,7 @@ import { ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { checkPutsLevel } from '../../replication/level-checks.ts';
 import { checkEditSize } from '../../replication/write-errors.ts';
-import { envDoc, nodeOf } from '../member-access.ts';
+import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
 import { refuseConflictsWithAbsent, refuseSharedFiles, type Applied } from './apply-notes.ts';
 import {
   refuseManyPorts,
@@ -24,7 +24,6 @@ import {
 import { firstRole, type FirstRole } from '../hosts/first-role.ts';
 import { keepVersions } from '../images/fetch-images.ts';
 import { objectIds } from '../object-ids.ts';
-import type { OperationContext } from '../operation.ts';
 import { viewAfter, overlay, newProblems } from '../planning/plan-after.ts';
 import { originPuts, type ProjectOrigin } from '../projects/project-origin.ts';
 import { fileError, staleError } from './file-errors.ts';

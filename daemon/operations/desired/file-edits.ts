@@ -13,7 +13,7 @@ import type { Service } from '../../../crdt/objects.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { fileWarnings } from '../../plan/files/planned-files.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { listsIn } from '../../plan/files/member-lists.ts';

@@ -2,7 +2,7 @@
 import type { StaleField } from '../../../crdt/file/apply-result.ts';
 import { composeFieldPath, isDerivedField } from '../../compose/field-names.ts';
 import type { FileError } from '../../../crdt/file/file-tree.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf } from '../../../crdt/document/leaves.ts';
 import { andMore } from '../../../crdt/listed.ts';
 import { ClusterError } from '../../errors.ts';
 import { inFileSyntax } from '../history/format-change.ts';

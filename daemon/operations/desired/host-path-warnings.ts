@@ -5,12 +5,10 @@
 import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { eligibleCandidates } from '../../plan/leases/candidates.ts';
-import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
+import { eligibleCandidates, emptyDynamics } from '../../plan/leases/candidates.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
-import type { OperationContext } from '../operation.ts';
 import { envMembers } from '../../exclusive/members.ts';
 
 /** Returns the distinct host paths that the services need, excluding those that each host creates for itself. */

@@ -1,6 +1,5 @@
 /** Removes services, files and storage that were created by a command and therefore cannot be removed by editing a file. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectsOf, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -8,8 +7,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import { refuse } from '../../errors.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import { nodeOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { newFileErrors } from './file-edits.ts';

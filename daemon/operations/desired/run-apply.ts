@@ -9,7 +9,7 @@ import type { ApplyAnswer } from './desired-answers.ts';
 import type { PlanAnswer } from '../edit-answers.ts';
 import { permissionWarnings } from '../edit-document.ts';
 import { yieldToEventLoop } from '../yielding.ts';
-import { nodeOf, sessionOf, envDoc } from '../member-access.ts';
+import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitMsDefault } from '../../cli/flags.ts';
 import { countdown, waitForSpread } from '../until.ts';
 import {
@@ -23,7 +23,6 @@ import { importImages } from '../images/fetch-images.ts';
 import { waitForCopies } from '../images/image.ts';
 import { withImagePorts, expectedImages } from '../images/image-config.ts';
 import { editAndRemoveImages } from '../images/unused-images.ts';
-import type { OperationContext } from '../operation.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
 import { survivalNotes } from './survival.ts';
 import { viewAfter, overlay, inputsAfter } from '../planning/plan-after.ts';

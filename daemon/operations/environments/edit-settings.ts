@@ -4,8 +4,7 @@
  */
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import type { EditAnswer } from '../edit-answers.ts';
-import { nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import {
   commit,
   editAndPlan,

@@ -1,7 +1,7 @@
 /** Finds out who set the current values of fields. */
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { createYielder } from '../yielding.ts';
 import { rowOf } from './past-edits.ts';
 

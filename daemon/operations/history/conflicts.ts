@@ -1,16 +1,14 @@
 /** `trellis conflicts ls` and `trellis conflicts pick`: list and resolve conflicts between concurrent edits. */
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { z } from 'zod';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
 import type { ConflictEntry, NodeApi } from '../../node-api.ts';
 import type { ConflictRow } from './history-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { openChoices, otherEnd, type OpenChoice } from './conflict-ranges.ts';
 import { isoOf } from '../format-time.ts';
-import { nodeOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { handle } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';

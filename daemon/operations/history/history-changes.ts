@@ -2,7 +2,7 @@
 import { pickPointer } from '../../../crdt/document/conflicts.ts';
 import type { LeafPut, LeafReader, LeafValue } from '../../../crdt/document/leaves.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
-import { equalLeaves, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { NodeApi, PastChange, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, ValueChange } from './history-answers.ts';
 import type { Subjects, Field } from './subjects.ts';

@@ -1,15 +1,13 @@
 /** `trellis history` lists who changed what, newest first, and `trellis history undo` reverts one of those changes. */
 import { z } from 'zod';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { objectKinds, sectionInFile } from '../../../crdt/kinds/kinds.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { ClusterError, invalid, refuse } from '../../errors.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, KeptField, UndoAnswer } from './history-answers.ts';
-import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
+import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { findHost } from '../find-host.ts';
 import { changesOf, isInternal, valueChange } from './history-changes.ts';
-import type { Operation, OperationContext } from '../operation.ts';
 import { findEdit, rowOf, allPartsOf } from './past-edits.ts';
 import { subjectsOf, type Subjects, type Field } from './subjects.ts';
 import {

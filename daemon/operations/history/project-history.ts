@@ -1,7 +1,7 @@
 /** Reconstructs the versions of a project by reverting the history's edits in memory, newest first. */
 import { imageNotes, type Definition } from '../../../crdt/compose/export/definition.ts';
 import type { LeafMap, LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, pointerOf } from '../../../crdt/document/leaves.ts';
 import { variablesPointer } from '../../../crdt/file/project-origin.ts';
 import { objectKinds, objectsOf, type ConfigObject } from '../../../crdt/kinds/kinds.ts';
 import { commandSource, isFileLeaf, objectFromLeaves } from '../../../crdt/kinds/object.ts';
@@ -10,7 +10,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import type { Problem } from '../../../crdt/document/problem.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { notFound } from '../only-match.ts';
 import { servicesOfProject } from '../services/named-service.ts';
 import { createYielder } from '../yielding.ts';

@@ -1,7 +1,6 @@
 /** Decides which parts of a project's earlier version a rollback restores, and checks that it can. */
 import { carriedBlobs } from '../../../crdt/containers/carried-blobs.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { namesIn, variablesPointer } from '../../../crdt/file/project-origin.ts';
 import { blobsOf } from '../../../crdt/files/model.ts';
 import type { Hash } from '../../../crdt/ids.ts';
@@ -14,9 +13,8 @@ import { ensureBlob } from '../../member/blob-replicas.ts';
 import { versionPuts } from '../desired/file-edits.ts';
 import { withImagePorts } from '../images/image-config.ts';
 import { pushImage, putOf } from '../images/image.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { objectIds } from '../object-ids.ts';
-import type { OperationContext } from '../operation.ts';
 import type { ProjectObject, ProjectState } from './project-history.ts';
 
 export const restoredKinds: readonly ObjectKind[] = ['service', 'file', 'value', 'site'];

@@ -7,10 +7,10 @@
 import type { HostId } from '../../../crdt/ids.ts';
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
-import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { ChangeBy, NodeApi, PastChange, PastEdit } from '../../node-api.ts';
 import { boundWorkOn } from '../services/host-bound-services.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
 import { revertible } from './revertible.ts';
 

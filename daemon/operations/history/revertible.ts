@@ -4,11 +4,10 @@
  * that it needs. A deleted object is not restored if another object now has its name.
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
-import type { LeafReader } from '../../../crdt/document/leaves.ts';
+import { pointerOf, segmentsOf, type LeafReader } from '../../../crdt/document/leaves.ts';
 import { levelPointer } from '../../../crdt/levels.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Service } from '../../../crdt/objects.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
 import type { ChangeBy } from '../../node-api.ts';
 import { serviceReferencesOf } from '../../../crdt/file/templates.ts';
 

@@ -4,12 +4,11 @@
  */
 import type { ObjectId } from '../../../crdt/ids.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { ClusterError, invalid } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { NodeApi, PastEdit } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { findHost } from '../find-host.ts';
 import { createYielder } from '../yielding.ts';
 import { memoized } from '../../../crdt/memoized.ts';

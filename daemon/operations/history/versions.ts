@@ -1,6 +1,5 @@
 /** `trellis project versions` and `trellis project rollback`. A rollback is applied like an edited export. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { rolledBackPointer } from '../../../crdt/file/apply-file.ts';
 import { namesIn } from '../../../crdt/file/project-origin.ts';
 import { sectionInFile } from '../../../crdt/kinds/kinds.ts';
@@ -11,8 +10,7 @@ import type { NodeApi } from '../../node-api.ts';
 import { compare, parse, parseOriginalText } from '../desired/compare-file.ts';
 import { applyParsed } from '../desired/run-apply.ts';
 import { handle, type ParamsOf } from '../handle.ts';
-import { envDoc, nodeOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { warningMark } from '../wire.ts';
 import { compareDefinitions } from './compare-definitions.ts';

@@ -2,9 +2,8 @@
  * Creates a default role when the first project is applied to a cluster without roles, so that Compose users need not
  * know about roles. The role is created in the same edit as the project, so a rejected file leaves nothing behind.
  */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { objectIds } from '../object-ids.ts';

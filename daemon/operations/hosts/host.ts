@@ -1,8 +1,7 @@
 /** The operations behind the `trellis host` commands. */
 import { isAddressList, publicAddressKey } from '../../../crdt/addresses/public-address.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { invalid, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withoutSecret } from '../audit/audited-params.ts';
@@ -11,11 +10,10 @@ import type { HostDetails, HostRow } from './host-answers.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { yieldNote } from '../leases/yielded-hosts.ts';
-import { memberOf, nodeOf } from '../member-access.ts';
+import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { hostFactOf, hostRow, hostRows, instanceRows } from './host-rows.ts';
 import { drainOperations } from './drain.ts';
 import { waitForHost } from './wait.ts';
-import type { Operation, OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';

@@ -7,7 +7,7 @@ import { askHosts, otherHosts } from '../ask-hosts.ts';
 import { handle } from '../handle.ts';
 import { findHost, runOn, selfHost, nearestHost } from '../find-host.ts';
 import { isoOf } from '../format-time.ts';
-import { memberOf, nodeOf } from '../member-access.ts';
+import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import type {
   HostLoadAnswer,
   InstanceLoad,
@@ -16,7 +16,6 @@ import type {
   UsageName,
 } from './load-answers.ts';
 import { findService } from '../services/named-service.ts';
-import type { Operation, OperationContext } from '../operation.ts';
 import type { HostTools } from '../tools.ts';
 import { hostCommands } from '../../cli/commands/hosts.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';

@@ -1,6 +1,5 @@
 /** `trellis host remove`: previews the consequences, and ends another host's membership. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { isRented } from '../../../crdt/rented-hosts.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
@@ -23,8 +22,7 @@ import { findHost } from '../find-host.ts';
 import type { ParamsOf } from '../handle.ts';
 import { leaseWorld } from '../leases/lease-commands.ts';
 import type { LeaseWorld } from '../leases/lease-view.ts';
-import { nodeOf, sessionOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { editAndPlan, refuseUnseen } from '../planning/planning.ts';
 import type { HostTools } from '../tools.ts';
 import { assertCanDepart, drainAndDepart } from './departure.ts';

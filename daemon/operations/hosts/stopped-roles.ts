@@ -1,6 +1,5 @@
 /** A stopped role is removed from its host, and the host's metadata records that it can be started again. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { HostNote } from './host-answers.ts';
 

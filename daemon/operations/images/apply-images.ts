@@ -18,11 +18,10 @@ import { storedVersion } from './image-config.ts';
 import type { ImageRow } from './image-answers.ts';
 import { dependentsOf } from '../services/dependents.ts';
 import { platformWarnings, refuseUnrunnable } from './image-hosts.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
 import { imagePattern } from '../../cli/commands/containers.ts';
 import { isContainer } from '../../../crdt/containers/host-services.ts';
-import { nodeOf } from '../member-access.ts';
 
 /**
  * Pull policy overrides by image. `built` means that the image was built on this host for this apply and takes

@@ -11,11 +11,10 @@ import type { Service } from '../../../crdt/objects.ts';
 import { asClusterError } from '../../errors.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesOfFile } from './apply-images.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { tryDocument, settingPut } from '../edit-document.ts';
 import { pushImage, putOf } from './image.ts';
 import { haveMixedArchitectures, hostsFor, refuseUnrunnable, versionLevel } from './image-hosts.ts';
-import type { OperationContext } from '../operation.ts';
 import { reportStep } from '../progress.ts';
 import { callOf } from '../call.ts';
 

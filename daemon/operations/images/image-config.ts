@@ -9,14 +9,12 @@
 import { readFile } from 'node:fs/promises';
 import { portsInConfig } from '../../../crdt/containers/image-ports.ts';
 import type { Hash } from '../../../crdt/ids.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, pointerOf, segmentsOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../errors.ts';
 import type { ImageEntry } from '../../../crdt/objects.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
-import { envDoc, nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
 import { settingPut } from '../edit-document.ts';

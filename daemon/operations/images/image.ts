@@ -2,9 +2,8 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
 import { ensureBlob, replicaHostsOf, neededBlobs } from '../../member/blob-replicas.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
@@ -14,8 +13,7 @@ import { withImagePorts, expectedImage, storedVersion } from './image-config.ts'
 import { uploadedImage } from './convert-image.ts';
 import { commonArchitecture } from './image-hosts.ts';
 import { handle } from '../handle.ts';
-import { nodeOf, sessionOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan, type EditOptions } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';
 import { reportStep } from '../progress.ts';

@@ -2,16 +2,14 @@
  * Removes images from the cluster's image list. Each host then deletes the layers that no other image uses (see
  * `blob-collection.ts`).
  */
-import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type Edit, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { invalid, refuse } from '../../errors.ts';
 import type { EditReceipt, NodeApi } from '../../node-api.ts';
 import { previousVersionsOf } from '../../plan/rollout/rollout-records.ts';
 import { handle } from '../handle.ts';
 import { editDocument } from '../edit-document.ts';
-import { envDoc, nodeOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { containerCommands } from '../../cli/commands/containers.ts';

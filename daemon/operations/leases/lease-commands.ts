@@ -6,7 +6,7 @@ import { ClusterError, errorTable, type ErrorCode, refuse } from '../../errors.t
 import { hostNames, withHostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { runOn, selfHost } from '../find-host.ts';
 import {
   holderOf,
@@ -17,7 +17,6 @@ import {
   type LeaseSubject,
   type LeaseWorld,
 } from './lease-view.ts';
-import type { OperationContext } from '../operation.ts';
 import { reportDetail, reportStep } from '../progress.ts';
 import type { TypedCall } from '../call.ts';
 import { waitAtMost } from '../until.ts';

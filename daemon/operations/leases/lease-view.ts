@@ -14,7 +14,7 @@ import type { GuardStatus, LeaseStatus } from '../../lease/guard-api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { candidatesFor, type Candidates, type PassedOver } from '../../plan/leases/candidates.ts';
-import { emptyDynamics } from '../../plan/leases/candidate-dynamics.ts';
+import { emptyDynamics } from '../../plan/leases/candidates.ts';
 import { isHeld, isHolderCurrent } from '../../plan/leases/holders.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import { rememberedNumbers, storageFactsOf } from '../../exclusive/storage-facts.ts';

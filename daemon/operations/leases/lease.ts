@@ -2,7 +2,7 @@
  * `trellis lease …`: shows who holds each lease and who could, and moves leases. Queries use this host's view.
  * Operations that change the holder run on the holder, because only the holder can give up a lease.
  */
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { ClusterError, invalid } from '../../errors.ts';
 import {
   handOverOrRelease,
@@ -35,13 +35,12 @@ import {
   type LeaseWorld,
 } from './lease-view.ts';
 import { rescue, rescueOf, rescuePlan, promoteLocalReplica } from './promote-replica.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { editAndPlan } from '../planning/planning.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle } from '../handle.ts';
 import { callOf } from '../call.ts';
 import { listed } from '../../../crdt/listed.ts';
-import { nodeOf } from '../member-access.ts';
 import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { reportStep } from '../progress.ts';
 import { waitAtMost } from '../until.ts';

@@ -9,10 +9,9 @@ import type { ContainerRuntime } from '../../../plugins/container-runtime.ts';
 import { asClusterError, ClusterError } from '../../errors.ts';
 import { knownRuns, runInProgress } from '../../jobs/runs.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { selfHost } from '../find-host.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
-import type { OperationContext } from '../operation.ts';
 
 /** The polling interval. The status that a host publishes lags slightly behind its container engine. */
 const pollMs = 250;

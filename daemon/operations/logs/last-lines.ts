@@ -5,8 +5,7 @@
 import { reasonOf } from '../../errors.ts';
 import type { InstanceRow } from '../services/service-answers.ts';
 import { findHost, runOn } from '../find-host.ts';
-import { nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import type { OutputChunk } from '../wire.ts';
 import { callOf } from '../call.ts';
 import { noInput } from '../wire-lines.ts';

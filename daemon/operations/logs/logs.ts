@@ -9,7 +9,7 @@ import { asClusterError, ClusterError, reasonOf, invalid, refuse } from '../../e
 import type { NodeApi } from '../../node-api.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
-import { nodeOf, refuseRemoved } from '../member-access.ts';
+import { nodeOf, refuseRemoved } from '../operation.ts';
 import { instancesOf } from '../hosts/host-rows.ts';
 import { hostNames } from '../../host-names.ts';
 import { knownRuns } from '../../jobs/runs.ts';

@@ -23,8 +23,7 @@ import {
 import { clusterOf, type ClusterAccess, type Lifecycle } from '../cluster/lifecycle.ts';
 import { editDocument } from '../edit-document.ts';
 import { handle } from '../handle.ts';
-import { sessionOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { warningMark } from '../wire.ts';
 import { operatorNamed, passphraseParam } from './operators.ts';
 import { assertLevelEverywhere } from './permission-list.ts';

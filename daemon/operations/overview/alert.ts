@@ -5,7 +5,7 @@ import { isInformational } from '../../health/findings/kinds.ts';
 import type { Finding } from '../../health/findings/finding.ts';
 import { alertRows } from '../../health/alerts/alert-rows.ts';
 import { editDocument, settingPut } from '../edit-document.ts';
-import { memberOf, sessionOf, nodeOf } from '../member-access.ts';
+import { memberOf, sessionOf, nodeOf } from '../operation.ts';
 import type { AlertRow, AlertAckAnswer } from './overview-answers.ts';
 import type { Operation, OperationContext } from '../operation.ts';
 import { situationOf } from '../../health/situation.ts';

@@ -13,8 +13,7 @@ import {
   type Recommendation,
 } from '../../plan/explain/advice.ts';
 import { overcommittedHosts } from '../../plan/explain/overcommitted.ts';
-import { nodeOf, sessionOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { yieldToEventLoop } from '../yielding.ts';
 import { propose, makePlan, commit, refuseOtherPlan, type Proposal } from './planning.ts';
 import { handle } from '../handle.ts';

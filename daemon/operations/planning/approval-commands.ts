@@ -11,8 +11,7 @@ import { formatUndoChange } from '../history/format-change.ts';
 import { isInternal, valueChange } from '../history/history-changes.ts';
 import { revertible } from '../history/revertible.ts';
 import { subjectsOf } from '../history/subjects.ts';
-import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
-import type { Operation, OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, sessionOf, type Operation, type OperationContext } from '../operation.ts';
 import { needsApproval, pendingOf, requestApproval, writeMark, type Pending } from './approval.ts';
 import { commitApproved, propose } from './planning.ts';
 

@@ -3,7 +3,7 @@ import { approvalPointer } from '../../../crdt/approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
 import { count } from '../../../crdt/listed.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf } from '../operation.ts';
 import type { EnvSetting } from '../operation-hooks.ts';
 import { isApprovalOn } from './approval.ts';
 import { editAndPlan, isPlanStale } from './planning.ts';

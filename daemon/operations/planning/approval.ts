@@ -8,8 +8,7 @@ import {
   type ApprovalRequest,
 } from '../../../crdt/approval.ts';
 import { approvalHash, decidedOf, isSameDecision } from '../../../crdt/decided.ts';
-import type { Edit } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, segmentsOf, type Edit } from '../../../crdt/document/leaves.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { systemCrypto } from '../../crypto.ts';
 import { ClusterError } from '../../errors.ts';
@@ -20,8 +19,7 @@ import { editDocument } from '../edit-document.ts';
 import { isoOf } from '../format-time.ts';
 import { isVisibleChange, valueChange } from '../history/history-changes.ts';
 import type { Field, Subjects } from '../history/subjects.ts';
-import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 
 /** Longer than other IDs, so that the author of a change cannot find a second change with the same ID. */
 const idChars = 32;

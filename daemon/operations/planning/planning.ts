@@ -32,10 +32,9 @@ import {
 import type { EditAnswer, PlanAnswer } from '../edit-answers.ts';
 import { editDocument, tryDocument } from '../edit-document.ts';
 import { runningInstances, runningRevisions, withFirstStarts } from '../hosts/live-instances.ts';
-import { envDoc, nodeOf, sessionOf } from '../member-access.ts';
+import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.ts';
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
-import type { OperationContext } from '../operation.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
 import { unusedFiles } from '../desired/apply-notes.ts';
 import { formatUnusedFiles } from '../desired/format-notes.ts';

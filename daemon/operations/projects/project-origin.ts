@@ -1,10 +1,9 @@
 /** Records and reports the host, directory and profiles with which a project was last applied. */
 import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
 import { levelOfPuts, firstLevel } from '../../../crdt/levels.ts';
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
+import { equalLeaves, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import {
   originOf,
   originPointer,
@@ -17,7 +16,7 @@ import { hostNames } from '../../host-names.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ProjectGround } from './project-answers.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import { overlay } from '../planning/plan-after.ts';
 
 export interface ProjectOrigin {

@@ -12,7 +12,7 @@ import {
 } from '../../../crdt/file/project-origin.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { envDoc } from '../member-access.ts';
+import { envDoc } from '../operation.ts';
 import type { ProjectResources } from './project-answers.ts';
 
 export function projectResources(node: NodeApi): readonly ProjectResources[] {

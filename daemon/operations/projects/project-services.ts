@@ -5,7 +5,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
-import { memberOf, nodeOf } from '../member-access.ts';
+import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import {
   guardedServices,
@@ -15,7 +15,6 @@ import {
   type LeaseWorld,
   passedOverOf,
 } from '../leases/lease-view.ts';
-import type { Operation, OperationContext } from '../operation.ts';
 import { projectState } from '../../health/services/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
 import type { ProjectRow } from './project-answers.ts';

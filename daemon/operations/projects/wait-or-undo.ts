@@ -2,8 +2,7 @@
 import type { Service } from '../../../crdt/objects.ts';
 import { asClusterError, messageParts, reasonOf } from '../../errors.ts';
 import { callOf } from '../call.ts';
-import { nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 
 /**

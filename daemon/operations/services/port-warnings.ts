@@ -4,8 +4,7 @@
  */
 import type { HostView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { waitAtMost } from '../until.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import { instancesOf } from '../hosts/host-rows.ts';

@@ -7,8 +7,7 @@ import type { Range, Service } from '../../../crdt/objects.ts';
 import { ClusterError, refuse } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { withFiles } from '../data/inspect-path.ts';
-import { envDoc, nodeOf } from '../member-access.ts';
-import type { OperationContext } from '../operation.ts';
+import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
 import { isExclusive } from '../../health/services/service-rows.ts';
 import { aliveHosts } from '../find-host.ts';
 

@@ -11,13 +11,12 @@ import { ClusterError } from '../../errors.ts';
 import { hostNames } from '../../host-names.ts';
 import type { ServiceDetails } from './service-answers.ts';
 import { handle } from '../handle.ts';
-import { memberOf, nodeOf } from '../member-access.ts';
+import { memberOf, nodeOf, type Operation } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import { withoutRuns, jobsOf } from '../jobs/job-rows.ts';
 import { guardedServices, worldOf, type LeaseWorld } from '../leases/lease-view.ts';
 import { latestRollouts, activeRollouts } from '../../health/services/rollout-progress.ts';
 import { findService, serviceName, serviceNamed, servicesOfProject } from './named-service.ts';
-import type { Operation } from '../operation.ts';
 import { changeServices, workPuts } from './service-change.ts';
 import { scalingOf } from './scale.ts';
 import {

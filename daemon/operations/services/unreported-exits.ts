@@ -4,9 +4,8 @@
  */
 import type { InstanceRow } from './service-answers.ts';
 import { askHosts } from '../ask-hosts.ts';
-import { nodeOf } from '../member-access.ts';
+import { nodeOf, type OperationContext } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
-import type { OperationContext } from '../operation.ts';
 import { callOf } from '../call.ts';
 import { isOnline } from '../../../crdt/model.ts';
 

@@ -1,7 +1,6 @@
 /** Warns about host failures that exclusive services would not survive. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { emptyDynamics } from '../leases/candidate-dynamics.ts';
-import { eligibleCandidates } from '../leases/candidates.ts';
+import { eligibleCandidates, emptyDynamics } from '../leases/candidates.ts';
 import { leaseSubjects, type LeaseSubject } from '../leases/leases.ts';
 
 /** Returns the warnings about leases, or an empty list if nothing uses a lease. */

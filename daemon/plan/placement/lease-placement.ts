@@ -6,7 +6,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { copySetsLevel, firstLevel } from '../../../crdt/levels.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
-import { emptyDynamics } from '../leases/candidate-dynamics.ts';
+import { emptyDynamics } from '../leases/candidates.ts';
 import { candidatesFor, mayStay, type Candidates, type PassedOver } from '../leases/candidates.ts';
 import { hasInventory, unreachableReason } from './eligibility.ts';
 import { initialHostOf, type LeaseSubject } from '../leases/leases.ts';

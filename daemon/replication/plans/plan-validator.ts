@@ -7,12 +7,12 @@
  */
 import { encode, equalBytes } from '../../../crdt/codec.ts';
 import {
+  approvalHash,
+  decidedOf,
   isSameDecision,
   isSamePlacements,
-  decidedOf,
-  approvalHash,
+  type DecidedInputs,
 } from '../../../crdt/decided.ts';
-import type { DecidedInputs } from '../../../crdt/decided.ts';
 import { hex, type ClusterId, type Hash, type NodeId, type SessionId } from '../../../crdt/ids.ts';
 import { privilegesLevel } from '../../../crdt/levels.ts';
 import type { Service } from '../../../crdt/objects.ts';

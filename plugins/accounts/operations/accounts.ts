@@ -1,8 +1,7 @@
 /** `trellis account …` and the lookup for `trellis ssh`. */
 import { readdirSync } from 'node:fs';
 import { createHash } from 'node:crypto';
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
 import { count } from '../../../crdt/listed.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
@@ -17,7 +16,7 @@ import {
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';

@@ -13,7 +13,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { backupHostOf, primariesOf } from '../../storage/service.ts';
 import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';

@@ -3,8 +3,7 @@ import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { envMembers } from '../../../daemon/sdk/cluster.ts';
 import { nearestHost, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
 

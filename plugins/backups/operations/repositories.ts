@@ -17,7 +17,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { agentKey, loadActions } from '../tasks/agent.ts';
 import type { RepositoryRow, TaskStatus } from '../answers.ts';

@@ -8,12 +8,12 @@ import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findHost } from '../../../daemon/sdk/operations.ts';
 import {
   assertMayInitialize,
+  awaitingStorage,
   primariesOf,
   stopStartCommands,
   usersOf,
 } from '../../storage/service.ts';
 import type { BackupList, BackupRow } from '../answers.ts';
-import { awaitingStorage } from '../../storage/service.ts';
 
 export interface Target {
   readonly host: HostView;

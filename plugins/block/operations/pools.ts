@@ -16,7 +16,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { defaultPoolDirectory } from '../../storage-api.ts';
 import type { BlockAnswer, PoolRow } from '../answers.ts';

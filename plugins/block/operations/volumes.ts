@@ -3,7 +3,7 @@ import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { volumeBytes } from '../../../crdt/kinds/storage.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { callOf, findHost, handle, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { BlockAnswer } from '../answers.ts';

@@ -5,8 +5,7 @@ import { imageUnavailable } from '../engine/errors.ts';
 import { fetchManifest, type ClusterImage } from './cluster-images.ts';
 import { assertRunnablePlatform } from './image-metadata.ts';
 import { isReference, type LocalImages, type ImageParts } from './local-images.ts';
-import { registryLogin, waitForRegistrySecret } from './registry-credentials.ts';
-import type { Login } from './registry-credentials.ts';
+import { registryLogin, waitForRegistrySecret, type Login } from './registry-credentials.ts';
 import {
   describePullError,
   describeDiskFull,

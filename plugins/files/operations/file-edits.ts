@@ -4,8 +4,7 @@ import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { invalid } from '../../../daemon/errors.ts';
 import { newFileErrors, usersIn, viewAfter } from '../../../daemon/sdk/edits.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { changeServices, type Change } from '../../../daemon/sdk/apply.ts';
 import { waitForHostFiles } from '../service.ts';
 

@@ -1,7 +1,6 @@
 /** `trellis file …`: lists this environment's configuration files, renders one for a host, and sets a file's content. */
 import { z } from 'zod';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { hasBody, type ConfigFile, type FileBody } from '../../../crdt/files/model.ts';
 import { fileNameError } from '../../../crdt/files/names.ts';
 import { resolveName, knownNames } from '../../../crdt/files/references.ts';
@@ -13,7 +12,7 @@ import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { contentOf, listsFor, namesIn, ValueResolver } from '../../../daemon/sdk/plan.ts';
 import { findHost, handle, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { objectIds } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { configOperations } from './config.ts';

@@ -6,7 +6,7 @@ import { firewallDefaults, firewallLevel, type FirewallPolicy } from '../schema/
 import { firstLevel } from '../../../crdt/levels.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { firewallName, type RunningFirewall } from '../host/plugin.ts';
-import type { FirewallReport } from '../host/report-types.ts';
+import type { FirewallAnswer, FirewallReport } from '../host/report-types.ts';
 import commands from '../commands.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { firewallOf } from '../plan/render-firewall.ts';
@@ -19,9 +19,7 @@ import {
   type HostTools,
 } from '../../../daemon/sdk/operations.ts';
 import { liveInstances } from '../../../daemon/sdk/services.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { Operation } from '../../../daemon/operations/operation.ts';
-import type { FirewallAnswer } from '../host/report-types.ts';
+import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { setHostPort } from './host-ports.ts';
 import { queryFirewall } from '../service.ts';
 import { declaredListeners } from '../../../daemon/sdk/member.ts';

@@ -16,8 +16,7 @@ import { invalid } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { callOf, findHost, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type commands from '../commands.ts';
 import { editSettings, assertRole } from '../../../daemon/sdk/edits.ts';
 

@@ -5,7 +5,7 @@ import type { EnvView } from '../../../crdt/model.ts';
 import { invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { assertRole, editSettings, settingItems } from '../../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { EnvSetting } from '../../../daemon/operations/operation-hooks.ts';
 import { orderingBalancers } from '../../sites/service.ts';
 import { outgoingKeys, outgoingNetworksMax, trafficKinds } from '../schema/outgoing.ts';

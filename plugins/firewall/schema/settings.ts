@@ -1,8 +1,7 @@
 /** Defines an environment's firewall settings, and validates them when reading them from the replicated configuration. */
 import { isNetwork } from '../../../crdt/addresses/networks.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 
 export const firewallPolicies = ['own', 'declared', 'closed', 'off'] as const;
 export type FirewallPolicy = (typeof firewallPolicies)[number];

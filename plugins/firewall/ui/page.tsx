@@ -2,8 +2,7 @@
  * The firewall of one host. For each port, it shows the allowed sources, the reason for the rule and the traffic
  * counters.
  */
-import type { FirewallRow } from '../host/report-types.ts';
-import type { FirewallAnswer } from '../host/report-types.ts';
+import type { FirewallAnswer, FirewallRow } from '../host/report-types.ts';
 import {
   formatCounters,
   formatSources,

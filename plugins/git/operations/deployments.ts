@@ -1,11 +1,11 @@
 /** `trellis git ls`, `sync`, `pause` and `resume`, and the last step of every deployment. */
 import commands from '../commands.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { waitMsMax } from '../../../daemon/cli/flags.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
-import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import { waitOrUndo } from '../../../daemon/sdk/apply.ts';

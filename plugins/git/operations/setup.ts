@@ -4,7 +4,7 @@ import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import type { Edit } from '../../../crdt/document/leaves.ts';
 import { newPrivileges } from '../../../crdt/privileges/objects.ts';
 import { invalid, refuse } from '../../../daemon/errors.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import { randomToken } from '../../../daemon/sdk/codes.ts';

@@ -12,7 +12,7 @@ import {
 } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { invalid, refuse } from '../../../daemon/errors.ts';
 import { readNetwork, formatIpv4 } from '../../../crdt/addresses/networks.ts';
 import { listed } from '../../../crdt/listed.ts';

@@ -1,8 +1,7 @@
 /** Chooses the static address of a new host. */
 import { prefixLengthOf } from '../../../crdt/addresses/tunnel-address.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { type KnownMachine, type ProvisionerPlace, provisionersOf } from '../netboot/machines.ts';
 import type { MachineApproval } from '../records.ts';
 import { isInSpan, rangeSpan, subnetSpan } from '../schema/addresses.ts';

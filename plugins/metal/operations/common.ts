@@ -6,13 +6,11 @@ import { approvalMs } from '../constants.ts';
 import type { PluginKey } from '../../api.ts';
 import type { MetalAgent } from '../agent.ts';
 import { callOf, onlyMatch, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { refuse, invalid } from '../../../daemon/errors.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import { objectToLeaves, commandSource } from '../../../crdt/kinds/object.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
 import type { SpecOf } from '../../../crdt/kinds/kinds.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import {

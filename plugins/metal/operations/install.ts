@@ -1,10 +1,9 @@
 /** `trellis hw install`: approves machines by signing an invitation for the key that each has generated. */
 import commands from '../commands.ts';
-import { isDefaultDisk } from './choose-target.ts';
-import { chooseTarget, type InstallParams, type Target } from './choose-target.ts';
+import { chooseTarget, isDefaultDisk, type InstallParams, type Target } from './choose-target.ts';
 import { callOf, handle, until, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import { ClusterError, refuse } from '../../../daemon/errors.ts';
 import { createInvite } from '../../../daemon/sdk/trust.ts';
 import { unhex } from '../../../crdt/ids.ts';

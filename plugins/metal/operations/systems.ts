@@ -4,7 +4,7 @@ import commands from '../commands.ts';
 import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { envMembers, isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';

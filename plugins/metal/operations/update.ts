@@ -1,7 +1,7 @@
 /** The commands that update the systems of hosts. */
 import commands from '../commands.ts';
 import { proposeAfter } from '../../../daemon/sdk/edits.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import {
   askHosts,
   callOf,
@@ -15,7 +15,7 @@ import {
 } from '../../../daemon/sdk/operations.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { HostView } from '../../../crdt/model.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { hostFactOf } from '../../../daemon/sdk/services.ts';
 import { firstOf } from '../../../crdt/listed.ts';

@@ -9,8 +9,7 @@ import type { HostPair, NetworkAnswer } from '../../../daemon/sdk/answers.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { pathMtu } from '../host/probe.ts';
 import { isRemote, membersOf, mtuOf, rangeOf, type Member } from '../mesh.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { Timers } from '../../timers.ts';
 import { waitAtMost } from '../../../daemon/sdk/operations.ts';
 

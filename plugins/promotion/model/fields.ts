@@ -1,7 +1,6 @@
 /** Flattens an environment's configuration to fields, and compares such snapshots. */
 import { compareText } from '../../../crdt/codec.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves, pointerOf } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, pointerOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { localVariables } from '../../../crdt/file/project-origin.ts';
 import { objectKinds, objectsOf, tableOf } from '../../../crdt/kinds/kinds.ts';
 import type { ConfigObject, ObjectKind, SpecOf } from '../../../crdt/kinds/kinds.ts';

@@ -1,7 +1,6 @@
 /** What an environment has published and received, and what it has changed since. */
 import { compareText } from '../../../crdt/codec.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { segmentsOf, equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import {

@@ -1,6 +1,5 @@
 /** Merges changes into an environment, field by field. A value that the changes never had is replaced only by choice. */
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, type LeafValue } from '../../../crdt/document/leaves.ts';
 import {
   compose,
   imagePathOf,

@@ -2,8 +2,7 @@
  * Paths name fields independently of an environment: 'services/shop/image' is a field, 'services/shop' is the existence
  * of the service, and 'images/demo/shop:4' is the content of an image.
  */
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import type { Promotion } from '../../../crdt/kinds/field.ts';
 import { objectKinds, sectionInFile, tableOf, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { isFileLeaf } from '../../../crdt/kinds/object.ts';

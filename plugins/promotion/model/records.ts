@@ -4,8 +4,7 @@
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { z } from 'zod';
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import {
   changeFromJson,
@@ -14,8 +13,8 @@ import {
   digestOf,
   fieldsSchema,
   leafSchema,
+  type Change,
 } from './change.ts';
-import type { Change } from './change.ts';
 import { sorted } from './fields.ts';
 import { unlessFailing } from '../../shared/system-calls.ts';
 

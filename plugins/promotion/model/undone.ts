@@ -1,5 +1,5 @@
 /** Finds promoted fields that a rollback or another edit has set back. Unlike `change revert`, those leave no record. */
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { renamed, snapshotOf } from './fields.ts';

@@ -9,7 +9,7 @@ import {
   type ParamsOf,
   notFound,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import type { ChangeDetails, ChangeList, ListedChange, PublishAnswer } from '../answers.ts';
 import { laterOf, previousName, previousOf } from '../chain.ts';

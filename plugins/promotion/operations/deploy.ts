@@ -1,6 +1,5 @@
 /** Merges changes into an environment and deploys the result like `apply`. `promote` and `change revert` both end here. */
-import { promotionSource, type LeafPut } from '../../../crdt/document/leaves.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, promotionSource, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
@@ -8,8 +7,7 @@ import { applyParsed, parse } from '../../../daemon/sdk/apply.ts';
 import { objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
 import { type ParamsOf, notFound } from '../../../daemon/sdk/operations.ts';
 import { withImagePorts } from '../../../daemon/sdk/services.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import { digestOf } from '../model/change.ts';

@@ -5,8 +5,7 @@ import {
   type Definitions,
   type ObjectDiff,
 } from '../../../crdt/compose/export/definition.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { compareDefinitions } from '../../../daemon/sdk/edits.ts';
 import type { ChangeDetails } from '../answers.ts';
 import { fieldRows, localText } from '../model/display.ts';

@@ -1,7 +1,7 @@
 /** Compares two environments, for `env diff` and for the notice about hotfixes. */
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { compareText } from '../../../crdt/codec.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { DifferenceRow } from '../answers.ts';

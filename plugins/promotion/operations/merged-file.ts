@@ -1,6 +1,6 @@
 /** Turns merged fields into the objects that `apply` writes, and finds the values that the target lacks for them. */
 import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, segmentsOf } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import { variablesPointer, localVariables } from '../../../crdt/file/project-origin.ts';
 import { secretsInTexts, valuesIn } from '../../../crdt/file/templates.ts';

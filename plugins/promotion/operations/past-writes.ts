@@ -1,9 +1,8 @@
 /** Reads an environment's history as writes to the paths that changes use. */
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { objectKinds } from '../../../crdt/kinds/kinds.ts';
 import type { NodeApi, PastEdit } from '../../../daemon/sdk/cluster.ts';
-import { envDoc } from '../../../daemon/operations/member-access.ts';
+import { envDoc } from '../../../daemon/operations/operation.ts';
 import type { Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
 

@@ -1,11 +1,10 @@
 /** `trellis promote`: chooses the changes, publishes what is still waiting, and records both with the merged fields. */
-import type { LeafPut, LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, type LeafPut, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { firstOf, listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
-import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';

@@ -2,8 +2,7 @@
 import { invalid, refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editDocument } from '../../../daemon/sdk/edits.ts';
-import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { includesMax, makeChange } from '../model/change.ts';
 import { renamed, snapshotOf, type Fields } from '../model/fields.ts';
 import { hasChange, ledgerOf, openEditsOf } from '../model/ledger.ts';

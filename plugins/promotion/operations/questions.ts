@@ -12,9 +12,9 @@ import { imagePrefix, objectPath, placeOf, promotionOf } from '../model/paths.ts
 import type { Offer } from '../model/records.ts';
 import { promotionLevel } from '../schema.ts';
 import type { Source } from '../sources.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { fieldInFile, inFileSyntax } from '../../../daemon/sdk/edits.ts';
-import { segmentsOf } from '../../../crdt/document/pointer.ts';
+import { segmentsOf } from '../../../crdt/document/leaves.ts';
 
 export function blocker(subject: string, text: string, todo: string): Question {
   return { kind: 'blocker', subject, text, todo };

@@ -1,9 +1,8 @@
 /** `trellis change revert`: merges the opposite of a change. */
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { PromoteAnswer } from '../answers.ts';
 import { imagePathOf, renamed, where, type Fields, type Transition } from '../model/fields.ts';
 import { baselineOf, ledgerOf } from '../model/ledger.ts';

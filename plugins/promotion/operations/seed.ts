@@ -2,7 +2,7 @@
 import { applyEdits } from '../../../crdt/file/apply-file.ts';
 import { count, firstOf } from '../../../crdt/listed.ts';
 import { withImagePorts } from '../../../daemon/sdk/services.ts';
-import { envDoc, nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { envDoc, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { difference, isLocal, snapshotOf, where } from '../model/fields.ts';

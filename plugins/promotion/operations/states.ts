@@ -1,5 +1,5 @@
 /** Derives the state of an environment's changes from its configuration and its active plan. */
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';

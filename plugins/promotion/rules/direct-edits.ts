@@ -1,9 +1,8 @@
 /** Applies an environment's rules to every edit that is not a promotion, and records labels and drafts. */
-import type { Edit } from '../../../crdt/document/leaves.ts';
+import { equalLeaves, type Edit } from '../../../crdt/document/leaves.ts';
 import { firstOf } from '../../../crdt/listed.ts';
 import { ClusterError, refuse, invalid } from '../../../daemon/errors.ts';
-import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import { warningMark } from '../../../daemon/operations/wire.ts';
 import { previousName } from '../chain.ts';
@@ -22,7 +21,6 @@ import { isSupported } from '../model/sites.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
 import { isAutomation } from '../../tokens/service.ts';
 
 /** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */

@@ -1,13 +1,11 @@
 /** The chain's two warnings for values that the previous environment never ran. */
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { equalLeaves } from '../../../crdt/document/pointer.ts';
+import { equalLeaves, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { hex, unhex } from '../../../crdt/ids.ts';
 import { count, firstOf, withMore } from '../../../crdt/listed.ts';
 import { systemCrypto } from '../../../daemon/sdk/codes.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { nodeOf, sessionOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, sessionOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { previousName, previousOf } from '../chain.ts';
 import { formatField } from '../format.ts';
 import { digestOf } from '../model/change.ts';

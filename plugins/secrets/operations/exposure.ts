@@ -1,14 +1,13 @@
 /** Finds the secrets that a host or operator could read, so that they can be changed after a removal. */
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { shortVersion, type Secret } from '../../../crdt/files/secrets.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { findHost } from '../../../daemon/sdk/operations.ts';
-import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
+import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
 import { secretsFor } from '../vault/needs.ts';
 import { hostStatuses } from '../vault/status.ts';
 import { vaultHosts } from '../service.ts';

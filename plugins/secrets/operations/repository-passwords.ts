@@ -6,8 +6,7 @@ import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import type { Secret } from '../../../crdt/files/secrets.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { envDoc, nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { envDoc, nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { viewAfter } from '../../../daemon/sdk/edits.ts';
 import {
   addRepositoryKey,

@@ -1,7 +1,6 @@
 /** `trellis secret …`: lists secrets, changes their values, and updates the services that use them. */
 import { z } from 'zod';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { secretsInTexts } from '../../../crdt/file/templates.ts';
 import { secretNameError, type Secret } from '../../../crdt/files/secrets.ts';
 import { commandSource, objectToLeaves } from '../../../crdt/kinds/object.ts';
@@ -19,7 +18,7 @@ import {
 } from '../../../daemon/sdk/edits.ts';
 import { changeServices, removalPuts, type Change } from '../../../daemon/sdk/apply.ts';
 import { handle } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';
 import { usersBySecret } from '../users.ts';

@@ -2,8 +2,7 @@
 import { z } from 'zod';
 import { secretBytesMax } from '../../../crdt/files/secrets.ts';
 import { handle, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { memberOf } from '../../../daemon/operations/member-access.ts';
-import type { Operation } from '../../../daemon/operations/operation.ts';
+import { memberOf, type Operation } from '../../../daemon/operations/operation.ts';
 import { Limiter } from '../../docker/queues.ts';
 import commands from '../commands.ts';
 import { createEntry } from '../vault/entry.ts';

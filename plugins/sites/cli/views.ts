@@ -1,8 +1,7 @@
 /** Formats the output of the `site`, `lb` and `cert` commands. */
 import { formatDuration } from '../../../crdt/durations.ts';
 import { listed, count } from '../../../crdt/listed.ts';
-import { formatCertificateStatus } from '../operations/format.ts';
-import { formatDnsStatus } from '../operations/format.ts';
+import { formatCertificateStatus, formatDnsStatus } from '../operations/format.ts';
 import type {
   BalancerRow,
   CertificatePutAnswer,

@@ -41,9 +41,8 @@ import {
 import { Generations } from './generations.ts';
 import { files } from './labels.ts';
 import { takenPorts, describePortConflict } from './listeners.ts';
-import { BalancerProcess, unitName } from './process.ts';
+import { BalancerProcess, findHaproxy, unitName, type Program } from './process.ts';
 import { programStamp } from '../../shared/find-program.ts';
-import { findHaproxy, type Program } from './process.ts';
 import { tryOut, type Trial } from './dry-run.ts';
 import { Installation } from '../../shared/installation.ts';
 import type { CertificateStore } from '../certificates/store.ts';

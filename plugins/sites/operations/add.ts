@@ -12,8 +12,7 @@ import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operation
 import commands from '../commands.ts';
 import { apply, compare, parse, parseOriginalText } from '../../../daemon/sdk/apply.ts';
 import { firstRoleName, inputsAfter } from '../../../daemon/sdk/edits.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { addSteps } from './add-steps.ts';
 import { isSettled } from './certificate-rows.ts';
 import { namesInDns } from './dns-records.ts';

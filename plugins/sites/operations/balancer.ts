@@ -27,7 +27,7 @@ import {
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { queryFirewall } from '../../firewall/service.ts';
-import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { commit, editAndPlan, propose } from '../../../daemon/sdk/edits.ts';
 import type { BalancerLook, BalancerRow } from './site-answers.ts';

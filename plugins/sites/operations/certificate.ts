@@ -27,7 +27,7 @@ import {
   tryDocument,
   type EditOptions,
 } from '../../../daemon/sdk/edits.ts';
-import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';

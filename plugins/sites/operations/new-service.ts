@@ -10,8 +10,7 @@ import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { firstRoleName } from '../../../daemon/sdk/edits.ts';
 import { pushImage } from '../../../daemon/sdk/images.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 
 export interface ServiceOptions {
   readonly image: string;

@@ -1,6 +1,5 @@
 /** Lets a site take over ports, such as 80, that its own service publishes on the load balancer hosts. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import type { DesiredFile } from '../../../crdt/file/desired-file.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';

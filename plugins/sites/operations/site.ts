@@ -1,6 +1,5 @@
 /** `trellis site ls | show | rm`: lists, inspects and removes sites. */
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import { userOf } from '../schema/basic-auth.ts';
 import { certificateId } from '../schema/certificate-id.ts';
@@ -10,7 +9,7 @@ import { poolKey } from '../plan/render-balancer.ts';
 import { askHosts, callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
-import { memberOf, nodeOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, type EditOptions } from '../../../daemon/sdk/edits.ts';
 import { addOperation } from './add.ts';

@@ -1,7 +1,6 @@
 /** Waits until the load balancers serve a site, and fails as soon as one of them reports that it cannot. */
 import { ClusterError } from '../../../daemon/errors.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { reportStep, until } from '../../../daemon/sdk/operations.ts';
 import { siteStatuses, type SiteHostStatus } from './site-rows.ts';
 

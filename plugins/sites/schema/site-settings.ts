@@ -3,8 +3,7 @@
  * read from the replicated configuration.
  */
 import { isNetwork, networkHint, readNetwork } from '../../../crdt/addresses/networks.ts';
-import type { LeafValue } from '../../../crdt/document/leaves.ts';
-import { pointerOf, segmentsOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf, segmentsOf, type LeafValue } from '../../../crdt/document/leaves.ts';
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import type { SiteSettings } from './site.ts';
 import { settingPointer } from '../../../crdt/plugin-schema.ts';

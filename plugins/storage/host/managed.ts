@@ -7,6 +7,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import type {
   Failover,
   ReplicationMethod,
+  StorageFactRow,
   StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import { replicatedName } from '../../../crdt/storage-path.ts';
@@ -35,7 +36,6 @@ import type { Eligibility } from '../../storage-api.ts';
 import { lacksCurrentStandby, waitForReplicas } from './wait-for-replicas.ts';
 import { Verifier } from './verify/verifier.ts';
 import { lostCode } from './directory-identity.ts';
-import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 export interface ManagedOptions extends HostParts {
   readonly desired: DesiredStorage;

@@ -8,10 +8,10 @@ import type {
   InheritedVersion,
   ReplicationMethod,
   StorageFact,
+  StorageFactRow,
   StorageVersion,
 } from '../../../crdt/facts/storage-fact.ts';
 import { isIn, type StorageState } from './state.ts';
-import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
 
 /** A replica may be promoted if it lags no more than this behind the primary's last report. */
 export const lagMsMax = 10_000;

@@ -7,8 +7,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { findHost, forbidden, selfHost } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
 
 export interface QuarantineParams {

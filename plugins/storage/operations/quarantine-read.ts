@@ -3,7 +3,7 @@ import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import { callOf, handle, runOn, type TypedCall } from '../../../daemon/sdk/operations.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { archiveIn, listFiles, readFileIn } from '../host/quarantined-files.ts';
 import { quarantineCommands as commands } from '../quarantine/commands.ts';

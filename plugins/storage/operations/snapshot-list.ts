@@ -12,8 +12,7 @@ import {
   selfHost,
   type HostTools,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { isoOf } from '../../../daemon/sdk/cluster.ts';
 import { reportsOn } from '../../../daemon/sdk/storage.ts';
 import type { SnapshotRow, SnapshotsAnswer } from './storage-answers.ts';

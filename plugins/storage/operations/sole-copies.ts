@@ -17,7 +17,7 @@ import {
   type SoleCopy,
 } from '../../../daemon/sdk/storage.ts';
 import { isVoterMajority } from '../../../daemon/sdk/leases.ts';
-import { envDoc } from '../../../daemon/operations/member-access.ts';
+import { envDoc } from '../../../daemon/operations/operation.ts';
 import { hasHeardFromOthers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { primaryIncludes, replicaOf } from '../includes-version.ts';
 import { instancesTopic } from '../../../crdt/facts/instances-fact.ts';

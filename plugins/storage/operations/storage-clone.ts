@@ -18,7 +18,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';

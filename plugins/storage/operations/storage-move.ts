@@ -12,9 +12,8 @@ import {
   selfHost,
   type HostTools,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf, type Operation } from '../../../daemon/operations/operation.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
-import type { Operation } from '../../../daemon/operations/operation.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import { stopStartCommands, usersOf } from '../service.ts';

@@ -4,7 +4,7 @@ import { formatBytes } from '../../shared/sizes.ts';
 import { ClusterError, reasonOf, refuse } from '../../../daemon/errors.ts';
 import { isoOf, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { callOf, handle, runOn, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';

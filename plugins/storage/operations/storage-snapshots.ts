@@ -14,7 +14,7 @@ import {
   type HostTools,
 } from '../../../daemon/sdk/operations.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import {
   assertReplicated,

@@ -10,7 +10,7 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { VerifiedReplica, VerifyAnswer } from './storage-answers.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 
 const progressIntervalMs = 2_000;
 

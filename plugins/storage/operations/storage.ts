@@ -24,7 +24,7 @@ import {
   runOn,
   type HostTools,
 } from '../../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../../daemon/operations/member-access.ts';
+import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, refuseUnseen } from '../../../daemon/sdk/edits.ts';

@@ -13,8 +13,7 @@ import {
   type HostTools,
   type TypedCall,
 } from '../../../daemon/sdk/operations.ts';
-import { memberOf } from '../../../daemon/operations/member-access.ts';
-import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { memberOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { logsKey } from '../../logs/service.ts';
 import type { HostTask, TaskOutput, TaskReport } from '../answers.ts';
 import { statusSource } from '../runner.ts';

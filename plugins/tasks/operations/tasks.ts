@@ -1,8 +1,7 @@
 /** The operations behind the `task` commands. */
 import { reasonOf, refuse } from '../../../daemon/errors.ts';
 import { callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { sessionOf } from '../../../daemon/operations/member-access.ts';
-import type { Operation } from '../../../daemon/operations/operation.ts';
+import { sessionOf, type Operation } from '../../../daemon/operations/operation.ts';
 import type { HostTask } from '../answers.ts';
 import commands from '../commands.ts';
 import { runnerKey } from '../runner.ts';

@@ -15,7 +15,7 @@ import {
   type HostTools,
   type ParamsOf,
 } from '../../../daemon/sdk/operations.ts';
-import { memberOf, sessionOf } from '../../../daemon/operations/member-access.ts';
+import { memberOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { runningBuild } from '../../../daemon/sdk/member.ts';
 import { isOpen, type UpgradeAnswer } from '../answers.ts';

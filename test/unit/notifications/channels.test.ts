@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { heldKey } from '../../../crdt/held-hosts.ts';
-import type { ViewContext } from '../../../daemon/cli/view.ts';
+import type { ViewContext } from '../../../daemon/cli/terminal.ts';
 import type { ChannelAdded, ChannelRow } from '../../../plugins/notifications/answers.ts';
 import { addedText } from '../../../plugins/notifications/commands.ts';
 import { secretsFor } from '../../../plugins/secrets/vault/needs.ts';

@@ -1,6 +1,6 @@
 /** Covers the list operations that no other test calls. `runOperation` checks each response against the API description. */
 import { expect, test } from 'vitest';
-import { pointerOf } from '../../../crdt/document/pointer.ts';
+import { pointerOf } from '../../../crdt/document/leaves.ts';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { auditOperations } from '../../../daemon/operations/audit/audit.ts';
 import type { AuditLine } from '../../../daemon/operations/audit/audit-line.ts';

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest';
 import { levelPut } from '../../../crdt/levels.ts';
 import { previewStorageRollback } from '../../../plugins/storage/cli/confirm.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
-import { makeStyle } from '../../../daemon/cli/terminal.ts';
+import { makeStyle, type View } from '../../../daemon/cli/terminal.ts';
 import { noteLines } from '../../../daemon/cli/views/parts.ts';
 import {
   convertSummary,
@@ -21,15 +21,13 @@ import { mountNotes } from '../../../plugins/storage/operations/sole-copies.ts';
 import { storageOperations } from '../../../plugins/storage/operations/storage.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
 import type { ListedSnapshot } from '../../../plugins/storage/host/btrfs/replicator.ts';
-import { createSnapshot } from '../../../plugins/storage/host/btrfs/snapshots.ts';
-import type { KeepReason } from '../../../plugins/storage/host/btrfs/snapshots.ts';
+import { createSnapshot, type KeepReason } from '../../../plugins/storage/host/btrfs/snapshots.ts';
 import type { RunningStorage } from '../../../plugins/storage/host/running-storage.ts';
 import { assertDescribed } from '../api/openapi-assertions.ts';
 import { FakeLeases } from './fake-leases.ts';
 import { FakeNode, runOperation, session, type RunOptions } from './fake-node.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { quarantineProblems } from '../../../plugins/storage/operations/quarantined-data.ts';
-import type { View } from '../../../daemon/cli/view.ts';
 import { snapshotsCheck } from '../../../daemon/health/doctor/doctor-host.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
 
