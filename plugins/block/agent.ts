@@ -104,9 +104,12 @@ export class BlockAgent implements LeasedStorage {
   /** Detaches the volumes whose leases have ended. While the guard is restarting, their services may still run. */
   ended(): void {
     const { leases, member } = this.#context;
-    if (leases.link.status() === null) return;
-    const isHeld = (id: string): boolean =>
-      leases.link.gates().has(storageLease(member.node.env, id));
+    const status = leases.link.status();
+    if (status === null) return;
+    // Services that are frozen for a moment continue with their open files.
+    const own = status.leases.filter(({ state }) => ['active', 'frozen', 'parked'].includes(state));
+    const held = new Set([...leases.link.gates().keys(), ...own.map(({ name }) => name)]);
+    const isHeld = (id: string): boolean => held.has(storageLease(member.node.env, id));
     for (const id of this.#users.keys()) if (!isHeld(id)) this.#end(id);
     // A lease may also have ended while the daemon was stopped.
     for (const id of existsSync(this.#runDir) ? readdirSync(this.#runDir) : []) {
