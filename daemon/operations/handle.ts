@@ -146,7 +146,8 @@ const overrideShape = {
     .describe("With the second ticket, the environment's name"),
 };
 
-function shapeOf({ positionals = [], flags = [], withoutEnv }: AnySpec, more: Shape = {}): Shape {
+function shapeOf(spec: AnySpec, more: Shape = {}): Shape {
+  const { positionals = [], flags = [], withoutEnv, isMutation } = spec;
   const shape: Record<string, ZodType> = { ...(withoutEnv ? {} : { env: envSchema }), ...more };
   for (const one of [...positionals, ...flags]) {
     if (one.only === 'cli') continue;
@@ -154,7 +155,8 @@ function shapeOf({ positionals = [], flags = [], withoutEnv }: AnySpec, more: Sh
     const schema = more[name] ?? schemaOf(one);
     shape[name] = 'summary' in one ? schema.describe(one.summary) : schema;
   }
-  return 'seenPlan' in shape || 'expect' in shape ? { ...shape, ...overrideShape } : shape;
+  const mayEdit = (isMutation && !withoutEnv) || 'seenPlan' in shape || 'expect' in shape;
+  return mayEdit ? { ...shape, ...overrideShape } : shape;
 }
 
 function schemaOf(arg: Flag | Positional): ZodType {

@@ -48,6 +48,8 @@ export async function updateImages(
   const services = all.filter(({ image }) => updated.includes(image));
   const edit = { message: `update ${firstOf(updated)} in ${project}`.slice(0, 400), puts };
   tryDocument(context, edit);
+  // The call is repeated for each confirmation, so ask before taking a snapshot.
+  if (!given.dryRun) context.editing?.review(edit);
   const snapshot = given.noSnapshot ? null : await takeSnapshot(context, project, given.dryRun);
   if (given.dryRun) return { updated, skipped, snapshot };
   const value = [...tried, ...chosen.map(({ movedTo }) => movedTo!)].slice(-triedMax);
