@@ -212,6 +212,7 @@ const opposites: readonly (readonly [RegExp, string])[] = [
   [/^(project|service) stop (\S+)/, '$1 start $2'],
   [/^eject (\S+)/, 'project start $1'],
   [/^lease freeze (\S+)/, 'lease unfreeze $1'],
+  [/^repository rm offsite/, `repository add ${repositoryArgs}`],
   [/^down (\S+)/, 'apply -f /root/$1/compose.yaml --no-push'],
 ];
 

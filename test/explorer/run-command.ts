@@ -111,6 +111,8 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
   if (result.code === 0 && removed?.isMember === true)
     Object.assign(removed, { isMember: false, isRemoved: true });
   const onDisks = await run.readDisks();
+  if (line.startsWith('pool discard ') && result.code === 0)
+    await forgetVolumes(run, host.name, named);
   if (deletesData.test(line) && mayHaveActed)
     for (const { writes, isServed } of named)
       if (!isServed || removed !== undefined || !host.isMember) writes.keepOnly(onDisks);
@@ -130,6 +132,13 @@ async function runPreviewed(run: Run, host: HostState, line: string): Promise<Co
       `\`${line}\` interrupted ${surprised.project.name}, which its preview does not name:\n${preview}`,
     );
   return result;
+}
+
+/** Discarding the volume of a removed project also gives up its copies in offline pools. */
+async function forgetVolumes(run: Run, host: string, clients: Run['clients']): Promise<void> {
+  const projects = await run.operator.query<{ name: string }[]>(host, 'project ls');
+  for (const { project, writes } of clients)
+    if (projects?.every(({ name }) => name !== project.name)) writes.keepOnly([]);
 }
 
 const notRun: CommandResult = { code: 1, stdout: '', stderr: 'the daemon has stopped' };
