@@ -1,11 +1,15 @@
 /** Types and names of secrets. The configuration records only names and versions; `plugins/secrets` stores the values. */
-import type { Named } from '../kinds/field.ts';
+import type { ObjectId } from '../ids.ts';
 
 export const secretsLevel = 7;
 export const secretBytesMax = 64 << 10;
 const nameCharsMax = 200;
 
-export interface Secret extends Named {
+export interface Secret {
+  readonly id: ObjectId;
+  readonly name: string;
+  readonly source: string;
+  readonly needs?: number;
   /** The length of the random value that `apply` generates. */
   readonly generate?: number;
   /** Set if each host gets its own generated value. */

@@ -19,7 +19,7 @@ import { leaseLimits, type ChosenConfig, type LeaseName } from '../lease/model.t
 import { eligibilityFromFacts, newestChosen, type HostLeaseFact } from './facts.ts';
 import { filesNow, newestFirst, type FilesInput } from './files.ts';
 import { candidatesFor, type Candidates } from '../plan/leases/candidates.ts';
-import type { CandidateDynamics } from '../plan/leases/candidates.ts';
+import type { CandidateDynamics } from '../plan/leases/leases.ts';
 import { gateOf, leaseSubjects, plannerLeaseOf } from '../plan/leases/leases.ts';
 import type { Holder, LeaseSubject } from '../plan/leases/leases.ts';
 import { replicaLagMsMax } from '../../plugins/storage-api.ts';

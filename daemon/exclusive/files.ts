@@ -7,9 +7,9 @@ import type { StorageFact } from '../../crdt/facts/storage-fact.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { StorageFiles } from '../../crdt/facts/storage-files.ts';
-import { mightHold, type FilesNow } from '../plan/leases/candidates.ts';
+import { mightHold } from '../plan/leases/candidates.ts';
+import { storageOf, type FilesNow, type LeaseSubject } from '../plan/leases/leases.ts';
 import type { VolumeData } from '../plan/data/volume-data.ts';
-import { storageOf, type LeaseSubject } from '../plan/leases/leases.ts';
 import { filesOf, isHostLocal, fileOwnersOf } from '../plan/data/storage-files.ts';
 
 export interface FilesInput {

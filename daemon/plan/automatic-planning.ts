@@ -23,8 +23,8 @@ import { formatMoves, rebalanced } from './placement/rebalancing.ts';
 import type { HostId, ObjectId } from '../../crdt/ids.ts';
 import { slotKey } from './failover/failover-input.ts';
 import { compareText } from '../../crdt/codec.ts';
-import { eligibleCandidates, emptyDynamics } from './leases/candidates.ts';
-import { committedInputs, leaseSubjects } from './leases/leases.ts';
+import { committedInputs, emptyDynamics, leaseSubjects } from './leases/leases.ts';
+import { eligibleCandidates } from './leases/candidates.ts';
 import { hasSameLists } from './files/member-lists.ts';
 
 /** How long the cluster must be unchanged before a plan is committed automatically. */

@@ -13,7 +13,9 @@ import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
-import { refuse } from '../../daemon/errors.ts';
+import type { OperationContext } from '../../daemon/operations/operation.ts';
+import type { HostTools } from '../../daemon/sdk/operations.ts';
+import { reasonOf, refuse } from '../../daemon/errors.ts';
 import { missingRoleReason } from '../../daemon/sdk/plan.ts';
 import { instanceRows } from '../../daemon/sdk/services.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
@@ -25,7 +27,6 @@ import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
 
 export type { StorageView } from './host/backup-view.ts';
-export { replicateReplaced } from './operations/restarts.ts';
 export type { KeptData } from './host/replicator.ts';
 
 export const storageDataKey: PluginKey<Pick<RunningStorage, 'withView' | 'replaceData'>> =
@@ -137,4 +138,19 @@ export function creationPuts<Kind extends 'storage' | 'service' | 'repository'>(
     ...[...objectToLeaves(kind, spec)].map(([pointer, value]) => ({ object, pointer, value })),
     { object: 'names', pointer: pointerOf(kind, spec.name), value: object },
   ];
+}
+
+/** Waits until the standbys have the data that has replaced the primary's, because a failover would otherwise undo that. */
+export async function replicateReplaced(
+  context: OperationContext,
+  tools: HostTools,
+  { id, name }: Storage,
+): Promise<void> {
+  try {
+    await tools.plugin(storageKey).flush(id);
+  } catch (error) {
+    context.progress(
+      `warning: ${reasonOf(error)}; the replicas of ${name} have the previous data until \`trellis storage ls\` shows them in sync`,
+    );
+  }
 }

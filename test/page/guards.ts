@@ -14,7 +14,8 @@ import type {
 } from '../../daemon/lease/guard-api.ts';
 import { majorityOf } from '../../daemon/lease/model.ts';
 import type { ChosenConfig, Epoch, LeaseName } from '../../daemon/lease/model.ts';
-import { candidatesFor, emptyDynamics } from '../../daemon/plan/leases/candidates.ts';
+import { candidatesFor } from '../../daemon/plan/leases/candidates.ts';
+import { emptyDynamics } from '../../daemon/plan/leases/leases.ts';
 import { leaseSubjects, plannerLeaseOf } from '../../daemon/plan/leases/leases.ts';
 import type { LeaseSubject } from '../../daemon/plan/leases/leases.ts';
 import type { Scheduler } from '../sim/scheduler.ts';

@@ -5,8 +5,8 @@
 import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { eligibleCandidates, emptyDynamics } from '../../plan/leases/candidates.ts';
-import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { eligibleCandidates } from '../../plan/leases/candidates.ts';
+import { emptyDynamics, leaseSubjects } from '../../plan/leases/leases.ts';
 import { nodeOf, type OperationContext } from '../operation.ts';
 import { lackingParts, partsMax } from '../hosts/host-parts.ts';
 import { envMembers } from '../../exclusive/members.ts';

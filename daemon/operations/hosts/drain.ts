@@ -31,8 +31,8 @@ import { serviceStatuses } from '../../health/services/service-rows.ts';
 import { refuseSoleCopies, soleCopies } from '../data/sole-copies.ts';
 import { copySources } from '../data/copy-survey.ts';
 import { reportStep } from '../progress.ts';
-import { eligibleCandidates, emptyDynamics } from '../../plan/leases/candidates.ts';
-import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { emptyDynamics, leaseSubjects } from '../../plan/leases/leases.ts';
+import { eligibleCandidates } from '../../plan/leases/candidates.ts';
 import { settingPut } from '../edit-document.ts';
 
 /** The feature level from which a drain can store options, such as its start time. */

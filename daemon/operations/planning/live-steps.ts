@@ -16,8 +16,8 @@ import {
 import { reservedBy, usableMemory } from '../../plan/placement/capacity.ts';
 import { isInstanceReady, liveInstances, type LiveInstance } from '../hosts/live-instances.ts';
 import type { LeaseName } from '../../lease/model.ts';
-import { leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
-import { candidatesFor, emptyDynamics } from '../../plan/leases/candidates.ts';
+import { emptyDynamics, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
+import { candidatesFor } from '../../plan/leases/candidates.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { formatYield } from '../leases/yielded-hosts.ts';
 import type { HostId } from '../../../crdt/ids.ts';

@@ -7,10 +7,9 @@ import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import type { StorageFiles } from '../../../crdt/facts/storage-files.ts';
-import type { FilesNow } from '../leases/candidates.ts';
+import { storageOf, type FilesNow, type LeaseSubject } from '../leases/leases.ts';
 import { eligibilityOf } from '../placement/eligibility.ts';
 import { mayKeepData } from './volume-data.ts';
-import { storageOf, type LeaseSubject } from '../leases/leases.ts';
 import { isHostLocal, fileOwnersOf, type FileOwners } from './storage-files.ts';
 
 export interface Bound {

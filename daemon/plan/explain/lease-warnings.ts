@@ -1,7 +1,7 @@
 /** Warns about host failures that exclusive services would not survive. */
 import type { PlanInputs } from '../../../crdt/plan.ts';
-import { eligibleCandidates, emptyDynamics } from '../leases/candidates.ts';
-import { leaseSubjects, type LeaseSubject } from '../leases/leases.ts';
+import { emptyDynamics, leaseSubjects, type LeaseSubject } from '../leases/leases.ts';
+import { eligibleCandidates } from '../leases/candidates.ts';
 
 /** Returns the warnings about leases, or an empty list if nothing uses a lease. */
 export function leaseWarnings(inputs: PlanInputs): readonly string[] {

@@ -8,12 +8,12 @@ import { listed } from '../../../crdt/listed.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import type { Placement, PlanInputs, PlanStep, Planned, PlanHost } from '../../../crdt/plan.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import { candidatesOf, emptyDynamics } from '../leases/candidates.ts';
+import { emptyDynamics, storageOf } from '../leases/leases.ts';
+import { candidatesOf } from '../leases/candidates.ts';
 import { isDrainedReason } from '../placement/eligibility.ts';
 import { compareSlots, keyOf } from '../placement/order.ts';
 import { changedFields } from './version-diff.ts';
 import { imageOf } from '../rollout/rollout-records.ts';
-import { storageOf } from '../leases/leases.ts';
 
 /**
  * Returns the steps that lead from one plan to the next. `before` is null if nothing was ever committed. `asked` is the

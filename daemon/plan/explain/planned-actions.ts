@@ -11,7 +11,8 @@ import type { PlanHost, PlanInputs, PlanStep, Slot, Planned } from '../../../crd
 import { isSameValue } from '../../../crdt/same-value.ts';
 import { referencesOf } from '../../../crdt/file/templates.ts';
 import type { LeaseName } from '../../lease/model.ts';
-import { eligibleCandidates, emptyDynamics, mayStay } from '../leases/candidates.ts';
+import { emptyDynamics } from '../leases/leases.ts';
+import { eligibleCandidates, mayStay } from '../leases/candidates.ts';
 import { servicesOnStorage } from '../data/data-placements.ts';
 import { isDrainedReason } from '../placement/eligibility.ts';
 import { committedInputs, leaseNameOfService, leaseSubjects, storageOf } from '../leases/leases.ts';

@@ -9,11 +9,11 @@ import type { Placement, PlanInputs } from '../../../crdt/plan.ts';
 import type { DesiredView } from '../../../plugins/api.ts';
 import type { LeaseName } from '../../lease/model.ts';
 import type { CommittedPlan } from '../../node-api.ts';
-import { emptyDynamics, mayHold, mightHold } from './candidates.ts';
+import { committedInputs, emptyDynamics, leaseSubjects, type LeaseSubject } from './leases.ts';
+import { mayHold, mightHold } from './candidates.ts';
 import { eligibilityOf } from '../placement/eligibility.ts';
 import { holderOf } from './holders.ts';
 import type { HostReports } from '../host-reports.ts';
-import { committedInputs, leaseSubjects, type LeaseSubject } from './leases.ts';
 import type { PlanningOptions } from '../planning-options.ts';
 
 interface Involvement {

@@ -14,7 +14,7 @@ import { hash32 } from '../../../crdt/hash32.ts';
 import type { HostId, ObjectId } from '../../../crdt/ids.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import type { CandidateDynamics } from './candidates.ts';
+import type { CandidateDynamics } from './leases.ts';
 import {
   isDrainedReason,
   hasInventory,

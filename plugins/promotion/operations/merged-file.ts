@@ -19,7 +19,6 @@ import type { PromoteAnswer, Question } from '../answers.ts';
 import { isLocal, specOf, type Fields } from '../model/fields.ts';
 import { imagePrefix, objectPath, ownerOf, placeOf } from '../model/paths.ts';
 import { hasPassword } from '../../../crdt/compose/secrets/guess.ts';
-import { blocker } from './questions.ts';
 
 type Objects = { readonly kind: ObjectKind; readonly object: ConfigObject }[];
 
@@ -151,7 +150,8 @@ export class MergedFile {
     const object = objectFromLeaves(kind, id, leaves);
     if (isProblem(object)) {
       const todo = 'correct the change set, or check the fields given with --keep and --stay';
-      this.questions.push(blocker(owner, `the result is not valid: ${object.detail}`, todo));
+      const text = `the result is not valid: ${object.detail}`;
+      this.questions.push({ kind: 'blocker', subject: owner, text, todo });
       return;
     }
     this.#after.push({ kind, object });

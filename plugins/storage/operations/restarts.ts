@@ -1,12 +1,10 @@
-/** Lets a command that changes a storage end only when its services are back, and its standbys have the new data. */
+/** Lets a command that stops a storage's services end only when they are back. */
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { isInstanceReady, liveInstances, type LiveInstance } from '../../../daemon/sdk/services.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
-import { until, type HostTools } from '../../../daemon/sdk/operations.ts';
-import { reasonOf } from '../../../daemon/errors.ts';
-import { storageKey } from '../host/running-storage.ts';
+import { until } from '../../../daemon/sdk/operations.ts';
 import { isJob } from '../../../daemon/sdk/plan.ts';
 
 /** Runs `work`, which restarts the storage's services on `host`, and waits for the instances that were ready before. */
@@ -43,19 +41,4 @@ export async function withRestart<T>(
     }),
   });
   return result;
-}
-
-/** Waits until the standbys have the data that has replaced the primary's, because a failover would otherwise undo that. */
-export async function replicateReplaced(
-  context: OperationContext,
-  tools: HostTools,
-  { id, name }: Storage,
-): Promise<void> {
-  try {
-    await tools.plugin(storageKey).flush(id);
-  } catch (error) {
-    context.progress(
-      `warning: ${reasonOf(error)}; the replicas of ${name} have the previous data until \`trellis storage ls\` shows them in sync`,
-    );
-  }
 }

@@ -9,13 +9,12 @@ import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/lease
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';
 import { findStorage } from '../../../daemon/sdk/storage.ts';
-import { replicateReplaced } from './restarts.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import commands from '../commands.ts';
 import { storageKey } from '../host/running-storage.ts';
 import type { StorageParams } from './storage-plugin.ts';
-import { stopStartCommands, usersOf } from '../service.ts';
+import { replicateReplaced, stopStartCommands, usersOf } from '../service.ts';
 import type { ReportedQuarantine } from '../../../crdt/facts/storage-fact.ts';
 
 type Given = StorageParams<'storage restore'>;

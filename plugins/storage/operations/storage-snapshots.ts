@@ -27,7 +27,8 @@ import {
 import { findSnapshot, listSnapshots, snapshotRow } from './snapshot-list.ts';
 import type { RollbackAnswer, SnapshotAnswer, SnapshotRow } from './storage-answers.ts';
 import { withPluginError, type StorageParams } from './storage-plugin.ts';
-import { replicateReplaced, withRestart } from './restarts.ts';
+import { replicateReplaced } from '../service.ts';
+import { withRestart } from './restarts.ts';
 import { storageKey } from '../host/running-storage.ts';
 import commands from '../commands.ts';
 import { snapshotId } from '../host/btrfs/snapshots.ts';

@@ -8,11 +8,11 @@ import {
   candidatesFor,
   candidatesOf,
   eligibleCandidates,
-  emptyDynamics,
   mayHold,
-  type CandidateDynamics,
   type Candidates,
 } from '../../../daemon/plan/leases/candidates.ts';
+import { emptyDynamics } from '../../../daemon/plan/leases/leases.ts';
+import type { CandidateDynamics } from '../../../daemon/plan/leases/leases.ts';
 import { eligibilityOf } from '../../../daemon/plan/placement/eligibility.ts';
 import { gateOf, leaseNameOf, leaseOf, leaseSubjects } from '../../../daemon/plan/leases/leases.ts';
 import { plan } from '../../../daemon/plan/plan.ts';

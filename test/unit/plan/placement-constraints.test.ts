@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
-import { candidatesOf, emptyDynamics } from '../../../daemon/plan/leases/candidates.ts';
-import { leaseNameOfService } from '../../../daemon/plan/leases/leases.ts';
+import { candidatesOf } from '../../../daemon/plan/leases/candidates.ts';
+import { emptyDynamics, leaseNameOfService } from '../../../daemon/plan/leases/leases.ts';
 import { plan } from '../../../daemon/plan/plan.ts';
 import { hostOf, inputsOf, serviceOf, sha256 } from '../../property/plan/plan-arbitraries.ts';
 
