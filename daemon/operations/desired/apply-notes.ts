@@ -3,6 +3,7 @@
  * objects that are no longer in the file, files that no service uses anymore, and services that remain stopped.
  */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
+import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
 import { writtenData, writtenPaths } from '../../plan/data/written-paths.ts';
@@ -121,16 +122,25 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
 
 const filesShownMax = 100;
 
-/** Finds directories that an edit leaves unused: their storage still exists, but no service writes to them anymore. */
+/** Adds the read-only mounts to `writtenPaths`. */
+function mountedPaths(view: EnvView, name: string): ReadonlyMap<string, string> {
+  const { follows = '', mounts = {} } = view.services.get(name) ?? {};
+  const [root, paths] = [view.storage.get(follows)?.path, new Map(writtenPaths(view, name))];
+  for (const [target, text] of root === undefined ? [] : Object.entries(mounts))
+    paths.set(target, [root, parseStoragePart(text)?.part].filter(Boolean).join('/'));
+  return paths;
+}
+
+/** Finds directories that an edit leaves unused: their storage still exists, but no service mounts them anymore. */
 export function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
   const used = [...after.services.keys()].flatMap((name) => [
-    ...writtenPaths(after, name).values(),
+    ...mountedPaths(after, name).values(),
   ]);
   const found = new Map<string, UnusedFiles>();
   for (const { name, follows = '' } of before.services.values()) {
     if (after.storage.get(follows)?.path !== before.storage.get(follows)?.path) continue;
-    const now = writtenPaths(after, name);
-    for (const [target, path] of writtenPaths(before, name)) {
+    const now = mountedPaths(after, name);
+    for (const [target, path] of mountedPaths(before, name)) {
       const instead = now.get(target);
       // If a service now mounts a parent or child of its old directory, still report the old one, because the container
       // sees different files at that mount point.

@@ -107,6 +107,12 @@ test('warns that renaming a volume leaves the old files behind', async () => {
   });
 });
 
+test('calls a directory unused only when its last read-only mount is gone too', async () => {
+  await apply(shop({ web: { ...data, '/www': 'static' } }));
+  expect((await apply(shop({ web: { ...data, '/www': 'static:ro' } }))).unused).toEqual([]);
+  expect((await apply(shop({ web: data }))).unused).toEqual([{ path: '/srv/shop/static' }]);
+});
+
 test('warns once when services that share a network may run on different hosts', async () => {
   const service = { role: 'web', image: 'x', networks: { back: [] } };
   const text = (services: object) =>
