@@ -26,6 +26,7 @@ interface ConvertedProject {
   readonly name: string;
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
+  readonly adopted: readonly string[];
   readonly hasOtherHosts: boolean;
   /** Whether the project can continue on another host. */
   readonly canMove: boolean;
@@ -199,15 +200,15 @@ export function differencesOf(project: ConvertedProject): readonly Difference[] 
   return all.filter(({ services }) => services.length > 0);
 }
 
-function copiedDirectories({ name, mounts }: ConvertedProject): Difference {
+function copiedDirectories({ name, mounts, adopted }: ConvertedProject): Difference {
+  const hint = adopted.length > 0 ? ', and remove it from `adopted` in trellis.hints.yaml' : '';
   const copied = mounts.filter(({ kind }) => kind === 'directory');
   const paths = [...new Set(copied.map(({ source }) => source))];
   return {
     code: 'directory-copied-once',
     services: [...new Set(copied.map(({ service }) => service))],
     message: `Files that you put into ${listed(paths, namedMax)} later do not reach the containers, and files that the containers write are in ${projectsDir}/${name}/files on the project's host instead.`,
-    remedy:
-      'For an inbox or an export directory, mount an absolute path outside the project directory, which pins the project, or an NFS volume. Mount a directory with `:ro` to copy it on every apply.',
+    remedy: `For an inbox or an export directory, mount an absolute path outside the project directory, which pins the project, or an NFS volume. To copy a directory on every apply, mount it only with \`:ro\`${hint}.`,
   };
 }
 

@@ -110,6 +110,7 @@ export interface ComposeProject {
   readonly siteHints: readonly SiteHint[];
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
+  readonly adopted: Project['adopted'];
   readonly privateFiles: readonly PrivateFile[];
   readonly volumes: readonly ComposeVolume[];
   readonly containerNames: readonly string[];
@@ -202,6 +203,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       warnings: masked(loading.warnings, vault),
       services: composeServices(project, named),
       mounts: withSharedDirectories(project, named),
+      adopted: project.adopted,
       privateFiles: project.privateFiles,
       volumes: volumesOf(project, nodeAt(tree, 'volumes')),
       containerNames: [...project.containers.keys()],

@@ -62,6 +62,24 @@ describe('differences from Docker Compose', () => {
     },
   );
 
+  test('say how to deploy an adopted directory, for which `:ro` is not enough', async () => {
+    const planWith = (adopted: string): Promise<ProjectReport> => {
+      const directory = project('moved', {
+        'compose.yaml': "services: { web: { image: demo/a, volumes: ['./static:/www:ro'] } }",
+        'trellis.hints.yaml': `x-trellis: { adopted: [${adopted}] }`,
+        'static/index.html': 'old',
+      });
+      return answerOf(`plan -f ${directory}`);
+    };
+    const { differences } = await planWith('static');
+    expect(differences.find(({ code }) => code === 'directory-copied-once')?.remedy).toContain(
+      'remove it from `adopted` in trellis.hints.yaml',
+    );
+    expect((await planWith('')).data).toContainEqual(
+      expect.objectContaining({ mount: './static', handling: 'copied-on-apply' }),
+    );
+  });
+
   test('name what changes between services that may run on different hosts', async () => {
     const directory = project('tiers', {
       'compose.yaml': `services:
