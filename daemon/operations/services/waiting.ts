@@ -115,6 +115,9 @@ class Waiting {
   readonly #reported = new Set<string>();
   #last: Pick<WaitState, 'missing' | 'work' | 'own'> = { missing: [], work: [], own: [] };
   readonly #beganMs: number;
+  /** The services whose rollout had failed when the wait began. They must not hide the result of other rollouts. */
+  #failedBefore: readonly string[] | undefined;
+  #lastStepMs: number | undefined;
   isProgressing = false;
 
   constructor(context: OperationContext, wanted: Wait) {
@@ -128,13 +131,18 @@ class Waiting {
   /** Polls once. Returns the failed services, an empty list if all are running, or null if the outcome is still open. */
   look(): readonly ServiceStatus[] | null {
     const seen = readWaitState(this.#node, this.#wanted);
-    // A failed rollout is a failure even if all instances are healthy on the previous version.
-    const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
-    if (backOnes.length > 0) return backOnes;
     this.isProgressing = seen.ongoing.length > 0;
     const nowMs = this.#context.clock.monotonicMs();
+    // A failed rollout is a failure even if all instances are healthy on the previous version.
+    const backOnes = seen.own.filter(({ change }) => change !== undefined && hasGoneWrong(change));
+    this.#failedBefore ??= backOnes.map(({ row }) => row.name);
+    const fresh = backOnes.filter(({ row }) => this.#failedBefore?.includes(row.name) === false);
+    if (fresh.length > 0) return [...new Set([...fresh, ...backOnes])];
+    if (backOnes.length > 0 && !this.#isRollingOut(seen, nowMs)) return backOnes;
+    for (const { row } of backOnes) this.#report(`an earlier rollout of ${row.name} has failed`);
     this.#reportPending(seen);
     this.#last = seen;
+    if (backOnes.length > 0) return null;
     // Ignore alerts at first, because they may be about the previous configuration.
     if (nowMs - this.#beganMs >= alertAfterMs) {
       const blocker = describeBlocker(this.#node, seen.missing, this.#wanted.services);
@@ -154,6 +162,12 @@ class Waiting {
       .filter((one) => !isOnTrial(one) && !isBeingCorrected(this.#node, one));
     const found = this.#failures.look(settled, nowMs);
     return found.length > 0 || (seen.missing.length === 0 && seen.isSteady) ? found : null;
+  }
+
+  /** Whether a rollout is advancing. One that stays paused may be waiting for a failed dependency. */
+  #isRollingOut({ own }: WaitState, nowMs: number): boolean {
+    if (own.some(({ change }) => change?.state === 'going')) this.#lastStepMs = nowMs;
+    return own.some(isChanging) && nowMs - (this.#lastStepMs ?? this.#beganMs) < hopelessAfterMs;
   }
 
   /** Returns progress lines for long copies of the storage that the services use. */
