@@ -51,8 +51,8 @@ export async function adopt(
     refuse('an adoption cannot wait for approval', 'turn approval off for its duration');
   if (given.undo) return await undo(context, journal, project, given.dryRun);
   if (!given.dryRun) await journal.settle(project);
-  const isResumed =
-    (journal.find(project)?.phase ?? 'adopted') !== 'adopted' && !isCommitted(node, project);
+  const phase = journal.find(project)?.phase;
+  const isResumed = (phase === 'copying' || phase === 'switching') && !isCommitted(node, project);
   if (!isResumed && (node.envView().storage.has(project) || servicesOf(node, project).length > 0))
     refuse(`${project} already exists in Trellis`, `see \`trellis ps --project ${project}\``);
   const found = await survey(context, { ...given, name, project });
@@ -262,7 +262,8 @@ async function undo(
   const existing = await containerIds('--all');
   const storage = node.envView().storage.get(project);
   const leave = `move it out with \`trellis eject ${project} DIRECTORY\``;
-  if (entry === undefined || (entry.phase === 'copying' && isCommitted(node, project)))
+  const isSuperseded = entry?.phase === 'copying' && isCommitted(node, project);
+  if (entry === undefined || entry.phase === 'ejected' || isSuperseded)
     refuse(`${project} was not adopted on this host`, 'list its projects with `trellis adopt`');
   if (entry.phase === 'adopted' && !entry.originals.every(({ id }) => existing.includes(id)))
     refuse(`the original containers of ${project} were removed`, leave);

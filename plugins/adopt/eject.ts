@@ -15,13 +15,14 @@ import { primariesOf } from '../storage/service.ts';
 import type { Outcome } from './answers.ts';
 import type commands from './commands.ts';
 import { copyInUse, requireSpace } from './copy.ts';
+import { journalKey } from './journal.ts';
 import { docker, inspectContainers, inspectImage } from './originals.ts';
 import { envLine, standalone, type Standalone } from './standalone.ts';
 import { assertUnshared } from './survey.ts';
 import { unpack } from '../shared/unpack.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import { isApprovalOn } from '../../daemon/sdk/edits.ts';
-import { servicesOfProject } from '../../daemon/sdk/services.ts';
+import { activeRollouts, servicesOfProject } from '../../daemon/sdk/services.ts';
 import { findStorage } from '../../daemon/sdk/storage.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import { requireProgram } from '../shared/installation.ts';
@@ -40,15 +41,10 @@ export async function eject(
   assertPrimary(node, storage);
   if (isApprovalOn(node))
     refuse('`eject` cannot wait for approval', 'turn approval off for its duration');
-  if (
-    !isAbsolute(directory) ||
-    `${await resolveLinks(directory)}/`.startsWith(`${projectsDir}/`) ||
-    existsSync(directory)
-  )
-    refuse(
-      `cannot write to ${directory}`,
-      `name a directory that does not exist yet, outside ${projectsDir}`,
-    );
+  if (existsSync(directory)) refuse(`${directory} already exists`, 'name a new directory');
+  if (!isAbsolute(directory) || `${await resolveLinks(directory)}/`.startsWith(`${projectsDir}/`))
+    refuse(`cannot eject to ${directory}`, `name an absolute path outside ${projectsDir}`);
+  assertRolledOut(node, services);
   const images = await imagesOf(services);
   const layout = standalone(
     project,
@@ -73,6 +69,7 @@ export async function eject(
       workPuts[verb],
     );
   };
+  await tools.plugin(journalKey).watchEjected(project);
   await mkdir(dirname(directory), { recursive: true });
   await mkdir(directory, { mode: 0o700 });
   try {
@@ -100,8 +97,24 @@ function nextSteps(project: string, directory: string): readonly string[] {
   return [
     `${project} is stopped, and ${directory} has its files and data`,
     'to run it there: `docker compose up -d`; if an image is missing, run `docker load -i images.tar` first',
-    `then remove it from Trellis with \`trellis down ${project}\`; to go back instead: \`trellis project start ${project}\``,
+    `then remove it from Trellis with \`trellis down ${project}\``,
+    `to go back instead, WITHOUT the writes under Docker Compose: \`docker compose down\`, then \`trellis project start ${project}\``,
+    `warning: Docker Compose commands in an older directory of ${project} act on the new containers too, because the project name is the same`,
   ];
+}
+
+/** The export describes the configuration, so that must be the version that runs, or that would after a start. */
+export function assertRolledOut(node: NodeApi, services: readonly Service[]): void {
+  const [rollouts, changes] = [activeRollouts(node), node.committedPlan()?.inputs.changes ?? []];
+  for (const { id, name } of services) {
+    const { isBack = false, isFirst = false } = changes.find((one) => one.service === id) ?? {};
+    if (isFirst) continue;
+    if (isBack || (rollouts.get(name)?.state ?? 'done') !== 'done')
+      refuse(
+        `the latest rollout of ${name} ${isBack ? 'failed' : 'is not complete'}, and \`eject\` would export its version`,
+        `see \`trellis service rollout ${name}\`, or revert it with \`trellis service rollback ${name} --wait\``,
+      );
+  }
 }
 
 function assertPrimary(node: NodeApi, storage: Storage): void {

@@ -26,7 +26,7 @@ const entryShape = z.object({
   /** The project's name in Docker Compose. */
   name: z.string(),
   /** While `switching`, the originals may be stopped, and must start again unless the project runs under Trellis. */
-  phase: z.enum(['copying', 'switching', 'adopted']),
+  phase: z.enum(['copying', 'switching', 'adopted', 'ejected']),
   services: z.array(z.string()),
   originals: z.array(originalShape),
   /** The path of the hints file, its new text, and its previous text or ''. */
@@ -76,6 +76,13 @@ export class Journal {
   save(project: string, entry: Entry | null): Promise<void> {
     const others = this.file.now.entries.filter((one) => one.project !== project);
     return this.file.replace({ entries: entry === null ? others : [...others, entry] });
+  }
+
+  /** Makes this host report a project that runs twice, even if it was not adopted here. */
+  async watchEjected(project: string): Promise<void> {
+    if (this.find(project) !== undefined) return;
+    const entry = { project, name: project, services: [], originals: [], hints: null };
+    await this.exclusively(() => this.save(project, { ...entry, phase: 'ejected' }));
   }
 
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
@@ -143,15 +150,15 @@ export class Journal {
         text: `the adoption of ${name} was interrupted, and Docker Compose still runs it`,
         todo: `run \`trellis adopt ${name}\` again, or \`trellis adopt ${name} --undo\``,
       };
-    const isRunning = servicesOf(node, project).some(({ isEnabled }) => isEnabled);
-    const filters = [`project=${name}`, 'oneoff=False'].map(
-      (label) => `--filter=label=com.docker.compose.${label}`,
-    );
-    if (!isRunning || (await containerIds(...filters)).length === 0) return null;
-    return {
-      text: `${name} runs under both Trellis and Docker Compose, each with its own data`,
-      todo: `run \`docker compose -p ${name} down\`, and disable the unit or job that started it`,
-    };
+    if (!servicesOf(node, project).some(({ isEnabled }) => isEnabled)) return null;
+    const label = '--filter=label=com.docker.compose';
+    for (const one of new Set([name, project]))
+      if ((await containerIds(`${label}.project=${one}`, `${label}.oneoff=False`)).length > 0)
+        return {
+          text: `${one} runs under both Trellis and Docker Compose, each with its own data`,
+          todo: `run \`docker compose -p ${one} down\`, and disable the unit or job that started it; to keep that side instead, run \`trellis project stop ${project}\``,
+        };
+    return null;
   }
 }
 

@@ -85,5 +85,10 @@ describe('a project of Docker Compose', { timeout: 600_000 }, () => {
     expect(await on(index, `${exec} psql -XAtc 'SELECT count(filler) FROM pgbench_accounts'`)).toBe(
       '13500000\n',
     );
+    await on(index, 'trellis project start shop --yes');
+    await eventually(
+      async () => (await cluster.trellis(index, ['status'])).stdout.includes('runs under both'),
+      patience,
+    );
   });
 });

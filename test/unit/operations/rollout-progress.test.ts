@@ -16,6 +16,7 @@ import type {
 } from '../../../daemon/operations/services/service-answers.ts';
 import { watchedServices } from '../../../daemon/health/alerts/service-problems.ts';
 import { revisionOf } from '../../../daemon/plan/rollout/revisions.ts';
+import { assertRolledOut } from '../../../plugins/adopt/eject.ts';
 import { eventually } from '../../await.ts';
 import { FakeCluster } from '../live/fake-cluster.ts';
 import { runOperation } from './fake-node.ts';
@@ -314,6 +315,36 @@ describe('a version that fails to become ready', () => {
     markRolledBack();
     const given = { text: text('demo/site:2'), wait: true, watchMs: 0 };
     await expect(run('desired/apply', given)).rejects.toThrow('site was rolled back to :1');
+  });
+
+  test('prevents `eject`, even of a stopped service, until the configuration is reverted', async () => {
+    const check = (): void =>
+      assertRolledOut(world.node, [...world.node.envView().services.values()]);
+    await run('desired/apply', { text: text('demo/site:2') });
+    runs('demo/site:2', 'demo/site:1', 'demo/site:1');
+    expect(check).toThrow('the latest rollout of site is not complete');
+    markRolledBack();
+    expect(check).toThrow('the latest rollout of site failed');
+    await world.stop('site');
+    expect(check).toThrow('the latest rollout of site failed');
+    await run('service/rollback', { service: 'site' });
+    expect(check).not.toThrow();
+  });
+
+  test('does not hide the result of a later rollout from a waiting apply', async () => {
+    const both = (site: string, worker: string): string =>
+      text(site).replace('services: {', `services: { worker: { role: web, image: '${worker}' },`);
+    world = await FakeCluster.make(both('demo/site:1', 'demo/worker:1'));
+    await run('desired/apply', { text: both('demo/site:2', 'demo/worker:1') });
+    markRolledBack();
+    turns(null);
+    const given = { text: both('demo/site:2', 'demo/worker:2'), wait: true };
+    const onProgress = (line: string): void => {
+      if (line.startsWith('waiting for') && line.includes('worker')) markRolledBack();
+    };
+    await expect(
+      runOperation(operations, 'desired/apply', given, { node: world.node, onProgress }),
+    ).rejects.toMatchObject({ code: 'SERVICE_FAILED', details: { services: ['worker', 'site'] } });
   });
 
   test('halts the rollout with `onFailure: halt`', async () => {
