@@ -58,22 +58,24 @@ export class BundleSource {
   }
 
   bundle(): Promise<Bundle> {
-    this.#made ??= this.#make().catch((error: unknown) => {
-      this.#made = null;
-      throw error;
-    });
+    this.#made ??= this.#make()
+      .then(withSumFile)
+      .catch((error: unknown) => {
+        this.#made = null;
+        throw error;
+      });
     return this.#made;
   }
 
   async #make(): Promise<Bundle> {
     await mkdir(this.#cacheDir, { recursive: true });
     const aboutFile = path.join(this.#home, 'bundle.json');
-    const made = existsSync(aboutFile)
-      ? await this.#installed(JSON.parse(await readFile(aboutFile, 'utf8')) as BundleManifest)
-      : existsSync(path.join(this.#home, 'VERSION'))
-        ? await this.#complete()
-        : await this.#build();
-    return await withSumFile(made);
+    if (existsSync(aboutFile))
+      return await this.#installed(JSON.parse(await readFile(aboutFile, 'utf8')) as BundleManifest);
+    await this.#clear(null);
+    if (existsSync(path.join(this.#home, 'VERSION'))) return await this.#complete();
+    const { buildBundle } = await import('./build.ts');
+    return await buildBundle(this.#cacheDir);
   }
 
   async #convert(own: Bundle): Promise<Bundle> {
@@ -87,22 +89,14 @@ export class BundleSource {
     }
   }
 
-  async #build(): Promise<Bundle> {
-    await this.#clear(null);
-    const { buildBundle } = await import('./build.ts');
-    return buildBundle(this.#cacheDir);
-  }
-
   /** Packs the programs that npm installed together with the current Node runtime. */
   async #complete(): Promise<Bundle> {
-    await this.#clear(null);
     const version = (await readFile(path.join(this.#home, 'VERSION'), 'utf8')).trim();
     await using work = await mkdtempDisposable(path.join(this.#cacheDir, 'whole-'));
-    const whole = work.path;
-    await cp(this.#home, whole, { recursive: true });
-    const { arch } = await addRuntime(whole, version);
+    await cp(this.#home, work.path, { recursive: true });
+    const { arch } = await addRuntime(work.path, version);
     const file = path.join(this.#cacheDir, `trellis-${version}.tar.gz`);
-    return { ...(await writeArchive({ dir: whole, file, top: 'trellis' })), version, arch };
+    return { ...(await writeArchive({ dir: work.path, file, top: 'trellis' })), version, arch };
   }
 
   /**

@@ -19,10 +19,7 @@ export function renderErrorDocs(): string {
     ([code, { exit, http, text }]) =>
       `| \`${code}\` | ${exit} ${exits[exit]} | ${http} | ${text.replaceAll('|', '\\|')} |`,
   );
-  const retired =
-    retiredCodes.length === 0
-      ? 'None so far.'
-      : retiredCodes.map((code) => `\`${code}\``).join(', ');
+  const retired = retiredCodes.map((code) => `\`${code}\``).join(', ') || 'None so far.';
   return [
     '# Errors',
     '',

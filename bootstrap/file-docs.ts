@@ -60,14 +60,7 @@ function sectionOf(
   const isDocumented = (field: FieldReference): boolean =>
     before.some((one) => one.name === field.name && one.fields.length === field.fields.length);
   const nested = fields.filter((field) => field.fields.length > 0 && !isDocumented(field));
-  return [
-    `## \`${name}\``,
-    '',
-    about,
-    '',
-    tableOf(fields),
-    ...nested.flatMap((field) => partsOf(field)),
-  ].join('\n');
+  return [`## \`${name}\``, '', about, '', tableOf(fields), ...nested.flatMap(partsOf)].join('\n');
 }
 
 function partsOf(field: FieldReference): readonly string[] {
@@ -76,21 +69,15 @@ function partsOf(field: FieldReference): readonly string[] {
 }
 
 function tableOf(fields: readonly FieldReference[]): string {
-  const rows = fields.map(
-    ({ name, about, type, isRequired, default: value, level, change, example }) => {
-      const notes = [
-        isRequired ? 'Required.' : null,
-        value === null ? null : `Default: \`${value}\`.`,
-        level > 1 ? `Requires feature level ${level}.` : null,
-      ].filter((note) => note !== null);
-      const title = `\`${name}\`${change === 'restart' ? ' ⟳' : ''}`;
-      const text = [about, ...notes].join(' ');
-      return `| ${[title, text, type, example === null ? '' : `\`${example}\``].map(cell).join(' | ')} |`;
-    },
-  );
+  const rows = fields.map((field) => {
+    const { name, about, type, isRequired, default: value, level, change, example } = field;
+    let text = about;
+    if (isRequired) text += ' Required.';
+    if (value !== null) text += ` Default: \`${value}\`.`;
+    if (level > 1) text += ` Requires feature level ${level}.`;
+    const title = `\`${name}\`${change === 'restart' ? ' ⟳' : ''}`;
+    const cells = [title, text, type, example === null ? '' : `\`${example}\``];
+    return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
+  });
   return ['| Field | Description | Type | Example |', '|---|---|---|---|', ...rows, ''].join('\n');
-}
-
-function cell(text: string): string {
-  return text.replaceAll('|', '\\|');
 }

@@ -47,16 +47,14 @@ export function prepare() {
       install('installing the dependencies from package-lock.json (first run only)');
     writeStamp(stamp);
   }
-  linkCli();
-  let runtime = findRuntime();
-  if (runtime === null) {
+  if (findRuntime() === null) {
     install(
       'the Node 24 runtime is missing from node_modules; reinstalling with optional packages',
     );
     writeStamp(stamp);
-    linkCli();
-    runtime = findRuntime();
   }
+  linkCli();
+  const runtime = findRuntime();
   if (runtime === null) {
     fail(
       `no Node 24 runtime: the package node-linux-${process.arch} could not be installed for ${process.platform}-${process.arch}; ` +

@@ -10,7 +10,13 @@ import { invalid, asClusterError, ClusterError, errorTable, refuse } from '../..
 import { programPath } from '../../plugins/shared/install-package.ts';
 import type { LocalHost } from './local-host.ts';
 import { LocalLan } from './local-lan.ts';
-import { lastLines, type CommandResult, firstLine, startDetached } from './run-command.ts';
+import {
+  lastLines,
+  type CommandResult,
+  firstLine,
+  startDetached,
+  commandFailed,
+} from './run-command.ts';
 import { readRecord, removeRun, runsDir } from './run-record.ts';
 import { isRunning, processId, type ProcessId } from './process-id.ts';
 import { machineOn, providerProgram, serveProvider } from './dev-provider.ts';
@@ -243,10 +249,8 @@ async function startDaemon(host: LocalHost): Promise<void> {
     daemon.exited.then(() => 'it exited'),
   ]);
   if (problem === null) return;
-  throw new ClusterError('COMMAND_FAILED', {
-    command: `trellis daemon on ${host.name}`,
-    reason: `${problem}; its last output: ${lastLines(daemon.log())}`,
-  });
+  const reason = `${problem}; its last output: ${lastLines(daemon.log())}`;
+  throw commandFailed(`trellis daemon on ${host.name}`, reason);
 }
 
 async function joinHost(host: LocalHost, invite: string): Promise<void> {
@@ -255,11 +259,7 @@ async function joinHost(host: LocalHost, invite: string): Promise<void> {
     timeoutMs: 60_000,
   });
   const { code, stderr } = await login(host);
-  if (code === 0) return;
-  throw new ClusterError('COMMAND_FAILED', {
-    command: `trellis login on ${host.name}`,
-    reason: stderr.trim(),
-  });
+  if (code !== 0) throw commandFailed(`trellis login on ${host.name}`, stderr.trim());
 }
 
 /** Logs the operator in on a host, so that changes can be made from any host of the local cluster. */

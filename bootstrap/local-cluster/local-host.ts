@@ -25,6 +25,7 @@ import {
   startDetached,
   type CommandOptions,
   type CommandResult,
+  commandFailed,
 } from './run-command.ts';
 import { gatesOf, removeCgroup, thawCgroup, type HostRecord } from './run-record.ts';
 
@@ -202,10 +203,8 @@ export class LocalHost {
     const result = await this.exec(command, options);
     if (result.code === 0) return result.stdout;
     const text = typeof command === 'string' ? command.trim() : command.join(' ');
-    throw new ClusterError('COMMAND_FAILED', {
-      command: `${this.name}: ${text.slice(0, 300)}`,
-      reason: `exit code ${result.code}: ${result.stderr.trim() || result.stdout.trim()}`,
-    });
+    const reason = `exit code ${result.code}: ${result.stderr.trim() || result.stdout.trim()}`;
+    throw commandFailed(`${this.name}: ${text.slice(0, 300)}`, reason);
   }
 
   /** Starts a background process on the host, with its output going to a log file on the machine. */
@@ -358,7 +357,7 @@ export class LocalHost {
     const match = /^ready (\d+)$/.exec(line);
     if (match) return Number(match[1]);
     const reason = readFileSync(join(this.dir, 'logs', 'init.log'), 'utf8').slice(-500);
-    throw new ClusterError('COMMAND_FAILED', { command: `boot of ${this.name}`, reason });
+    throw commandFailed(`boot of ${this.name}`, reason);
   }
 
   /**
@@ -396,8 +395,7 @@ export class LocalHost {
     let code: number | null = null;
     void exited.then((value) => (code = value));
     await waitUntil(() => existsSync(path) || code !== null, 10_000, 'starting a process');
-    if (!existsSync(path))
-      throw new ClusterError('COMMAND_FAILED', { command: 'spawn', reason: `exit code ${code}` });
+    if (!existsSync(path)) throw commandFailed('spawn', `exit code ${code}`);
     return Number(readFileSync(path, 'utf8'));
   }
 }

@@ -17,7 +17,7 @@ import {
   writeRecord,
   type RunRecord,
 } from './run-record.ts';
-import { firstLine, startDetached } from './run-command.ts';
+import { firstLine, startDetached, commandFailed } from './run-command.ts';
 
 export interface LanOptions {
   /** The network's name, used for its directory and cgroups. It may contain letters, digits and dashes. */
@@ -161,10 +161,8 @@ export class LocalLan {
   async #startSwitch({ diesWithParent, switchClass = LanSwitch }: LanOptions): Promise<void> {
     const hold = ['unshare', '-n', 'sh', '-c', 'echo ready; exec sleep infinity'];
     const child = startDetached(hold, { diesWithParent, stderr: 'ignore' });
-    if ((await firstLine(child)) !== 'ready') {
-      const reason = 'it exited immediately';
-      throw new ClusterError('COMMAND_FAILED', { command: 'unshare -n', reason });
-    }
+    if ((await firstLine(child)) !== 'ready')
+      throw commandFailed('unshare -n', 'it exited immediately');
     this.#switchProcess = processId(child.pid as number);
     this.#switch = new switchClass(child.pid as number);
     this.#record();

@@ -52,10 +52,11 @@ export async function mustRun(
   const result = await runCommand(program, args, options);
   if (result.code === 0) return result.stdout;
   const reason = result.stderr.trim() || result.stdout.trim() || `exit code ${result.code}`;
-  throw new ClusterError('COMMAND_FAILED', {
-    command: [program, ...args].join(' ').slice(0, 300),
-    reason,
-  });
+  throw commandFailed([program, ...args].join(' ').slice(0, 300), reason);
+}
+
+export function commandFailed(command: string, reason: string): ClusterError {
+  return new ClusterError('COMMAND_FAILED', { command, reason });
 }
 
 function collect(stream: NodeJS.ReadableStream): () => string {
