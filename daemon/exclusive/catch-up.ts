@@ -63,7 +63,6 @@ export function leasesAwaitingCatchUp(
     );
     return newest > 0 && !isPrimary;
   });
+  const why = 'this host was offline and is still checking whether its replica is up to date';
   return new Map(waiting.map(({ subject }) => [subject.lease, why]));
 }
-
-const why = 'this host was offline and is still checking whether its replica is up to date';

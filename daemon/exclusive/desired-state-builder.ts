@@ -48,7 +48,7 @@ const firstPushMsMax = 5_000;
 export class DesiredStateBuilder {
   readonly #parts: DesiredStateBuilderParts;
   readonly #firstPlacement = new FirstPlacement();
-  readonly #standbys = new Standbys();
+  readonly standbys = new Standbys();
   readonly #catchUp = new CatchUp();
   readonly #primaryWait = new PrimaryWait();
   readonly #deadSinceMs = new Map<HostId, number>();
@@ -71,7 +71,7 @@ export class DesiredStateBuilder {
    * no input changes.
    */
   get isWaiting(): boolean {
-    const parts = [this.#catchUp, this.#primaryWait, this.#standbys, this.#firstPlacement];
+    const parts = [this.#catchUp, this.#primaryWait, this.standbys, this.#firstPlacement];
     return parts.some(({ isWaiting }) => isWaiting) || !this.#hasScanned;
   }
 
@@ -80,17 +80,12 @@ export class DesiredStateBuilder {
     this.#hasScanned = true;
   }
 
-  /** Stops postponing the creation of standby containers for a lease that is about to be handed over to this host. */
-  hurry(lease: LeaseName): void {
-    this.#standbys.hurry(lease);
-  }
-
   /**
    * Returns the leases whose standby containers do not need to be created yet, each with the reason. See
    * `ExclusiveControl.askLater`.
    */
   later(leases: ReadonlySet<LeaseName>): ReadonlyMap<LeaseName, string> {
-    return this.#standbys.later(leases, this.#standbyInput());
+    return this.standbys.later(leases, this.#standbyInput());
   }
 
   /**
@@ -104,7 +99,7 @@ export class DesiredStateBuilder {
     const { clock, link, requestReconcile } = this.#parts;
     const known = this.#input();
     const outlooks = evaluateLeases(known);
-    if (this.#standbys.isWaiting && this.#standbys.isDue(this.#standbyInput(outlooks)))
+    if (this.standbys.isWaiting && this.standbys.isDue(this.#standbyInput(outlooks)))
       requestReconcile();
     const hasQuorum = hasWorkingQuorum(link.status());
     const hasHeard = this.#catchUp.look(hasQuorum, clock.monotonicMs());
@@ -177,11 +172,9 @@ export class DesiredStateBuilder {
 
   #standbyInput(outlooks = evaluateLeases(this.#input())): StandbyInput {
     const { node } = this.#parts.member;
-    const nowMs = this.#parts.clock.monotonicMs();
-    const deferredToOthers = this.#deferredToOthers(outlooks);
     return {
-      nowMs,
-      deferredToOthers,
+      nowMs: this.#parts.clock.monotonicMs(),
+      deferredToOthers: this.#deferredToOthers(outlooks),
       self: node.self.host,
       subjects: outlooks.map(({ subject }) => subject),
       holders: holdersOf(leaseFactsOf(node)),
@@ -202,12 +195,7 @@ export class DesiredStateBuilder {
   #voterHosts(current: readonly HostId[], nowMs: number): readonly VoterHost[] {
     const { node } = this.#parts.member;
     const facts = leaseFactsOf(node);
-    const guarded = new Set(
-      facts.flatMap(({ host, fact }) => (fact.leasePort === 0 ? [] : [host])),
-    );
-    const lostState = new Set(
-      facts.flatMap(({ host, fact }) => (fact.hasForgotten === true ? [host] : [])),
-    );
+    const factOf = new Map(facts.map(({ host, fact }) => [host, fact]));
     const work = [...holdersOf(facts)].filter(([lease]) => isServiceOrStorageLease(lease));
     const heldBy = Map.groupBy(work, ([, { host }]) => host);
     const members = envMembers(node);
@@ -227,8 +215,8 @@ export class DesiredStateBuilder {
         isWitness: meta['witness'] === 'true',
         heldCount: heldBy.get(id)?.length ?? 0,
         isNever: meta['voter'] === 'never',
-        isMute: !isSelf && !guarded.has(id) && !current.includes(id),
-        hasForgotten: lostState.has(id),
+        isMute: !isSelf && (factOf.get(id)?.leasePort ?? 0) === 0 && !current.includes(id),
+        hasForgotten: factOf.get(id)?.hasForgotten === true,
         isLeaving: (isSelf ? this.isLeaving : fact?.isLeaving === true) && fact?.keepsVote !== true,
       };
     });

@@ -230,18 +230,16 @@ function removedLeases(
     const isGone = host !== input.self && members.get(host)?.liveness !== 'alive';
     if (object === null || wanted.has(lease) || isGone) return [];
     const gate = gateOf(input.clusterId.slice(0, 8), object, input.self);
-    return [
-      {
-        ...bareLease(lease, `${lease.split('/')[0] ?? ''} ${object}`),
-        candidates: [host],
-        why: 'its service or storage was removed',
-        // Only the containers still know their grace periods.
-        stopGraceMs: stopGraceMsMax,
-        gate: host === input.self ? gate : null,
-        // The removal can be undone, and only this host has the last writes.
-        ...(lease.startsWith('storage/') && copySetSettings({}, input)),
-      },
-    ];
+    return {
+      ...bareLease(lease, `${lease.split('/')[0] ?? ''} ${object}`),
+      candidates: [host],
+      why: 'its service or storage was removed',
+      // Only the containers still know their grace periods.
+      stopGraceMs: stopGraceMsMax,
+      gate: host === input.self ? gate : null,
+      // The removal can be undone, and only this host has the last writes.
+      ...(lease.startsWith('storage/') && copySetSettings({}, input)),
+    };
   });
 }
 
@@ -405,13 +403,8 @@ function peersOf({ self, hosts, addresses, leaseFacts }: LeaseDesiredInput): Gua
       // If the peer's guard process is down, assume that it will come back on the port it last reported, or on the
       // default port.
       const port = ports.get(id) || leasePortDefault;
-      const known = addresses.get(id) ?? [];
-      return {
-        host: id,
-        name,
-        node,
-        addresses: known.map((address) => addressPort(address, port)),
-      };
+      const withPort = (addresses.get(id) ?? []).map((address) => addressPort(address, port));
+      return { host: id, name, node, addresses: withPort };
     })
     .toSorted((a, b) => compareText(a.host, b.host));
 }

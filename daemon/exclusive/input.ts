@@ -15,7 +15,7 @@ import type { LeaseName } from '../lease/model.ts';
 import type { LeaseDesiredInput } from './desired.ts';
 import type { HostLeaseFact } from './facts.ts';
 import type { TrellisNode } from '../node.ts';
-import type { FactEntry, NodeApi } from '../node-api.ts';
+import type { NodeApi } from '../node-api.ts';
 import { holdersOf, isHeld } from '../plan/leases/holders.ts';
 import { reportedInstances } from '../plan/reported.ts';
 import { envMembers } from './members.ts';
@@ -103,7 +103,7 @@ export function gatherLeaseInput(node: TrellisNode, local: LocalLeases): LeaseDe
       const isSharedFault = others.every((host) => failsWith(lease, rival(host)));
       return local.isNearlyReady(lease, isSharedFault);
     },
-    containers: containersOf(node.fact(instancesTopic, self.node)),
+    containers: containersOf(node.fact(instancesTopic, self.node)?.value),
   };
 }
 
@@ -174,11 +174,9 @@ function readLoad(value: InventoryFact): number | null {
   return Math.min(1, Math.max(0, busy, used));
 }
 
-function containersOf(
-  fact: FactEntry<InstancesFact> | null,
-): ReadonlyMap<string, readonly string[]> {
+function containersOf(fact: InstancesFact | undefined): ReadonlyMap<string, readonly string[]> {
   const found = new Map<string, string[]>();
-  for (const { service, address } of reportedInstances(fact?.value)) {
+  for (const { service, address } of reportedInstances(fact)) {
     if (address !== null) found.set(service, [...(found.get(service) ?? []), address]);
   }
   return found;

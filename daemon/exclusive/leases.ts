@@ -389,7 +389,7 @@ export class Leases implements PlanningLeases {
   }
 
   #onNotice(notice: GuardNotice): void {
-    if (notice.kind === 'prepare') this.#desiredState.hurry(notice.name);
+    if (notice.kind === 'prepare') this.#desiredState.standbys.hurry(notice.name);
     if (notice.kind === 'event') this.#recordEvent(notice);
     else this.workload.onNotice(notice);
   }
@@ -460,8 +460,7 @@ export class Leases implements PlanningLeases {
   async purge(): Promise<void> {
     const { member, log } = this.#options;
     await exitGuard(this.link, log);
-    this.#end();
-    await this.link.stop();
+    await this.#end();
     const { clusterId, self } = member.node;
     removeGates(clusterId.slice(0, 8), self.host, log);
     const { stateDir, runDir } = this.#start;
@@ -478,11 +477,10 @@ export class Leases implements PlanningLeases {
     // Force the guard process to exit. It would otherwise refuse, because it is the only voter and holds the lease for
     // automatic planning.
     if (this.#isGuardUnneeded()) await exitGuard(this.link, this.#options.log);
-    this.#end();
-    await this.link.stop();
+    await this.#end();
   }
 
-  #end(): void {
+  async #end(): Promise<void> {
     this.#isStopped = true;
     this.#stopListening();
     this.jobs.stop();
@@ -491,6 +489,7 @@ export class Leases implements PlanningLeases {
     this.#probes.stop();
     this.workload.stop();
     this.#refreshTimer?.cancel();
+    await this.link.stop();
   }
 
   #others(): readonly HostView[] {

@@ -290,12 +290,7 @@ export class LeaseLink implements LeaseApi {
     this.#spawnPauseMs = Math.min(spawnPauseMsMax, this.#spawnPauseMs * 2);
     this.#retryMs = retryMsMin;
     this.#isSpawned = true;
-    startGuard(start, {
-      log,
-      onEnd: () => {
-        this.#isSpawned = false;
-      },
-    });
+    startGuard(start, { log, onEnd: () => (this.#isSpawned = false) });
   }
 
   #disconnect(reason: string): void {

@@ -185,13 +185,13 @@ export class JobScheduler {
 
   #rankDelayMs({ id, everyMs }: Job): number {
     const { node } = this.#options;
-    const { self } = node;
+    const keyOf = (host: HostId): number => hash32(`${id}/${host}`);
     const order = node
       .hosts()
       .filter((host) => host.liveness === 'alive')
       .map((host) => host.id)
-      .toSorted((a, b) => hostOrderKey(id, a) - hostOrderKey(id, b) || compareText(a, b));
-    const rank = Math.max(0, order.indexOf(self.host));
+      .toSorted((a, b) => keyOf(a) - keyOf(b) || compareText(a, b));
+    const rank = Math.max(0, order.indexOf(node.self.host));
     return Math.min(rank * jobLimits.rankStepMs, everyMs * jobLimits.rankShareMax);
   }
 
@@ -229,7 +229,8 @@ export class JobScheduler {
 
   async #held(entry: Entry, tick: number, hold: Hold): Promise<void> {
     const { id, everyMs } = entry.job;
-    const runs = knownRuns(this.#options.node).filter((run) => run.id === id);
+    const { node } = this.#options;
+    const runs = knownRuns(node).filter((run) => run.id === id);
     const [before] = runs.toSorted((a, b) => b.tick - a.tick);
     // The latest run started is either this one or a later one, which a host whose clock is ahead may have started.
     const begun = Math.max(tick, Math.floor((hold.epoch - 1) / epochsPerTick));
@@ -257,12 +258,7 @@ export class JobScheduler {
       const { code, message } = asClusterError(error);
       const why = code === 'LEASE_LOST' ? 'its lease was lost before it finished' : message;
       const text = `job ${id} failed in scheduled run ${tick} and will not be retried: ${why}`;
-      this.#options.node.emit({
-        kind: 'job.failed',
-        severity: 'warn',
-        text,
-        details: { id, tick },
-      });
+      node.emit({ kind: 'job.failed', severity: 'warn', text, details: { id, tick } });
       throw error;
     } finally {
       timer.cancel();
@@ -299,10 +295,6 @@ export class JobScheduler {
 
 export function jobLeaseOf(env: string, id: string): LeaseName {
   return `job/${env}/${id}`;
-}
-
-function hostOrderKey(id: string, host: HostId): number {
-  return hash32(`${id}/${host}`);
 }
 
 function knownRuns(node: Pick<NodeApi, 'facts'>): readonly KnownRun[] {

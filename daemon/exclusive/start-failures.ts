@@ -127,7 +127,17 @@ export class StartWatch {
   look(outcome: ReconcileOutcome): void {
     const failures = startFailuresIn(outcome);
     this.failing = new Map([...failures].map(([lease, { why }]) => [lease, why]));
-    for (const [lease, failure] of failures) this.#failed(lease, failure);
+    for (const [lease, failure] of failures) {
+      const { epoch, why, item } = failure;
+      if (!this.#failures.add(lease, failure, this.#clock.monotonicMs())) continue;
+      this.#log.warn('lease.start-failed', { lease, epoch, why });
+      this.#member.node.emit({
+        kind: 'lease.start-failed',
+        severity: 'alarm',
+        text: `${item} did not start on this host: ${why}`,
+        details: { lease, epoch },
+      });
+    }
   }
 
   /** Returns the leases that must not be retried on this host yet, with the reason. */
@@ -140,17 +150,5 @@ export class StartWatch {
     return this.#failures.current(specs, this.#clock.monotonicMs(), (lease, item) =>
       inputs === null ? true : runsUnder(lease, inputs).includes(item),
     );
-  }
-
-  #failed(lease: LeaseName, failure: StartFailure): void {
-    const { epoch, why, item } = failure;
-    if (!this.#failures.add(lease, failure, this.#clock.monotonicMs())) return;
-    this.#log.warn('lease.start-failed', { lease, epoch, why });
-    this.#member.node.emit({
-      kind: 'lease.start-failed',
-      severity: 'alarm',
-      text: `${item} did not start on this host: ${why}`,
-      details: { lease, epoch },
-    });
   }
 }

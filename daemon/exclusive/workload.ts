@@ -185,14 +185,10 @@ export class LeaseWorkload {
   onNotice(notice: GuardNotice): void {
     switch (notice.kind) {
       case 'open':
-        this.#stopping.delete(notice.name);
-        this.gatesChanged();
-        this.#control?.startNow(notice.name);
-        this.#options.onGates();
-        return;
       case 'closed':
         this.#stopping.delete(notice.name);
         this.gatesChanged();
+        if (notice.kind === 'open') this.#control?.startNow(notice.name);
         this.#options.onGates();
         return;
       case 'resume':

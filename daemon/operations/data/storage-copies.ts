@@ -5,7 +5,7 @@
 import { compareText } from '../../../crdt/codec.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import { storageTopic, type StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
-import type { HostView } from '../../../crdt/model.ts';
+import { type HostView, isOnline } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { storageFactOf } from '../../exclusive/storage-facts.ts';
@@ -84,7 +84,7 @@ function toHostReplica(
   row: StorageFactRow,
   isCopied: boolean,
 ): HostReplica {
-  const isAlive = host.liveness === 'alive' || host.liveness === 'suspect';
+  const isAlive = isOnline(host);
   const isWhole = row.state === 'active' || row.state === 'replica' || row.epoch > 0;
   const isLost = isCopied && isAlive && row.isLost === true;
   const hasFiles = isCopied ? isWhole && !isLost && row.hasFiles !== false : row.hasFiles === true;
@@ -109,13 +109,12 @@ function toHostReplica(
 }
 
 /** Describes a copy that the voters list as current, on a host that is off or no longer manages the storage. */
-function unreportedCopy({ id, name, liveness }: HostView, epoch: number): HostReplica {
-  const isAlive = liveness === 'alive' || liveness === 'suspect';
+function unreportedCopy(host: HostView, epoch: number): HostReplica {
   const state = { hasFiles: true, isInSync: false, isLost: false, lagMs: null };
   return {
-    host: id,
-    name,
-    isAlive,
+    host: host.id,
+    name: host.name,
+    isAlive: isOnline(host),
     ...state,
     words: `a current copy at epoch ${epoch}`,
     age: [epoch, Number.MAX_SAFE_INTEGER],

@@ -1,8 +1,8 @@
 /**
- * Helpers shared by the lease operations: contacting the guard process (which manages this host's leases), converting
- * its replies to errors, and forwarding a call to the host that holds a lease.
+ * Helpers shared by the lease operations: finding a lease by name, contacting the guard process (which manages this
+ * host's leases), converting its replies to errors, and forwarding a call to the host that holds a lease.
  */
-import { ClusterError, errorTable, type ErrorCode, refuse } from '../../errors.ts';
+import { ClusterError, errorTable, type ErrorCode, refuse, invalid } from '../../errors.ts';
 import { hostNames, withHostNames } from '../../host-names.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { GuardCommand, GuardReply } from '../../lease/guard-api.ts';
@@ -20,6 +20,11 @@ import {
 import { reportDetail, reportStep } from '../progress.ts';
 import type { TypedCall } from '../call.ts';
 import { waitAtMost } from '../until.ts';
+import { z } from 'zod';
+import { leaseLimits } from '../../lease/model.ts';
+import type { leaseCommands } from '../../cli/commands/leases.ts';
+import type { ParamsOf } from '../handle.ts';
+import { onlyMatch } from '../only-match.ts';
 
 /** How long to wait for the guard process. A restarted guard or daemon reconnects within this time. */
 const guardMsMax = 5_000;
@@ -107,17 +112,14 @@ export async function tryCommand(
 ): Promise<GuardReply> {
   await waitForGuard(context);
   const endMs = context.clock.monotonicMs() + guardRestoreMsMax;
-  let reply = await sendCommand(context, what, endMs);
-  // Retry while the guard process is still starting. It has no configuration yet and has not acted on the command, so
-  // retrying is safe.
-  while (
-    reply === null ||
-    (!reply.isOk && reply.code === 'GUARD_UNREACHABLE' && context.clock.monotonicMs() < endMs)
-  ) {
+  for (;;) {
+    const reply = await sendCommand(context, what, endMs);
+    // Retry while the guard process is still starting. It has no configuration yet and has not acted on the command, so
+    // retrying is safe.
+    const isStarting = reply?.isOk === false && reply.code === 'GUARD_UNREACHABLE';
+    if (reply !== null && (!isStarting || context.clock.monotonicMs() >= endMs)) return reply;
     await context.timers.sleep(askAgainMs, context.signal);
-    reply = await sendCommand(context, what, endMs);
   }
-  return reply;
 }
 
 /**
@@ -280,4 +282,54 @@ function formatLeaseStep(world: LeaseWorld, subject: LeaseSubject): string {
     case 'settling':
       return `${title}: copying the latest writes to ${to}`;
   }
+}
+
+const wordsMax = 4;
+
+/** A lease name, either as one string or as separate command-line arguments. */
+const leaseNameParam = z
+  .union([
+    z.string().min(1).max(leaseLimits.nameCharsMax),
+    z.array(z.string().min(1).max(leaseLimits.nameCharsMax)).min(1).max(wordsMax),
+  ])
+  .transform((given) => (typeof given === 'string' ? given : given.join(' ')).trim());
+
+export const leaseParams = { name: leaseNameParam };
+
+export type LeaseParams<Name extends keyof typeof leaseCommands> = ParamsOf<
+  (typeof leaseCommands)[Name],
+  typeof leaseParams
+>;
+
+/** Finds a lease by name. Throws LEASE_UNKNOWN, AMBIGUOUS, or INVALID for a service or storage that has no lease. */
+export function findLease(world: LeaseWorld, text: string): LeaseSubject {
+  const exact = world.subjects.find(({ name }) => name === text);
+  if (exact !== undefined) return exact;
+  const found = world.subjects.filter((subject) =>
+    namesOf(subject).includes(text.replace('/', ' ')),
+  );
+  const wanted = { kind: 'lease', name: text, list: 'trellis lease ls' };
+  if (found.length > 0) return onlyMatch(found, ({ title }) => title, wanted);
+  const service = text.replace(/^service[ /]/, '');
+  if (world.view.services.has(service))
+    throw invalid(`service ${service} is not exclusive, so it has no lease`);
+  const storage = text.replace(/^storage[ /]/, '');
+  if (world.view.storage.has(storage))
+    throw invalid(`storage ${storage} is not exclusive, so it has no lease and cannot be moved`);
+  throw new ClusterError('LEASE_UNKNOWN', { name: text });
+}
+
+/**
+ * Returns the names by which a user can refer to a lease, such as 'service db' and 'db'. A storage's lease also goes by
+ * the names of the services that use it, and the lease of the planning host by 'planner'.
+ */
+function namesOf({ title, name, services }: LeaseSubject): string[] {
+  const short = title.slice(title.indexOf(' ') + 1);
+  const kind = name.slice(0, name.indexOf('/'));
+  return [
+    title,
+    short,
+    ...services.flatMap((service) => [service, `service ${service}`]),
+    ...(kind === 'planner' ? ['planner'] : []),
+  ];
 }

@@ -25,8 +25,10 @@ import {
   withSteps,
   worldWithHolder,
   requireHolder,
+  findLease,
+  leaseParams,
+  type LeaseParams,
 } from './lease-commands.ts';
-import { findLease, leaseParams, type LeaseParams } from './lease-names.ts';
 import { lostPrimaryOfLease } from './promote-replica.ts';
 import { moveAnswer } from './lease-rows.ts';
 import {

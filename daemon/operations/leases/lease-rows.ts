@@ -60,7 +60,7 @@ function leaseRow(world: LeaseWorld, subject: LeaseSubject, quorum = quorumOf(wo
     profile: own?.profile ?? subject.settings?.profile ?? null,
     onLoss: own?.onLoss ?? subject.settings?.onLoss ?? null,
     frozen: isFrozen(world, subject),
-    trouble: leaseProblems(world, subject, { holder, quorum }),
+    trouble: leaseProblems(world, subject, quorum),
   };
 }
 
@@ -75,14 +75,8 @@ export function moveAnswer(
 ): MoveAnswer {
   const { name, title, holder: known, voters, expiresInMs } = leaseRow(world, subject);
   const holder = move.plan === undefined ? move.to : move.from;
-  return {
-    name,
-    title,
-    holder,
-    voters,
-    expiresInMs: holder !== null && holder === known ? expiresInMs : null,
-    ...move,
-  };
+  const isKnown = holder !== null && holder === known;
+  return { name, title, holder, voters, expiresInMs: isKnown ? expiresInMs : null, ...move };
 }
 
 function stateOf(holder: Holder | null, own: string | undefined): string {
@@ -103,12 +97,8 @@ function isStopped({ view }: LeaseWorld, { storage, services }: LeaseSubject): b
   return services.every((name) => view.services.get(name)?.isEnabled === false);
 }
 
-function leaseProblems(
-  world: LeaseWorld,
-  subject: LeaseSubject,
-  seen: { holder: Holder | null; quorum: QuorumAnswer },
-): string[] {
-  const { holder, quorum } = seen;
+function leaseProblems(world: LeaseWorld, subject: LeaseSubject, quorum: QuorumAnswer): string[] {
+  const holder = holderOf(world, subject.name);
   const lines = unplaceableLines(world, subject);
   if (holder === null && subject.objects.length > 0 && !isStopped(world, subject)) {
     lines.push(noHolder);
@@ -333,13 +323,10 @@ export function exclusiveRows(world: LeaseWorld): ExclusiveRow[] {
   return world.subjects
     .filter(({ objects }) => objects.length > 0)
     .flatMap((subject) => {
-      const row = leaseRow(world, subject, quorum);
+      const { holder, epoch, state } = leaseRow(world, subject, quorum);
       const survival = faultToleranceOf(world, subject, quorum);
       return subject.services
         .filter((name) => world.view.services.get(name)?.isEnabled === true)
-        .map((service): ExclusiveRow => {
-          const { holder, epoch, state } = row;
-          return { service, lease: subject.title, holder, epoch, state, ...survival };
-        });
+        .map((service) => ({ service, lease: subject.title, holder, epoch, state, ...survival }));
     });
 }

@@ -23,9 +23,11 @@ import {
   requireOk,
   tryCommand,
   withSteps,
+  findLease,
+  leaseParams,
+  type LeaseParams,
 } from './lease-commands.ts';
 import { maintenanceOperations } from './lease-maintenance.ts';
-import { findLease, leaseParams, type LeaseParams } from './lease-names.ts';
 import { candidateRows, leaseDetails, leaseRows, moveAnswer, isFrozen } from './lease-rows.ts';
 import {
   candidatesOfLease,
@@ -255,9 +257,8 @@ async function releaseOrHandOver(
   const progress = (text: string): void => context.progress(text);
   const steps = { name, title, reason, send, clock, signal, progress };
   const giveUp = isCopied && isWanted ? handOverOrRelease : releaseLease;
-  return requireOk(context, await withSteps(context, subject, () => giveUp(steps)), {
-    name: title,
-  });
+  const reply = await withSteps(context, subject, () => giveUp(steps));
+  return requireOk(context, reply, { name: title });
 }
 
 function planned(
@@ -268,13 +269,8 @@ function planned(
   const holder = holderOf(world, subject.name);
   const from = holder === null ? null : hostName(world, holder.host);
   const plan = from === null ? [] : lines(from);
-  return moveAnswer(world, subject, {
-    from,
-    to: null,
-    epoch: holder?.epoch ?? 0,
-    tookMs: 0,
-    plan,
-  });
+  const epoch = holder?.epoch ?? 0;
+  return moveAnswer(world, subject, { from, to: null, epoch, tookMs: 0, plan });
 }
 
 function formatWorkload({ services, title }: LeaseSubject): string {
