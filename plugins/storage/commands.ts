@@ -123,7 +123,12 @@ const storageCommands = section('leases', {
     audited: ['to'],
     answer: typed<RollbackAnswer>(),
     view: rollbackSummary,
-    confirm: async (run) => (await import('./cli/confirm.ts')).previewStorageRollback(run),
+    confirm: async (run) => {
+      const { dryRun } = await import('../../daemon/cli/confirm.ts');
+      const { plan = [], snapshot } = await dryRun<RollbackAnswer>(run);
+      // Otherwise a relative time such as `1h` could select a different snapshot by the time the user confirms.
+      return { lines: plan, params: { to: snapshot.id } };
+    },
   }),
   'storage verify': command({
     summary: 'Compare replicas with their primary, and repair those that differ',

@@ -9,15 +9,14 @@ import { isIn } from './host/state.ts';
 
 /** Whether the host is a primary that has this data, or has kept it as the last primary of removed storage. */
 export function primaryIncludes(fact: StorageFact, wanted: InheritedVersion): boolean {
+  const includes = (one: StorageVersion): boolean => isIn(wanted, one);
   const isInPrimary = (row: StorageFactRow): boolean =>
     row.id === wanted.storage
-      ? includes([row, ...(row.from ? [row.from] : []), ...(row.past ?? [])], wanted)
-      : includes(row.inherited?.filter(({ storage }) => storage === wanted.storage) ?? [], wanted);
+      ? [row, ...(row.from ? [row.from] : []), ...(row.past ?? [])].some(includes)
+      : (row.inherited ?? []).some((one) => one.storage === wanted.storage && includes(one));
   return (
     fact.storage.some((row) => row.state === 'active' && !row.isLost && isInPrimary(row)) ||
-    (fact.left ?? []).some(
-      ({ storage, versions = [] }) => storage === wanted.storage && includes(versions, wanted),
-    )
+    (fact.left ?? []).some((one) => one.storage === wanted.storage && one.versions?.some(includes))
   );
 }
 
@@ -29,8 +28,4 @@ export function replicaOf(
   return fact.storage.find(
     (row) => row.id === storage && row.state === 'replica' && row.epoch === epoch,
   );
-}
-
-function includes(versions: readonly StorageVersion[], wanted: StorageVersion): boolean {
-  return versions.some((one) => isIn(wanted, one));
 }

@@ -15,8 +15,8 @@ import { installCommand, packageOf, programTable } from '../../plugins/shared/pa
 import { runTool } from '../../plugins/shared/tools.ts';
 import { findHaproxy } from '../../plugins/sites/host/process.ts';
 import { unsuitableTypes } from '../../plugins/storage/host/btrfs/support.ts';
-import { CopyTool } from '../../plugins/storage/host/rsync/copy-tool.ts';
 import { messageWith } from '../unit/notifications/samples.ts';
+import { rsyncFault } from '../../plugins/storage/host/programs.ts';
 
 const dir = mkdtempSync(`${tmpdir()}/trellis-programs-`);
 // The launcher's shells keep the PATH that they start with, so it is set once for this process.
@@ -113,9 +113,7 @@ describe('an old version is named', () => {
 
   test('before storage is replicated', async () => {
     install('rsync', 'echo rsync version 3.1.2');
-    const tool = new CopyTool();
-    await tool.look();
-    expect(tool.fault?.message).toContain('3.1.3 or later');
+    expect((await rsyncFault())?.message).toContain('3.1.3 or later');
   });
 
   test('before an address is changed', async () => {

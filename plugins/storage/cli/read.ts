@@ -1,6 +1,6 @@
 /** Implements `trellis storage cat` and `storage cp`, which stream files from quarantined data. */
 import { mkdir, rm } from 'node:fs/promises';
-import type { Params } from '../../../daemon/sdk/cli.ts';
+import { type Params, usageError } from '../../../daemon/sdk/cli.ts';
 import type { Run } from '../../../daemon/sdk/commands.ts';
 import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { FileChunk } from '../operations/storage-answers.ts';
@@ -11,10 +11,7 @@ export async function run(run: Run): Promise<number> {
   const { directory, ...params } = run.params;
   if (typeof directory === 'string') return await copy(run, params, directory);
   if (run.options.isJson)
-    throw new ClusterError('USAGE', {
-      reason: 'the contents of a file cannot be printed as JSON',
-      command: 'storage cat',
-    });
+    throw usageError('the contents of a file cannot be printed as JSON', 'storage cat');
   for await (const chunk of download(run, params)) await run.terminal.write('stdout', chunk);
   return 0;
 }

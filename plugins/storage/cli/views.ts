@@ -13,7 +13,7 @@ import type {
 import { describeVerified } from '../verify-text.ts';
 import { state, table, when } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
-import { type ViewContext } from '../../../daemon/sdk/commands.ts';
+import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { shellQuote } from '../../../crdt/text.ts';
 
 export function storageTable(rows: readonly StorageRow[], { style, params }: ViewContext): string {
@@ -101,24 +101,13 @@ export function verifySummary({ replicas, plan }: VerifyAnswer): string {
   return (plan ?? replicas.map(describeVerified)).join('\n') || 'no storage is replicated';
 }
 
-export function convertSummary({
-  name,
-  host,
-  method,
-  isChanged,
-  aside,
-  plan,
-}: ConvertAnswer): string {
+export function convertSummary(answer: ConvertAnswer): string {
+  const { name, host, method, isChanged, aside, plan } = answer;
   if (plan !== undefined) return plan.join('\n');
   if (!isChanged) return `${name} is already replicated with ${method}`;
-  return [
-    `converted ${name} to ${method} on ${host}; \`trellis storage ls\` shows when the other hosts have a replica again`,
-    ...(aside === undefined
-      ? []
-      : [
-          `the previous files are kept as ${aside}; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``,
-        ]),
-  ].join('\n');
+  const done = `converted ${name} to ${method} on ${host}; \`trellis storage ls\` shows when the other hosts have a replica again`;
+  if (aside === undefined) return done;
+  return `${done}\nthe previous files are kept as ${aside}; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``;
 }
 
 export function moveSummary({ name, host, from, to, aside, plan }: StorageMoveAnswer): string {

@@ -12,3 +12,7 @@ export class CopyError extends Error {
 export function copyFailed(why: string): CopyError {
   return new CopyError('STORAGE_COPY_FAILED', why);
 }
+
+export function notActive(why: string): CopyError {
+  return new CopyError('STORAGE_NOT_ACTIVE', why);
+}

@@ -215,8 +215,10 @@ export class Layout {
     await this.write({ ...claimed, role: 'active' });
   }
 
-  async write(state: StorageState): Promise<void> {
+  /** Saves a state and returns it. */
+  async write(state: StorageState): Promise<StorageState> {
     await this.#serialized(() => writeStateFile(this.#stateFile, `${JSON.stringify(state)}\n`));
+    return state;
   }
 
   /**
@@ -237,18 +239,14 @@ export class Layout {
     const after = { ...promoted(known, epoch), boot: await bootOfActive(state) };
     if (state.role !== 'copy') {
       const inherited = state.epoch === 0 ? await this.#inherited() : [];
-      const active: StorageState = {
+      return await this.write({
         ...after,
         role: 'active',
         roots,
         ...(inherited.length > 0 && { inherited }),
-      };
-      await this.write(active);
-      return active;
+      });
     }
-    const promoting: StorageState = { ...after, role: 'promoting' };
-    await this.write(promoting);
-    return await this.#finishPromotion(promoting);
+    return await this.#finishPromotion(await this.write({ ...after, role: 'promoting' }));
   }
 
   /**
@@ -292,9 +290,7 @@ export class Layout {
       await rename(this.copy, this.path);
     }
     const roots = await rootsOf(this.path, []);
-    const active: StorageState = { ...state, role: 'active', roots };
-    await this.write(active);
-    return active;
+    return await this.write({ ...state, role: 'active', roots });
   }
 
   /**
@@ -308,9 +304,7 @@ export class Layout {
     // then only be the former primary's data.
     await this.#retireCopy();
     await rm(this.#old, { recursive: true, force: true });
-    const left: StorageState = { ...active, role: 'none' };
-    await this.write(left);
-    return left;
+    return await this.write({ ...active, role: 'none' });
   }
 
   /**
@@ -331,9 +325,7 @@ export class Layout {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     const isGivenUp = state.role === 'none' && state.epoch > 0 && (await exists(this.copy));
     if (!isGivenUp || (await readdir(this.path)).length > 0) return state;
-    const after: StorageState = { ...state, role: 'copy' };
-    await this.write(after);
-    return after;
+    return await this.write({ ...state, role: 'copy' });
   }
 
   /** Discards a partial transfer. */
@@ -349,9 +341,8 @@ export class Layout {
   ): Promise<StorageState> {
     // The partial transfer may share files with the replica that is being quarantined.
     await this.dropNext();
-    const left: StorageState = { ...state, role: 'none' };
     // Write the state first. After a crash before the move, the data becomes a replica again on the next start.
-    await this.write(left);
+    const left = await this.write({ ...state, role: 'none' });
     await this.quarantined.add(this.copy, name);
     return left;
   }
@@ -390,8 +381,7 @@ export class Layout {
       await this.#retireCopy();
       await rename(this.#whole, this.copy);
     }
-    const after: StorageState = { ...state, role: 'copy' };
-    await this.write(after);
+    const after = await this.write({ ...state, role: 'copy' });
     await rm(this.#old, { recursive: true, force: true });
     return after;
   }
@@ -423,9 +413,7 @@ export class Layout {
 
   async writtenBack(state: StorageState): Promise<StorageState> {
     if (!(await isProven(state))) return state;
-    const after: StorageState = { ...state, boot: null };
-    await this.write(after);
-    return after;
+    return await this.write({ ...state, boot: null });
   }
 
   /** Quarantines the path's content, if it has any, and leaves an empty directory. */

@@ -17,7 +17,7 @@ import { withView, type StorageView } from './backup-view.ts';
 import { ImageRecord, type PlannedImages } from './btrfs/images.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { CopyError } from './copy-error.ts';
+import { CopyError, notActive } from './copy-error.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
@@ -189,13 +189,12 @@ export class ManagedStorage {
     if (this.method === 'rsync') this.#viewing?.abort(new Error('this host became the primary'));
     return await this.#alone(async () => {
       if (this.#status.activeEpoch >= epoch) return false;
-      const { clock } = this.#context;
       const { role, epoch: had, version } = this.#state;
       const isFailover =
         role === 'copy' && !(this.#settled?.epoch === had && this.#settled.version === version);
       const failover = this.#status.failover({
-        monotonicMs: clock.monotonicMs(),
-        wallMs: clock.wallMs(),
+        monotonicMs: this.#nowMs(),
+        wallMs: this.#context.clock.wallMs(),
       });
       if (role === 'none') await this.#methods.chooseForNewStorage();
       const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
@@ -235,17 +234,16 @@ export class ManagedStorage {
 
   /** Sends data to a standby. Rejects with a reason that is passed on to the standby. */
   async serve(incoming: IncomingRequest): Promise<void> {
-    const refuse = (why: string): never => {
-      throw new CopyError('STORAGE_NOT_ACTIVE', why);
-    };
     const { epoch, snapshots } = incoming.request;
-    if (this.#state.role !== 'active') refuse('the source host is not the primary');
+    if (this.#state.role !== 'active') throw notActive('the source host is not the primary');
     if (epoch !== this.#state.epoch)
-      refuse(
+      throw notActive(
         `the primary is at lease epoch ${this.#state.epoch}, but the standby asked for epoch ${epoch}`,
       );
     if ((snapshots === undefined ? 'rsync' : 'snapshots') !== this.method)
-      refuse(`the primary replicates with ${this.method}, but the standby uses a different method`);
+      throw notActive(
+        `the primary replicates with ${this.method}, but the standby uses a different method`,
+      );
     await this.#replicator.serve(incoming);
   }
 
@@ -489,16 +487,14 @@ export class ManagedStorage {
     const inherited = this.#status.inherited();
     if (inherited.length === 0) return;
     const { log } = this.#context;
+    const storage = this.desired.name;
     try {
       const dropped = await this.#layout.quarantined.dropInherited(inherited);
       if (dropped.length === 0) return;
-      log.info('storage.copies-inherited', { storage: this.desired.name, asides: dropped });
+      log.info('storage.copies-inherited', { storage, asides: dropped });
       this.#context.requestReconcile('deleted replicas left over from a removed storage');
     } catch (error) {
-      log.warn('storage.copies-not-dropped', {
-        storage: this.desired.name,
-        reason: reasonOf(error),
-      });
+      log.warn('storage.copies-not-dropped', { storage, reason: reasonOf(error) });
     }
   }
 

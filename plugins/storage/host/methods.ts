@@ -181,11 +181,7 @@ export class Methods {
       const others = ports
         .facts()
         .filter(({ host }) => hosts.includes(host) && host !== context.self.hostId)
-        .map(({ fact, ageMs }) => ({
-          fact,
-          ageMs,
-          row: fact.storage.find((one) => one.id === id),
-        }));
+        .map((other) => ({ ...other, row: other.fact.storage.find((one) => one.id === id) }));
       if (others.some(({ fact, row }) => (row ?? fact).snapshotProblem !== undefined)) return false;
       const isComplete = others.every(({ row, ageMs }) => row !== undefined || ageMs > silentMs);
       if (isComplete || waitedMs >= reportsWaitMs) return true;

@@ -31,7 +31,6 @@ import { Mover } from './move.ts';
 import type { StoragePorts } from './ports.ts';
 import type { Replacement } from './replace-data.ts';
 import type { HostParts, KeptData } from './replicator.ts';
-import { CopyTool } from './rsync/copy-tool.ts';
 import { writeRelay } from './rsync/copy.ts';
 import type { MovedFiles, MoveOptions, RunningStorage } from './running-storage.ts';
 import { pollIntervalMs, StorageStatus } from './storage-status.ts';
@@ -45,6 +44,7 @@ import {
 } from '../../storage-api.ts';
 import { storageTopic } from '../../../crdt/facts/storage-fact.ts';
 import type { StorageFactRow } from '../../../crdt/facts/storage-fact.ts';
+import { rsyncFault } from './programs.ts';
 
 const publishEveryMs = 500;
 /**
@@ -74,9 +74,7 @@ export function storagePlugin(ports: StoragePorts): Plugin<RunningStorage> {
       await support.start();
       const changes = new Changes(() => context.clock.monotonicMs());
       const parts = { context, ports, relay, pipes, changes, hostProblem: () => support.problem };
-      const running = new Storage(parts, paths, support);
-      running.begin();
-      return running;
+      return new Storage(parts, paths, support);
     },
   };
 }
@@ -87,7 +85,7 @@ class Storage implements RunningStorage {
   readonly #parts: HostParts;
   readonly #support: SnapshotSupport;
   readonly #paths: StoragePaths;
-  readonly #tool = new CopyTool();
+  #rsyncFault: ItemFailure | null = null;
   readonly #scheduler: ReplicationScheduler;
   readonly #managed = new Map<string, ManagedStorage>();
   #desired: ReadonlyMap<string, DesiredStorage> = new Map();
@@ -120,10 +118,11 @@ class Storage implements RunningStorage {
     this.#paths = paths;
     this.#support = support;
     this.#mover = new Mover(paths.registry, options.context);
-    this.#scheduler = new ReplicationScheduler(options, this.#tool, () => this.#publishSoon());
+    this.#scheduler = new ReplicationScheduler(options, () => this.#publishSoon());
+    this.#begin();
   }
 
-  begin(): void {
+  #begin(): void {
     void this.#serialized(() => this.#scanLeftovers());
     const { timers } = this.#context;
     const serve = copyRequestHandler(timers, (id) => {
@@ -140,7 +139,7 @@ class Storage implements RunningStorage {
     timers.every(publishEveryMs, () => {
       this.#publish();
       for (const [id, managed] of this.#managed)
-        if (this.#pathProblem(id) === null)
+        if (this.#pathProblem(id) === null && !(managed.method === 'rsync' && this.#rsyncFault))
           this.#scheduler.follow(id, managed, this.#desired.get(id)?.active?.host);
       this.#scheduler.verifyNext([...this.#managed.values()]);
     });
@@ -164,7 +163,8 @@ class Storage implements RunningStorage {
     const failures: ItemFailure[] = [];
     const own = (view.storage ?? []).filter(({ driver }) => driver !== 'iscsi');
     const wanted = new Map(own.map((one) => [one.id as string, one]));
-    if ([...wanted.values()].some(({ driver }) => driver === 'sync')) await this.#tool.look();
+    if ([...wanted.values()].some(({ driver }) => driver === 'sync'))
+      this.#rsyncFault = await rsyncFault();
     const former = await this.#stopOthers(wanted);
     await this.#finalizeRemoved();
     const unopened = new Map<string, string>();
@@ -194,7 +194,7 @@ class Storage implements RunningStorage {
     await this.#paths.note([...wanted.values()], view);
     this.#unopened = unopened;
     this.#lost = lost;
-    if (this.#tool.fault !== null) failures.push(this.#tool.fault);
+    if (this.#rsyncFault !== null) failures.push(this.#rsyncFault);
     this.#publish();
     return { changes, failures };
   }
@@ -361,8 +361,8 @@ class Storage implements RunningStorage {
     if (managed === undefined) return { isFit: true, why: '' };
     const isSync = this.#desired.get(id)?.driver === 'sync' && managed.method === 'rsync';
     const fitness = managed.fitness();
-    return isSync && fitness.isFit && this.#tool.fault !== null
-      ? { isFit: false, why: this.#tool.fault.message }
+    return isSync && fitness.isFit && this.#rsyncFault !== null
+      ? { isFit: false, why: this.#rsyncFault.message }
       : fitness;
   }
 
@@ -521,12 +521,8 @@ class Storage implements RunningStorage {
   async #manage(desired: DesiredStorage, former: ManagedStorage | null): Promise<ManagedStorage> {
     const known = this.#managed.get(desired.id);
     if (known !== undefined) return known;
-    const managed = await ManagedStorage.open({
-      ...this.#parts,
-      desired,
-      path: this.#paths.pathOf(desired.id) ?? desired.path,
-      former,
-    });
+    const path = this.#paths.pathOf(desired.id) ?? desired.path;
+    const managed = await ManagedStorage.open({ ...this.#parts, desired, path, former });
     this.#managed.set(desired.id, managed);
     return managed;
   }

@@ -1,5 +1,9 @@
-/** Starts the programs that read or copy a storage's files. */
+/** Checks and starts the programs that read or copy a storage's files. */
 import { startProgram } from '../../shared/start-program.ts';
+import type { ItemFailure, PluginError } from '../../api.ts';
+import { findProgram } from '../../shared/find-program.ts';
+import { checkVersion } from '../../shared/installation.ts';
+import { toolMissing } from '../../shared/tools.ts';
 
 /** The exit codes that a shell reports for a missing and for a killed program. */
 export const [missingExit, killedExit] = [127, 137];
@@ -28,4 +32,17 @@ export function startGroup(
   };
   signal.addEventListener('abort', kill);
   return { child, kill, ended: ended.finally(() => signal.removeEventListener('abort', kill)) };
+}
+
+/** Returns why rsync is unavailable, or null. Without it, a host can still have storage but cannot replicate with rsync. */
+export async function rsyncFault(): Promise<ItemFailure | null> {
+  try {
+    const found = await findProgram('rsync');
+    if (found === null || found.hasFailed) throw toolMissing('rsync');
+    await checkVersion('rsync');
+    return null;
+  } catch (error) {
+    const { code, message, details } = error as PluginError;
+    return { item: 'storage', code, message, details, isTransient: false };
+  }
 }

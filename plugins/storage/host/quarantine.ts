@@ -90,11 +90,8 @@ export class Quarantine {
     for (const { name } of await this.list()) {
       const [, id, epoch, version] = /^aside-copy-([^-]{8})-(\d+)-(\d+)$/.exec(name) ?? [];
       if (id === undefined) continue;
-      const isKept = inherited.some(
-        (one) =>
-          one.storage.slice(0, 8) === id &&
-          isIn({ epoch: Number(epoch), version: Number(version) }, one),
-      );
+      const copy = { epoch: Number(epoch), version: Number(version) };
+      const isKept = inherited.some((one) => one.storage.slice(0, 8) === id && isIn(copy, one));
       if (isKept && (await this.remove(name))) dropped.push(name);
     }
     return dropped;

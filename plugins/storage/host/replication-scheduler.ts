@@ -3,7 +3,6 @@
  * after failures.
  */
 import type { HostId } from '../../../crdt/ids.ts';
-import type { CopyTool } from './rsync/copy-tool.ts';
 import type { ManagedStorage } from './managed.ts';
 import type { HostParts } from './replicator.ts';
 import { backoff } from '../../timers.ts';
@@ -15,7 +14,6 @@ const onlineMsMax = 3_000;
 
 export class ReplicationScheduler {
   readonly #parts: HostParts;
-  readonly #tool: CopyTool;
   readonly #onNews: () => void;
   /** The earliest time of the next attempt, by storage ID. */
   readonly #retryAtMs = new Map<
@@ -25,9 +23,8 @@ export class ReplicationScheduler {
   readonly #following = new Set<string>();
 
   /** `onNews` is called when a transfer has completed or failed. */
-  constructor(parts: HostParts, tool: CopyTool, onNews: () => void) {
+  constructor(parts: HostParts, onNews: () => void) {
     this.#parts = parts;
-    this.#tool = tool;
     this.#onNews = onNews;
   }
 
@@ -43,7 +40,6 @@ export class ReplicationScheduler {
     const isBack = retry?.wasAway === true && !wasAway;
     const mustWait = retry !== undefined && nowMs < retry.atMs && !isBack;
     if (this.#following.has(id) || mustWait) return;
-    if (this.#tool.fault !== null && managed.method === 'rsync') return;
     this.#following.add(id);
     void managed.follow(isEager).then((hasCopied) => {
       this.#following.delete(id);

@@ -29,12 +29,7 @@ const partsMax = 256;
 export async function rootsOf(path: string, parts: Iterable<string>): Promise<Roots> {
   const places = ['', ...new Set(parts)].slice(0, partsMax + 1);
   const made = await Promise.all(places.map((place) => creationTimeOf(join(path, place))));
-  return Object.fromEntries(
-    places.flatMap((place, index) => {
-      const at = made[index] ?? null;
-      return at === null ? [] : [[place, at]];
-    }),
-  );
+  return Object.fromEntries(places.flatMap((place, i) => (made[i] ? [[place, made[i]]] : [])));
 }
 
 /** Whether any directory in `before` is now missing or has been replaced. */

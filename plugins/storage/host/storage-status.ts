@@ -12,7 +12,7 @@ import type {
   StorageFactRow,
 } from '../../../crdt/facts/storage-fact.ts';
 import type { DesiredStorage } from '../../api.ts';
-import { CopyError } from './copy-error.ts';
+import { notActive } from './copy-error.ts';
 import { VersionTracker, type VersionTimes, noteVersion } from './version-tracker.ts';
 import type { Roots } from './roots.ts';
 import { recreated, type StorageState } from './state.ts';
@@ -204,7 +204,7 @@ export class StorageStatus {
     if (version >= since && (have === 0 || have >= since)) return;
     const why =
       "the primary's directory was recreated, so replicas of the old directory must be quarantined first";
-    throw new CopyError('STORAGE_NOT_ACTIVE', why);
+    throw notActive(why);
   }
 
   /**

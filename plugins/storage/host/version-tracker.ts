@@ -141,11 +141,10 @@ export class VersionTracker {
    */
   lagMs(state: StorageState): number | null {
     if (state.role === 'active' && state.epoch >= this.#epoch) return 0;
-    if (state.role === 'none' || state.epoch !== this.#epoch) return null;
+    const gap = this.gap(state);
+    if (state.role === 'none' || gap === null) return null;
     const isNewest = state.version >= this.#version;
-    const had = this.#heard.findLast(({ version }) => version <= state.version);
-    if (had === undefined) return null;
-    const lagMs = Math.max(0, this.#activeMs - had.lastMs);
+    const lagMs = gap.untilMs - gap.fromMs;
     return isNewest && lagMs < quietMsMax ? 0 : lagMs;
   }
 

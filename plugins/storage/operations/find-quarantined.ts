@@ -6,7 +6,7 @@ import { needsAdmin } from '../../../crdt/privileges/host-paths.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
 import { storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
-import { findHost, forbidden, selfHost } from '../../../daemon/sdk/operations.ts';
+import { findHost, forbidden, selfHost, notFound } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { workDirectory } from '../host/files.ts';
 
@@ -28,11 +28,7 @@ export function findQuarantined(node: NodeApi, given: QuarantineParams): Found {
   const found = quarantinedNamed(node, given);
   const [first] = found;
   if (first === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'quarantined data',
-      name: `${given.aside} of ${given.name}`,
-      list: 'trellis storage ls',
-    });
+    throw notFound('quarantined data', `${given.aside} of ${given.name}`, 'trellis storage ls');
   if (found.length > 1)
     throw new ClusterError('AMBIGUOUS', {
       name: given.aside,

@@ -25,19 +25,17 @@ export function lostWriteProblems(node: NodeApi, nowMs: number): readonly Sympto
 }
 
 function abandonedData(node: NodeApi, nowMs: number): readonly Symptom[] {
-  return node.formerHosts().flatMap(({ id, name, lost }): Symptom[] => {
+  return node.formerHosts().flatMap(({ id, name, lost }): Symptom | [] => {
     if (lost === undefined || nowMs - lost.atMs > abandonedShownMs) return [];
     const more = lost.count - lost.copies.length;
     const copies = [...lost.copies, ...(more > 0 ? [`${more} more`] : [])].join('; ');
-    return [
-      {
-        subject: `host ${name} (${id.slice(0, 8)})`,
-        text: `${name} was forced out of the cluster at ${utcSecond(lost.atMs)} with the only copy of ${copies}`,
-        todo: 'if you need this data, copy it from the disk of that machine or restore a backup; see `trellis backup ls`',
-        sinceWallMs: lost.atMs,
-        statusField: 'replication',
-      },
-    ];
+    return {
+      subject: `host ${name} (${id.slice(0, 8)})`,
+      text: `${name} was forced out of the cluster at ${utcSecond(lost.atMs)} with the only copy of ${copies}`,
+      todo: 'if you need this data, copy it from the disk of that machine or restore a backup; see `trellis backup ls`',
+      sinceWallMs: lost.atMs,
+      statusField: 'replication',
+    };
   });
 }
 

@@ -28,34 +28,23 @@ export const quarantineReadOperations: readonly Operation[] = [
   }),
   handle(commands['storage files'], {
     privilege,
-    run: (context, given) =>
-      onItsHost(
-        context,
-        given,
-        callOf('storage/files', { ...given, here: true }),
-        async (dir, host) => ({
-          host,
-          ...(await listFiles(dir, given.path)),
-        }),
-      ),
+    run: (context, given) => {
+      const call = callOf('storage/files', { ...given, here: true });
+      return onItsHost(context, given, call, (dir) => listFiles(dir, given.path));
+    },
   }),
   handle(commands['storage cat'], {
     privilege,
     run: (context, given) =>
-      onItsHost(
-        context,
-        given,
-        callOf('storage/cat', { ...given, here: true }),
-        async (dir, host) => {
-          let bytes = 0;
-          for await (const chunk of (given.tar ? archiveIn : readFileIn)(dir, given.path)) {
-            context.signal.throwIfAborted();
-            await context.io?.send({ bytes: chunk.toString('base64') } satisfies FileChunk);
-            bytes += chunk.length;
-          }
-          return { host, bytes };
-        },
-      ),
+      onItsHost(context, given, callOf('storage/cat', { ...given, here: true }), async (dir) => {
+        let bytes = 0;
+        for await (const chunk of (given.tar ? archiveIn : readFileIn)(dir, given.path)) {
+          context.signal.throwIfAborted();
+          await context.io?.send({ bytes: chunk.toString('base64') } satisfies FileChunk);
+          bytes += chunk.length;
+        }
+        return { bytes };
+      }),
   }),
 ];
 
@@ -63,9 +52,9 @@ export const quarantineReadOperations: readonly Operation[] = [
 async function onItsHost<Answer>(
   context: OperationContext,
   given: Given,
-  call: TypedCall<Answer>,
-  read: (directory: string, host: string) => Promise<Answer>,
-): Promise<Answer> {
+  call: TypedCall<NoInfer<Answer> & { readonly host: string }>,
+  read: (directory: string) => Promise<Answer>,
+): Promise<Answer & { readonly host: string }> {
   const { host, directory } = findReadable(context, given);
   if (host.id !== nodeOf(context, given).self.host) {
     const io = call.command === 'cat' ? (context.io ?? undefined) : undefined;
@@ -74,7 +63,7 @@ async function onItsHost<Answer>(
     });
   }
   try {
-    return await read(directory, host.name);
+    return { host: host.name, ...(await read(directory)) };
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     const reason = `cannot read ${given.path} in ${given.aside}: ${reasonOf(error)}`;

@@ -102,8 +102,8 @@ function describeQuarantined(node: NodeApi, name: string, all: readonly Found[])
     const size = bytes === null ? '' : `, ${formatBytes(bytes)}`;
     return `${one} (${host}${size})`;
   });
-  const [first] = found;
-  const which = `${name} ${first?.aside.name ?? ''} --host ${first?.host ?? ''}`;
+  const first = found[0]!;
+  const which = `${name} ${first.aside.name} --host ${first.host}`;
   const restore = isWanted ? `restore it with \`trellis storage restore ${which}\`, or ` : '';
   const common = {
     subject: name,
@@ -111,7 +111,7 @@ function describeQuarantined(node: NodeApi, name: string, all: readonly Found[])
     sinceWallMs: Math.max(...found.map(({ aside }) => aside.atMs)),
     statusField: 'setAside',
   } as const;
-  const code = codeOf(first?.aside.name ?? '');
+  const code = codeOf(first.aside.name);
   if (code !== 'set-aside')
     return {
       ...common,
@@ -132,6 +132,6 @@ function describeQuarantined(node: NodeApi, name: string, all: readonly Found[])
   return {
     ...common,
     text: texts.filter(Boolean).join('; '),
-    todo: `${inspectAdvice(name, first?.aside.name ?? '', first?.host ?? '')}; then ${restore}delete it permanently with \`trellis storage discard ${which}\``,
+    todo: `${inspectAdvice(name, first.aside.name, first.host)}; then ${restore}delete it permanently with \`trellis storage discard ${which}\``,
   };
 }

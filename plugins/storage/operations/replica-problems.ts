@@ -16,6 +16,7 @@ import { objectRefs, type Symptom } from '../../../daemon/health/problem.ts';
 import type { BackgroundWork } from '../../../daemon/operations/operation-hooks.ts';
 import { replicaLagMsMax } from '../../storage-api.ts';
 import type { Storage } from '../../../crdt/objects.ts';
+import { isOnline } from '../../../crdt/model.ts';
 
 /**
  * Why a replica cannot take over.
@@ -89,18 +90,17 @@ function holdOf(others: readonly Replica[]): Pick<Symptom, 'holdMs'> {
 export function storageProgress(node: NodeApi): readonly BackgroundWork[] {
   const kind = 'storage';
   return storageReplicas(node).flatMap(({ storage: name, active, progress, others }) => {
-    if (progress !== undefined)
-      return [
-        { kind, name, summary: `storage ${name} is being copied on ${active}`, details: progress },
-      ];
+    if (progress !== undefined) {
+      const summary = `storage ${name} is being copied on ${active}`;
+      return { kind, name, summary, details: progress };
+    }
     const initial = others.filter(
       ({ obstacle }) => obstacle === 'initial' || obstacle === 'copying',
     );
     if (initial.length === 0 || others.some(({ why }) => why === '')) return [];
     const summary = `no host can take over storage ${name} until its initial copy is complete`;
-    return [
-      { kind, name, summary, details: initial.map((one) => `${one.name} ${one.why}`).join('; ') },
-    ];
+    const details = initial.map((one) => `${one.name} ${one.why}`).join('; ');
+    return { kind, name, summary, details };
   });
 }
 
@@ -118,9 +118,7 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
     );
     const active = rows
       .toSorted((a, b) => (b.row?.epoch ?? 0) - (a.row?.epoch ?? 0))
-      .find(
-        ({ host, row }) => row?.state === 'active' && ['alive', 'suspect'].includes(host.liveness),
-      );
+      .find(({ host, row }) => row?.state === 'active' && isOnline(host));
     const others = rows.filter((one) => one !== active && !isPinnedAway(placement, one.host.name));
     if (active === undefined || others.length === 0) return [];
     return {

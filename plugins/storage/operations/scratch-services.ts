@@ -58,14 +58,14 @@ export function scratchServices(
   project: string,
 ): readonly ServiceSpec[] {
   const names = scratchNames(services, project);
-  return services.flatMap((service): ServiceSpec[] => {
+  return services.flatMap((service): ServiceSpec | [] => {
     const name = names.get(service.name);
     if (name === undefined) return [];
     const inherited = inheritedFields.filter((field) => service[field] !== undefined);
     const waitFor = Object.entries(service.waitFor ?? {}).flatMap(([other, state]) =>
       names.has(other) ? [[names.get(other), state]] : [],
     );
-    const spec = {
+    return {
       ...Object.fromEntries(inherited.map((field) => [field, service[field]])),
       name,
       role: service.role,
@@ -77,7 +77,6 @@ export function scratchServices(
       ...networkOf(service, names, project),
       ...(waitFor.length > 0 && { waitFor: Object.fromEntries(waitFor) as Record<string, string> }),
     };
-    return [spec];
   });
 }
 

@@ -11,6 +11,7 @@ import {
   parseTime,
   selfHost,
   type HostTools,
+  notFound,
 } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { isoOf } from '../../../daemon/sdk/cluster.ts';
@@ -77,8 +78,7 @@ export function findSnapshot(
   // Labels and IDs never contain a colon, so this must be a malformed time.
   if (moment === null && nowMs !== undefined && wanted.includes(':'))
     throw invalid(`${wanted} is not a valid time; write it as 14:02, 2026-12-20T14:02Z or 3h`);
-  if (moment === null)
-    throw new ClusterError('NOT_FOUND', { kind: 'snapshot', name: wanted, list });
+  if (moment === null) throw notFound('snapshot', wanted, list);
   const before = snapshots.findLast(({ at }) => Date.parse(at) <= Date.parse(moment));
   if (before !== undefined) return before;
   refuse(

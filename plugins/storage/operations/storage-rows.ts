@@ -96,11 +96,8 @@ function volumeHosts(world: LeaseWorld, name: string): readonly StorageCopyRow[]
       : !isInSync && `the copy is ${copy?.state}`;
     const state = isUser ? 'active' : 'replica';
     const own = { state, isInSync, lagMs: isInSync ? 0 : null, bytes: volume.sizeBytes };
-    return {
-      ...copyOf(world.node, host, ''),
-      ...own,
-      reason: problem ? `${problem}; see \`trellis pool ls\`` : null,
-    };
+    const reason = problem ? `${problem}; see \`trellis pool ls\`` : null;
+    return { ...copyOf(world.node, host, ''), ...own, reason };
   });
 }
 

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { levelPut } from '../../../crdt/levels.ts';
-import { previewStorageRollback } from '../../../plugins/storage/cli/confirm.ts';
+import storageCommands from '../../../plugins/storage/commands.ts';
 import type { Run } from '../../../daemon/cli/spec.ts';
 import { makeStyle, type View } from '../../../daemon/cli/terminal.ts';
 import { noteLines } from '../../../daemon/cli/views/parts.ts';
@@ -210,7 +210,7 @@ describe('storage rollback', () => {
   test('asks for confirmation of one snapshot, and then uses exactly that one', async () => {
     const client = { call: (_call: string, params: object) => run('rollback', params) };
     const cli = { client, command: {}, params: { to: '2026-01-05T13:00Z' } } as unknown as Run;
-    const { lines, params } = await previewStorageRollback(cli);
+    const { lines, params } = await storageCommands['storage rollback'].confirm!(cli);
     expect(lines.join('\n')).toMatch(/snapshot v1 \(2026-01-05 12:30:00 UTC\)[^]*stop pg/);
     expect([params, calls]).toEqual([{ to: '20260105T123000.000Z' }, []]);
   });

@@ -64,7 +64,7 @@ describe('crash recovery', () => {
     const write = layout.write.bind(layout);
     layout.write = async (next) => {
       if (next.role === 'copy') throw new Error('crashed');
-      await write(next);
+      return await write(next);
     };
     const left = await layout.leave(state({ role: 'active' }));
     await expect(layout.demote(left, true)).rejects.toThrow('crashed');
@@ -143,7 +143,7 @@ describe('crash recovery', () => {
       const isThis = next.role === role && !hasFailed;
       hasFailed ||= isThis;
       if (isThis) throw new Error('no space');
-      await write(next);
+      return await write(next);
     };
     return layout;
   };

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { withTimeouts } from '../../../plugins/storage/host/stream-timeouts.ts';
 import { streamPair } from '../../conformance/storage/two-hosts.ts';
 import { systemClock } from '../../../daemon/clock.ts';
 import { Timers } from '../../../plugins/timers.ts';
+import { withTimeouts } from '../../../plugins/storage/host/wire.ts';
 
 const timers = new Timers(systemClock);
 

@@ -2,7 +2,7 @@
 import { EventEmitter, once } from 'node:events';
 import { join } from 'node:path';
 import { reasonOf } from '../../../shared/reason.ts';
-import { CopyError } from '../copy-error.ts';
+import { notActive } from '../copy-error.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts } from '../replicator.ts';
 import { intervalMsOf } from '../storage-status.ts';
@@ -199,7 +199,7 @@ export class SnapshotPrimary {
     try {
       await this.#parts.alone(async () => {
         if (this.#parts.status.state.role !== 'active')
-          throw new CopyError('STORAGE_NOT_ACTIVE', 'this host is no longer the primary');
+          throw notActive('this host is no longer the primary');
         await this.poll(true);
         if (this.#isSending(this.#nextFor(request))) await this.take('auto');
         this.#last = this.#current();

@@ -78,9 +78,7 @@ export class SnapshotReplicator implements Replicator {
     await this.subvolumes.replaceLive(this.subvolumes.filesOf(snapshot));
     const roots = await rootsOf(this.subvolumes.live, []);
     const next = promoted(status.state, epoch);
-    const state: StorageState = { ...next, role: 'active', roots, boot: null };
-    await layout.write(state);
-    status.state = state;
+    status.state = await layout.write({ ...next, role: 'active', roots, boot: null });
   }
 
   async poll(isFinal = false): Promise<void> {

@@ -4,7 +4,6 @@
  */
 import { formatBytes } from '../../../shared/sizes.ts';
 import { copyFailed } from '../copy-error.ts';
-import { withTimeouts } from '../stream-timeouts.ts';
 import type { PullKind, StorageParts } from '../replicator.ts';
 import { whileSpaceLasts } from '../disk-space.ts';
 import type { Active } from '../storage-status.ts';
@@ -16,6 +15,7 @@ import {
   readEnd,
   toCopyError,
   type SnapshotOffer,
+  withTimeouts,
 } from '../wire.ts';
 import { isSubvolume, syncFileSystem } from './commands.ts';
 import type { History } from './history.ts';

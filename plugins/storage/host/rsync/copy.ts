@@ -141,9 +141,8 @@ async function runTransfer(
   try {
     await stream.send(jsonPart({ v: 1, ...options.request, args }));
     if (rest.length > 0) await stream.send(bytesPart(rest));
-    const sent = sendAll(chunks, stream);
     // Ignore errors here. The reader reports a broken stream.
-    sent.catch(() => undefined);
+    sendAll(chunks, stream).catch(() => undefined);
     const end = await receive(stream, incoming, options.onBegin);
     incoming.end();
     const exit = await ended;
@@ -173,18 +172,16 @@ async function receive(
       await write(incoming, part.bytes);
       continue;
     }
+    const answer = readAnswer(part.value);
+    if (answer?.isOk === false) throw new CopyError(answer.code, answer.why);
     if (isAnswered) {
       const end = readEnd(part.value);
-      const refusal = readAnswer(part.value);
-      if (refusal?.isOk === false) throw new CopyError(refusal.code, refusal.why);
       if (end === null) throw copyFailed('the primary sent an invalid final message');
       if (isRetryable(end.exit, end.version === null)) return { ...end, version: null };
       if (end.exit !== 0) throw copyFailed(end.why);
       return end;
     }
-    const answer = readAnswer(part.value);
     if (answer === null) throw copyFailed('the primary sent an invalid response');
-    if (!answer.isOk) throw new CopyError(answer.code, answer.why);
     isAnswered = true;
     onBegin(answer.wallMs);
   }

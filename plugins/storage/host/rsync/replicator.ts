@@ -5,7 +5,7 @@
 import { join } from 'node:path';
 import { reasonOf } from '../../../shared/reason.ts';
 import { formatBytes } from '../../../shared/sizes.ts';
-import { CopyError, copyFailed } from '../copy-error.ts';
+import { copyFailed, notActive } from '../copy-error.ts';
 import { NoRoomError } from '../disk-space.ts';
 import { DirectoryIdentity } from '../directory-identity.ts';
 import type { IncomingRequest, StorageParts, PullKind, Replicator } from '../replicator.ts';
@@ -83,8 +83,7 @@ export class RsyncReplicator implements Replicator {
   ): Promise<Pick<Scan, 'fingerprint' | 'isSettled'> & { version: number }> {
     const { status, layout, context } = this.#parts;
     // Only the primary may assign version numbers. Otherwise an old replica would look like a new one.
-    if (status.state.role !== 'active')
-      throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
+    if (status.state.role !== 'active') throw notActive('the host is no longer the primary');
     const { clock, timers } = context;
     const beganMs = clock.monotonicMs();
     await this.identity.look();
@@ -161,12 +160,10 @@ export class RsyncReplicator implements Replicator {
     await stream.send(jsonPart({ exit, version: isOneMoment ? before.version : null, why }));
   }
 
-  async #flushed(): Promise<number> {
-    try {
-      return await this.#flush.run();
-    } catch (error) {
+  #flushed(): Promise<number> {
+    return this.#flush.run().catch((error: unknown) => {
       throw copyFailed(`cannot flush the storage to disk: ${reasonOf(error)}`);
-    }
+    });
   }
 
   /** On the primary: updates the staging copy, which pauses the services briefly, and keeps it unchanged during `work`. */

@@ -5,7 +5,7 @@
  */
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { CopyError, copyFailed } from '../copy-error.ts';
+import { copyFailed, notActive } from '../copy-error.ts';
 import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts';
 import { isRetryable, localOptions } from './copy.ts';
 import { invalidateRecentFiles } from './scan.ts';
@@ -59,8 +59,7 @@ export class StagingCopy {
   async lend<T>(have: number, use: (version: number) => Promise<T>): Promise<T> {
     const { signal } = this.#stop;
     for (;;) {
-      if (signal.aborted)
-        throw new CopyError('STORAGE_NOT_ACTIVE', 'the host is no longer the primary');
+      if (signal.aborted) throw notActive('the host is no longer the primary');
       while (this.#making !== null) await this.#making;
       const isFresh = this.#options.context.clock.monotonicMs() - this.#takenMs < freshMs;
       if (this.#version !== null && this.#version > have && isFresh) break;

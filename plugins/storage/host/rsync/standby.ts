@@ -9,11 +9,10 @@ import type { Layout } from '../layout.ts';
 import type { StorageParts } from '../replicator.ts';
 import { assertFreeSpace, NoRoomError, whileSpaceLasts } from '../disk-space.ts';
 import type { Active, StorageStatus } from '../storage-status.ts';
-import type { CopyRequest } from '../wire.ts';
+import { type CopyRequest, withTimeouts } from '../wire.ts';
 import { pull } from './copy.ts';
 import { invalidateRecentFiles, scanTree } from './scan.ts';
 import { freshMs, stampMsMax } from './staging.ts';
-import { withTimeouts } from '../stream-timeouts.ts';
 
 /**
  * How many times rsync tries to copy the live data before the standby asks the primary to pause its services and make a
@@ -53,8 +52,11 @@ export class RsyncStandby {
         this.#passes(active, isLast, signal),
       );
       this.#wasDiskFull = false;
-      await this.#finish(active.epoch, version);
-      this.#status.copied({ epoch: active.epoch, version }, atMs);
+      await syncFileSystem(this.#layout.next);
+      const copy = { epoch: active.epoch, version, past: this.#status.pastOf(active.epoch) };
+      this.#status.state = await this.#layout.adoptNext(this.#status.state, copy);
+      this.#status.bytes = (await scanTree(this.#layout.copy)).bytes;
+      this.#status.copied(copy, atMs);
     } catch (error) {
       if (error instanceof NoRoomError) {
         this.#wasDiskFull = true;
@@ -141,15 +143,6 @@ export class RsyncStandby {
       if (copied === null && beganWallMs !== null)
         await invalidateRecentFiles(this.#layout.next, beganWallMs - stampMsMax);
     }
-  }
-
-  async #finish(epoch: number, version: number): Promise<void> {
-    await syncFileSystem(this.#layout.next);
-    const past = this.#status.pastOf(epoch);
-    const copy = { epoch, version, past };
-    this.#status.state = await this.#layout.adoptNext(this.#status.state, copy);
-    const { bytes } = await scanTree(this.#layout.copy);
-    this.#status.bytes = bytes;
   }
 
   #nowMs(): number {

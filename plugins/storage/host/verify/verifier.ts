@@ -18,7 +18,7 @@ import { defineState, readState } from '../../../shared/state.ts';
 import { writeDurably } from '../../../shared/atomic-file.ts';
 import { workDirectory } from '../files.ts';
 import { deleteSubvolumes } from '../btrfs/commands.ts';
-import { CopyError, copyFailed } from '../copy-error.ts';
+import { copyFailed, notActive } from '../copy-error.ts';
 import { writeManifest, type ScriptResult } from './manifest.ts';
 import type { VerifiedReplica } from '../../operations/storage-answers.ts';
 
@@ -249,7 +249,7 @@ async function serveManifest(
   stream: StorageStream,
 ): Promise<void> {
   if (status.activeEpoch !== request.epoch || replicator.method !== request.method)
-    throw new CopyError('STORAGE_NOT_ACTIVE', 'the storage has moved or was converted');
+    throw notActive('the storage has moved or was converted');
   if (status.fault !== null) throw copyFailed(status.fault);
   const signal = AbortSignal.any([stream.ended, stopped]);
   const send = (directory: string): Promise<ScriptResult> =>
