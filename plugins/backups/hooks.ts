@@ -1,6 +1,6 @@
 /** Reports backups and checks that run, fail or are overdue, and keeps `apply` from removing what they need. */
 import { count } from '../../crdt/listed.ts';
-import { ClusterError } from '../../daemon/errors.ts';
+import { refuse } from '../../daemon/errors.ts';
 import { good, warn, type CheckResult } from '../../daemon/sdk/health.ts';
 import { objectRefs, type Symptom } from '../../daemon/health/problem.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
@@ -116,16 +116,15 @@ export default defineHooks({
     }),
   validate: (context, { repositories = [], storage = [], secrets = [] }) => {
     const view = nodeOf(context).envView();
-    const refuse = (kind: 'repositories' | 'secrets', name: string, user: string): void => {
+    const assertKept = (kind: 'repositories' | 'secrets', name: string, user: string): void => {
       const after = kind === 'secrets' ? secrets : repositories;
       if (!view[kind].has(name) || after.some((one) => one.name === name)) return;
-      const reason = `${name} cannot be removed, because ${user} uses it`;
-      throw new ClusterError('CONFLICT', { reason, todo: `change ${user} first` });
+      refuse(`${name} cannot be removed, because ${user} uses it`, `change ${user} first`);
     };
     for (const { name, backup } of storage)
-      if (backup !== undefined) refuse('repositories', backup.repository, `storage ${name}`);
+      if (backup !== undefined) assertKept('repositories', backup.repository, `storage ${name}`);
     for (const one of repositories)
-      for (const secret of secretsOf(one)) refuse('secrets', secret, `repository ${one.name}`);
+      for (const secret of secretsOf(one)) assertKept('secrets', secret, `repository ${one.name}`);
     return Promise.resolve();
   },
 });

@@ -12,9 +12,9 @@ import type {
   RepositoryRow,
   TaskStatus,
 } from '../answers.ts';
+import { utcSecond } from '../../shared/timestamps.ts';
 
-const time = (at: string | null): string =>
-  at === null ? '-' : `${at.slice(0, 19).replace('T', ' ')} UTC`;
+const time = (at: string | null): string => (at === null ? '-' : utcSecond(Date.parse(at)));
 
 function paragraphs(...parts: readonly string[]): string {
   return parts.flatMap((part) => part.trimEnd() || []).join('\n\n');

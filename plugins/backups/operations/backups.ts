@@ -12,6 +12,7 @@ import {
   until,
   type HostTools,
   type ParamsOf,
+  notFound,
 } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
@@ -79,7 +80,7 @@ function findTask(
 function checkTask(context: OperationContext, env: string | undefined, name: string) {
   const error = nodeOf(context, { env }).envView().repositories.has(name)
     ? failure('other', `repository ${name} is not deployed yet`, 'run `trellis plan`')
-    : new ClusterError('NOT_FOUND', { kind: 'repository', name, list: 'trellis repository ls' });
+    : notFound('repository', name);
   return findTask(context, (one) => one.kind === 'check' && one.repository.name === name, error);
 }
 

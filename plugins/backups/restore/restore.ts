@@ -9,8 +9,9 @@ import { nodeOf, type OperationContext } from '../../../daemon/operations/operat
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
 import { stopStartCommands, usersOf, type KeptData, creationPuts } from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
-import { chooseBackup, formatTime, findTarget, newStorage, type Target } from './target.ts';
+import { chooseBackup, findTarget, newStorage, type Target } from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
+import { utcSecond } from '../../shared/timestamps.ts';
 
 export async function restore(
   context: OperationContext,
@@ -60,7 +61,7 @@ function planOf(
   const origin = backup.isOwn
     ? ''
     : `, made by cluster ${backup.cluster.slice(0, 8)}/${backup.env}`;
-  const what = `backup ${backup.id} of ${backup.storage} (${formatTime(backup)}${origin})`;
+  const what = `backup ${backup.id} of ${backup.storage} (${utcSecond(Date.parse(backup.at))}${origin})`;
   const services = listed(servicesOn(node, storage));
   if (isInitial)
     return [

@@ -5,7 +5,7 @@ import type { Storage } from '../../../crdt/objects.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { refuse, ClusterError } from '../../../daemon/errors.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
-import { findHost } from '../../../daemon/sdk/operations.ts';
+import { findHost, notFound } from '../../../daemon/sdk/operations.ts';
 import {
   assertMayInitialize,
   awaitingStorage,
@@ -14,6 +14,7 @@ import {
   usersOf,
 } from '../../storage/service.ts';
 import type { BackupList, BackupRow } from '../answers.ts';
+import { utcSecond } from '../../shared/timestamps.ts';
 
 export interface Target {
   readonly host: HostView;
@@ -101,22 +102,14 @@ export function chooseBackup(list: BackupList, name: string, from: string): Back
       'fix that, or name another repository with --repository',
     );
   const [newest] = backups;
-  if (from !== 'latest' || newest === undefined)
-    throw new ClusterError('NOT_FOUND', {
-      kind: 'backup',
-      name: `${from} of ${name}`,
-      list: 'trellis backup ls',
-    });
+  if (from !== 'latest' || newest === undefined) throw notFound('backup', `${from} of ${name}`);
   const own = backups.find(({ isOwn }) => isOwn);
   if (own !== undefined) return own;
   const sources = Map.groupBy(backups, ({ cluster, env }) => `${cluster.slice(0, 8)}/${env}`);
   if (sources.size === 1) return newest;
   const choices = [...sources].map(
-    ([source, [row = newest]]) => `--from ${row.id} (${formatTime(row)}, cluster ${source})`,
+    ([source, [row = newest]]) =>
+      `--from ${row.id} (${utcSecond(Date.parse(row.at))}, cluster ${source})`,
   );
   throw new ClusterError('AMBIGUOUS', { name: `latest of ${name}`, kind: 'backup', choices });
-}
-
-export function formatTime({ at }: BackupRow): string {
-  return `${at.slice(0, 19).replace('T', ' ')} UTC`;
 }

@@ -28,6 +28,7 @@ import {
   type Task,
   type TaskState,
 } from './status.ts';
+import { notFound } from '../../../daemon/sdk/operations.ts';
 
 export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 /** The share of the data that a regular check reads back. */
@@ -95,8 +96,7 @@ export class BackupAgent implements Backups {
   async open(name: string): Promise<Restic> {
     const found = tasksOf(this.#node).find(({ repository }) => repository.name === name);
     if (found !== undefined) return await this.resticFor(found.repository);
-    const details = { kind: 'repository', name, list: 'trellis repository ls' };
-    throw new ClusterError('NOT_FOUND', details);
+    throw notFound('repository', name);
   }
 
   async resticFor(repository: RepositorySpec): Promise<Restic> {

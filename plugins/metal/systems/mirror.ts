@@ -41,12 +41,11 @@ export function packageChanges(
   before: readonly MirroredPackage[],
   after: readonly MirroredPackage[],
 ): readonly PackageChange[] {
-  const [was, is] = [before, after].map(
-    (all) => new Map(all.map(({ name, version }) => [name, version])),
-  );
-  return [...new Set([...was!.keys(), ...is!.keys()])]
+  const was = new Map(before.map(({ name, version }) => [name, version]));
+  const is = new Map(after.map(({ name, version }) => [name, version]));
+  return [...new Set([...was.keys(), ...is.keys()])]
     .toSorted()
-    .map((name) => ({ name, from: was!.get(name) ?? '', to: is!.get(name) ?? '' }))
+    .map((name) => ({ name, from: was.get(name) ?? '', to: is.get(name) ?? '' }))
     .filter(({ from, to }) => from !== to);
 }
 

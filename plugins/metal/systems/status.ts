@@ -34,7 +34,7 @@ export function systemStatus(node: NodeApi): SystemUpdateStatus {
     .flatMap((host) => {
       const status = metalFactOf(node, host).system;
       if (status === undefined && !ids.has(host.id)) return [];
-      const [running, other] = (
+      const [running = '', other = ''] = (
         status?.booted === 'b' ? [status.b, status.a] : [status?.a, status?.b]
       ).map((one) => (one ? versionName(one) : ''));
       const step =
@@ -44,14 +44,8 @@ export function systemStatus(node: NodeApi): SystemUpdateStatus {
         host.liveness === 'alive' || hasFailed({ state })
           ? (step?.details ?? '')
           : 'not responding';
-      const row = {
-        name: host.name,
-        partition: status?.booted.toUpperCase() ?? '',
-        running: running!,
-        other: other!,
-        state,
-        details,
-      };
+      const partition = status?.booted.toUpperCase() ?? '';
+      const row = { name: host.name, partition, running, other, state, details };
       if (ids.has(host.id)) included.push(row);
       return row;
     });
