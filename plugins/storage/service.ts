@@ -13,7 +13,7 @@ import type { PluginKey } from '../api.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
-import type { OperationContext } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import type { HostTools } from '../../daemon/sdk/operations.ts';
 import { reasonOf, refuse } from '../../daemon/errors.ts';
 import { missingRoleReason } from '../../daemon/sdk/plan.ts';
@@ -144,13 +144,19 @@ export function creationPuts<Kind extends 'storage' | 'service' | 'repository'>(
 export async function replicateReplaced(
   context: OperationContext,
   tools: HostTools,
-  { id, name }: Storage,
+  storage: Storage,
 ): Promise<void> {
   try {
-    await tools.plugin(storageKey).flush(id);
+    const standbys = await tools.plugin(storageKey).flush(storage.id);
+    // While the services were stopping, the voters may have recorded the standbys as out of date.
+    await context.timers.poll({ everyMs: 100, timeoutMs: lagMsMax }, () =>
+      reportsOn(nodeOf(context), storage).every(
+        ({ host, row }) => !standbys.includes(host.id) || row?.isInSync === true,
+      ),
+    );
   } catch (error) {
     context.progress(
-      `warning: ${reasonOf(error)}; the replicas of ${name} have the previous data until \`trellis storage ls\` shows them in sync`,
+      `warning: ${reasonOf(error)}; the replicas of ${storage.name} have the previous data until \`trellis storage ls\` shows them in sync`,
     );
   }
 }

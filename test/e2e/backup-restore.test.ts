@@ -133,7 +133,10 @@ describe.each(['snapshots', 'rsync'])('a project that is replicated with %s', (n
 
   test('has the restored files on its standby too', { timeout }, async () => {
     const { discard } = await restore(0, name, '--from', saved.id);
-    await untilReplicated(name);
+    const rows = await cluster.ask<StorageRow[]>(0, 'storage/ls');
+    expect(rows.find((row) => row.name === name)?.hosts).toContainEqual(
+      expect.objectContaining({ host: 'h2', isInSync: true }),
+    );
     await cluster.json(0, ['lease', 'switch', name, '--to', 'h2', '--yes']);
     await eventually(() => host(1).exists(`${data}/log`), soon);
     expect(await inside(1, data, describeFiles)).toBe(files);

@@ -346,7 +346,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
   }
   if (files.absence === 'ineligible') {
     const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;
-    const todo = `start it there, after which it moves to an eligible host: \`${force} ${host}\``;
+    const todo = `if it is drained, run \`trellis host undrain ${host}\`; otherwise start it there, after which it moves to an eligible host: \`${force} ${host}\``;
     return { ...down, cause, todo };
   }
   if (files.absence === 'removed') {

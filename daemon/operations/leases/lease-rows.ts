@@ -221,6 +221,7 @@ function replicaProblem(world: LeaseWorld, storage: string, host: HostView): str
     copy?.reason ??
     (copy?.state === 'replica' ? 'its lag is unknown' : 'it has no data yet');
   const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
+  if (lag === 0) return `the voters have not recorded that its replica of ${storage} has caught up`;
   return `its replica of ${storage} is not in sync: ${detail}`;
 }
 

@@ -33,7 +33,10 @@ const plugin = {
     return isThere;
   },
   restoreAside: async (id: string, name: string) => void asked.push(`restore ${id} ${name}`),
-  flush: async () => void asked.push('flush'),
+  flush: async () => {
+    asked.push('flush');
+    return [];
+  },
 };
 const tools = { plugin: () => plugin } as unknown as HostTools;
 const all = [
