@@ -2,6 +2,7 @@
 import { command, edited, section, typed } from '../../daemon/sdk/commands.ts';
 import {
   booleanFlag,
+  changes,
   confirmDryRun,
   dryRunFlag,
   durationFlag,
@@ -11,12 +12,10 @@ import {
   hostFlag,
   integerFlag,
   labelFlags,
-  mutation,
   reads,
   stringFlag,
   timeoutFlag,
   waitFlag,
-  waitTimeLimitMs,
   stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
@@ -38,11 +37,6 @@ const word = { min: 1, max: 500 } as const;
 const site = { name: 'SITE', param: 'site', complete: 'site', ...word } as const;
 const certificate = { name: 'NAME', param: 'name', complete: 'cert', min: 1, max: 300 } as const;
 const onHost = { ...hostFlag('Host to use (default: this host)'), value: 'HOST', min: 1 } as const;
-
-const changes = {
-  ...mutation('operator'),
-  timeLimitMs: waitTimeLimitMs,
-} as const;
 
 const addFlags = [
   stringFlag(

@@ -50,19 +50,25 @@ export default defineHooks({
       .map((site) => `site ${site.name}`),
 });
 
-/** Implements one of the `acme.*` and `lb.*` keys of `trellis env set`. */
+/** Implements one of the `acme.*` and `lb.*` keys of `trellis env set`. The value 'off' removes the setting. */
 function envSetting(key: SiteSettingKey): EnvSetting {
   return {
     set: async (context, options, words) => {
       const node = nodeOf(context, options);
       const message = `environment ${node.env}: ${key} ${words.join(' ')}`;
-      const put = siteSettingPut(key, words);
+      const isOff = ['off', 'none'].includes(words.join(' '));
+      const value = isOff ? null : siteSettings[key].read(words);
+      if (value === null && !isOff)
+        throw invalid(
+          `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`,
+        );
       // The name is not repeated, because it may be a value that was typed in the wrong place.
-      if (key === 'acme.dnsSecret' && put.value !== null && !node.envView().secrets.has(words[0]!))
+      if (key === 'acme.dnsSecret' && !isOff && !node.envView().secrets.has(words[0]!))
         refuse(
           'acme.dnsSecret must name an existing secret',
           'store its KEY=value lines with `trellis secret put NAME FILE` first',
         );
+      const put: LeafPut = { object: 'settings', pointer: settingPointer(key), value };
       const edit = { message, puts: [put] };
       // The setting takes effect without a new plan. If other changes are waiting, a plan would apply them too.
       const answer = await editAndPlan(context, { ...options, noPlan: isPlanStale(node) }, edit);
@@ -73,18 +79,6 @@ function envSetting(key: SiteSettingKey): EnvSetting {
       return value === undefined ? undefined : [value as string | string[]].flat().join(',');
     },
   };
-}
-
-/**
- * Builds the configuration change for a certificate or load balancer setting. The value 'off' removes the setting.
- * Throws INVALID.
- */
-function siteSettingPut(key: SiteSettingKey, words: readonly string[]): LeafPut {
-  const isOff = ['off', 'none'].includes(words.join(' '));
-  const value = isOff ? null : siteSettings[key].read(words);
-  if (value !== null || isOff) return { object: 'settings', pointer: settingPointer(key), value };
-  const reason = `${key} must be ${siteSettings[key].words}, or off; got ${JSON.stringify(words.join(' '))}`;
-  throw invalid(reason);
 }
 
 /** Finds sites that are down although their service may look healthy. Only one host reports them. */

@@ -96,9 +96,11 @@ export class Orders {
     const looks = await Promise.all(due.map((one) => this.#checkDomain(one)));
     for (const [at, status] of due.entries()) {
       const look = looks[at]!;
+      const method = this.#dnsMethodFor(status);
+      const secretFault = method !== null && 'fault' in method ? method.fault : null;
       // Attempt a renewal even if the domain check failed, because users need the certificate authority's own error
       // message.
-      const obstacle = this.#secretFault(status) ?? (status.best === null ? look.obstacle : null);
+      const obstacle = secretFault ?? (status.best === null ? look.obstacle : null);
       if (obstacle === null) await this.#order(status, look, signal);
       else this.#recordAttempt(status, { state: 'waiting', reason: obstacle });
     }
@@ -219,12 +221,6 @@ export class Orders {
     const method = dnsMethod(settings, this.#parts.secrets);
     // An unusable secret must not hold up a renewal that may succeed over HTTP.
     return method !== null && 'fault' in method && best !== null ? null : method;
-  }
-
-  /** Returns why DNS validation cannot start for lack of credentials, or null. */
-  #secretFault(status: CertificateStatus): string | null {
-    const method = this.#dnsMethodFor(status);
-    return method !== null && 'fault' in method ? method.fault : null;
   }
 
   async #dnsSolverFor(status: CertificateStatus): Promise<DnsSolver | null> {

@@ -70,13 +70,15 @@ export class CertificateStore {
   /** The files that could not be read at startup, as a map from path to reason. */
   readonly damaged = new Map<string, string>();
   readonly #dir: string;
+  readonly #accountPath: string;
   readonly #held = new Map<string, HeldCertificate>();
   #account: Account | null;
   #stamp: string | null = null;
 
   constructor(dir: string) {
     this.#dir = dir;
-    this.#account = accountFromText(readTextOrEmpty(this.#accountPath()));
+    this.#accountPath = join(dir, 'account.pem');
+    this.#account = accountFromText(readTextOrEmpty(this.#accountPath));
     const names = existsSync(dir) ? readdirSync(dir) : [];
     for (const name of names.filter((one) => /^(acme|own)\..*\.pem$/.test(one))) {
       const path = join(dir, name);
@@ -122,8 +124,8 @@ export class CertificateStore {
 
   /** Stores the ACME account, or deletes it if null is passed. */
   putAccount(account: Account | null): void {
-    if (account === null) rmSync(this.#accountPath(), { force: true });
-    else writeSecretFile(this.#accountPath(), accountText(account));
+    if (account === null) rmSync(this.#accountPath, { force: true });
+    else writeSecretFile(this.#accountPath, accountText(account));
     this.#account = account;
     this.#stamp = null;
   }
@@ -133,7 +135,7 @@ export class CertificateStore {
     const files = new Map<string, string>();
     for (const one of this.#held.values())
       files.set(this.pathOf(one.id), serializeCertificate(one));
-    if (this.#account !== null) files.set(this.#accountPath(), accountText(this.#account));
+    if (this.#account !== null) files.set(this.#accountPath, accountText(this.#account));
     const wrong = [...files].filter(([path, text]) => readTextOrEmpty(path) !== text);
     for (const [path, text] of wrong) writeSecretFile(path, text);
     return wrong.map(([path]) => path);
@@ -162,9 +164,5 @@ export class CertificateStore {
     // Shorten long names, because a domain may exceed the maximum file name length.
     const short = name.length <= 200 ? name : `${name.slice(0, 180)}.${digest(id)}`;
     return join(this.#dir, `${short}.pem`);
-  }
-
-  #accountPath(): string {
-    return join(this.#dir, 'account.pem');
   }
 }

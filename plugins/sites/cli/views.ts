@@ -11,7 +11,7 @@ import type {
   SiteOnHost,
   SiteRow,
 } from '../operations/site-answers.ts';
-import { listView, pairs, table, stateLabel, recordTable } from '../../../daemon/cli/layout.ts';
+import { listView, pairs, stateLabel, recordTable } from '../../../daemon/cli/layout.ts';
 import type { Style } from '../../../daemon/sdk/cli.ts';
 import type { ViewContext } from '../../../daemon/sdk/commands.ts';
 import { wasNotAsked } from '../../../crdt/older-reasons.ts';
@@ -163,30 +163,24 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
 
 export function balancerTable(rows: readonly BalancerRow[], { style }: ViewContext): string {
   if (rows.length === 0) return 'no load balancers are running; add a site with `trellis site add`';
-  const head = table(
-    ['HOST', 'ADDRESS', 'STATE', 'HAPROXY', 'PORTS', 'SITES'],
-    rows.map((row) => [
-      row.host,
-      row.address ?? '',
-      stateOf(row.state, style),
-      row.version?.split('-')[0] ?? '',
-      row.ports.join(','),
-      [
-        row.sites.length > 3 ? count(row.sites.length, 'site') : row.sites.join(', '),
-        row.adopted ?? '',
-      ]
-        .filter((one) => one !== '')
-        .join(' + '),
-    ]),
-    style,
-  );
+  const cells = rows.map((row) => {
+    const sites = row.sites.length > 3 ? count(row.sites.length, 'site') : row.sites.join(', ');
+    return {
+      HOST: row.host,
+      ADDRESS: row.address ?? '',
+      STATE: stateOf(row.state, style),
+      HAPROXY: row.version?.split('-')[0] ?? '',
+      PORTS: row.ports.join(','),
+      SITES: [sites, row.adopted].filter(Boolean).join(' + '),
+    };
+  });
   const notes = rows.flatMap(({ host, state, reason, troubles: problems }) =>
     (state === 'unheard'
       ? ['the daemon is unreachable; HAProxy keeps running if the host is still up']
       : [...(reason === null ? [] : [reason]), ...problems]
     ).map((words) => `${host}: ${words}`),
   );
-  return [head.trimEnd(), ...notes.map((note) => style.warn(note))].join('\n');
+  return [recordTable(cells, style).trimEnd(), ...notes.map((note) => style.warn(note))].join('\n');
 }
 
 function targetOf({ service, port }: SiteRow): string {

@@ -76,7 +76,7 @@ export function withTrellisRules(text: string, rules: readonly string[]): Adopte
     insertions.push({ section: title, lines: [...rules, ...binds] });
     return withRules(changed, rules);
   });
-  const ipv6 = lines.flatMap((line) => webPortsOf(line, isIpv6Address));
+  const ipv6 = lines.flatMap((line) => webPortsOf(line, (place) => /^ipv6@|:.*:/.test(place)));
   const withoutIpv6 = [...ports].filter((port) => !ipv6.includes(port));
   return { text: lines.join('\n'), ports, withoutIpv6, insertions, refusal };
 }
@@ -87,14 +87,12 @@ export function withTrellisRules(text: string, rules: readonly string[]): Adopte
  */
 function withRules(lines: readonly string[], rules: readonly string[]): readonly string[] {
   const isChoice = (line: string): boolean => splitWords(line)[0] === 'use_backend';
-  const first = (isOne: (line: string) => boolean): number => {
-    const at = lines.findIndex((line, index) => index > 0 && isOne(line));
+  const first = (...keywords: string[]): number => {
+    const at = lines.findIndex((line) => keywords.includes(splitWords(line)[0] ?? ''));
     return at < 0 ? lines.length : at;
   };
-  const choiceAt = first(isChoice);
-  const rulesAt = first((line) =>
-    ['http-request', 'redirect', 'use_backend'].includes(splitWords(line)[0] ?? ''),
-  );
+  const choiceAt = first('use_backend');
+  const rulesAt = first('http-request', 'redirect', 'use_backend');
   const ours = rules.map((rule) => `    ${rule}`);
   return [
     ...lines.slice(0, rulesAt),
@@ -139,10 +137,6 @@ function webPortsOf(line: string, isMeant = (_place: string): boolean => true): 
       const [, from, to = from] = /:(\d+)(?:-(\d+))?["']?$/.exec(place) ?? [];
       return webPorts.filter((port) => Number(from) <= port && port <= Number(to));
     });
-}
-
-function isIpv6Address(place: string): boolean {
-  return /^ipv6@|:.*:/.test(place);
 }
 
 export function splitWords(line: string): readonly string[] {

@@ -33,7 +33,7 @@ const alpn = 'alpn h2,http/1.1';
  */
 const apiConnectTimeout = 'timeout connect 8s';
 const apiPace = 'inter 8s fastinter 500ms downinter 1s fall 2 rise 1';
-/** See `plan/api-pool.ts`. Requests queue here before they reach the API's limit of connections per address. */
+/** See `apiPool`. Requests queue here before they reach the API's limit of connections per address. */
 const apiLines = [
   'no option allbackups',
   'timeout queue 60s',
@@ -114,15 +114,11 @@ function httpLines(site: DesiredSite, controlSocket: string): readonly string[] 
   const path = name.replace(/^[^/]*/, '');
   // haproxy sets its cookie for the whole domain, so sites that share a domain need different cookie names.
   const cookie = path === '' ? 'trellis-host' : `trellis-host-${digest(name).slice(0, 8)}`;
+  const deny = 'http-request deny unless trellis_allowed';
   return [
     `timeout server ${timeoutMs}ms`,
     ...(timeoutMs > dayMs ? [`timeout tunnel ${timeoutMs}ms`] : []),
-    ...(allow === null
-      ? []
-      : [
-          ...aclLines(`trellis_allowed var(${client}) -m ip`, allow),
-          'http-request deny unless trellis_allowed',
-        ]),
+    ...(allow === null ? [] : [...aclLines(`trellis_allowed var(${client}) -m ip`, allow), deny]),
     ...(site.basicAuth === undefined
       ? []
       : [

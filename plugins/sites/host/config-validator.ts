@@ -6,12 +6,22 @@ import type { DesiredBalancer } from '../schema/desired.ts';
 import { withTrellisRules } from './adopted.ts';
 import { readAdopted } from './adopted-haproxy.ts';
 import type { HostProperties } from './config.ts';
-import { blamedSite, draftFiles, computeFingerprint } from './draft.ts';
-import type { DraftInput, Fingerprint } from './draft.ts';
-import type { Files } from './generations.ts';
+import {
+  blamedSite,
+  draftFiles,
+  computeFingerprint,
+  type DraftInput,
+  type Fingerprint,
+} from './draft.ts';
+import { type Files, validateFiles } from './generations.ts';
 import { digest, files } from './labels.ts';
 import { buildTlsFiles, type CertificateSource } from './tls-files.ts';
 import { hostError } from '../../shared/host-error.ts';
+import { mkdtempDisposable } from 'node:fs/promises';
+import { join } from 'node:path';
+import { requestRules } from './frontends.ts';
+import { findHaproxy } from './process.ts';
+import type { BalancerTrial } from '../schema/balancer-fact.ts';
 
 export interface BalancerInput {
   readonly balancer: DesiredBalancer;
@@ -135,4 +145,43 @@ export function withOriginalLineNumbers(message: string, config: string, own: st
     const places = own.split('\n').flatMap((one, at) => (start(one) === line ? [at + 1] : []));
     return places[nth - 1] === undefined ? `\`${line}\`:` : `line ${places[nth - 1]}:`;
   });
+}
+
+export type Trial = Pick<DesiredBalancer, 'sites' | 'trust' | 'adopted'>;
+
+const refusalsMax = 10;
+
+/** Validates a proposed configuration with haproxy before it is applied, without affecting the running load balancer. */
+export async function tryOut(stateDir: string, trial: Trial): Promise<BalancerTrial> {
+  const program = await findHaproxy();
+  const read = trial.adopted === null ? { text: null } : await readAdopted(trial.adopted);
+  const text = 'text' in read ? read.text : null;
+  const shared = text === null ? null : withTrellisRules(text, requestRules(trial, true));
+  const outcome = {
+    isTried: program !== null,
+    insertions: shared?.insertions ?? [],
+    withoutIpv6: shared?.withoutIpv6 ?? [],
+  };
+  const refusal = 'refusal' in read ? read.refusal : (shared?.refusal ?? null);
+  if (refusal !== null) return { ...outcome, refusals: [{ site: null, reason: refusal }] };
+  if (program === null) return { ...outcome, refusals: [] };
+  const sites = trial.sites.map((site) => ({ ...site, pool: null }));
+  const input = {
+    balancer: { sites, pools: [], trust: trial.trust },
+    machine: { ...program, socket: '/run/trial.sock', hasIpv6: false, taken: new Set<number>() },
+    program: program.stamp,
+    secure: buildTlsFiles(sites, { pem: () => null, thumbprint: null, isHere: () => false }),
+    adopted: text,
+  };
+  const all = draftFiles(input, computeFingerprint(input));
+  const config = all[files.config] ?? '';
+  await using dir = await mkdtempDisposable(join(stateDir, 'trial-'));
+  const errors = await validateFiles(dir.path, all);
+  const refusals = (errors?.split('\n') ?? []).slice(0, refusalsMax).map((message) => {
+    const blamed = blamedSite(message, config, sites);
+    if (blamed !== null) return { site: blamed.site.name, reason: blamed.reason };
+    const reason = withOriginalLineNumbers(message, config, text ?? '').slice(0, 300);
+    return { site: null, reason };
+  });
+  return { ...outcome, refusals };
 }

@@ -51,7 +51,7 @@ export function renderConfig(input: ConfigInput, description: string | null): st
       ...globalLines(machine, adopted !== null, description ?? ''),
       ...(usesAuth(balancer.sites) ? authGlobalLines : []),
     ],
-    defaultLines(),
+    defaultLines,
     ...webLines(input, ports),
     ...relaySections(balancer.sites, machine.socket),
     ...userLists(balancer.sites),
@@ -96,27 +96,25 @@ function globalLines(
   ];
 }
 
-function defaultLines(): string[] {
-  return [
-    'defaults trellis',
-    'mode http',
-    'balance roundrobin',
-    'option allbackups',
-    'option redispatch 1',
-    'option tcpka',
-    'retries 3',
-    'http-reuse safe',
-    // Close idle backend connections before applications do, which some do after two seconds.
-    'default-server pool-purge-delay 500ms',
-    'timeout connect 1s',
-    'timeout client 60s',
-    'timeout server 60s',
-    'timeout http-request 30s',
-    'timeout http-keep-alive 60s',
-    'timeout client-fin 60s',
-    'timeout tunnel 1d',
-  ];
-}
+const defaultLines = [
+  'defaults trellis',
+  'mode http',
+  'balance roundrobin',
+  'option allbackups',
+  'option redispatch 1',
+  'option tcpka',
+  'retries 3',
+  'http-reuse safe',
+  // Close idle backend connections before applications do, which some do after two seconds.
+  'default-server pool-purge-delay 500ms',
+  'timeout connect 1s',
+  'timeout client 60s',
+  'timeout server 60s',
+  'timeout http-request 30s',
+  'timeout http-keep-alive 60s',
+  'timeout client-fin 60s',
+  'timeout tunnel 1d',
+];
 
 function webLines(input: ConfigInput, ports: readonly number[]): readonly string[][] {
   const { balancer, machine, secure } = input;
@@ -150,18 +148,14 @@ function tcpFrontend(
 ): string[][] {
   const place = placeOfSite(site.name);
   if (place.kind !== 'tcp' || !ports.includes(place.port)) return [];
+  const reject = 'tcp-request connection reject unless trellis_allowed';
   return [
     [
       `frontend trellis-port-${place.port} from trellis`,
       'mode tcp',
       ...bindLines(place.port, machine),
       // The firewall, if it is enabled, also blocks clients that are not on the allowlist.
-      ...(site.allow === null
-        ? []
-        : [
-            ...aclLines('trellis_allowed src', site.allow),
-            'tcp-request connection reject unless trellis_allowed',
-          ]),
+      ...(site.allow === null ? [] : [...aclLines('trellis_allowed src', site.allow), reject]),
       `default_backend ${backendOf(site.name)}`,
     ],
   ];

@@ -47,13 +47,11 @@ type Routes = Pick<DesiredBalancer, 'sites' | 'pools'>;
 
 /** Returns the state of the server entries in a newly written configuration. */
 export function writtenEntries({ pools }: Routes): Entries {
-  return new Map(
-    pools.flatMap((pool) =>
-      pool.candidates.map(
-        (one) => [keyOf(pool, one), { serving: one.serving, leads: one.leads }] as const,
-      ),
-    ),
-  );
+  const entries = new Map<string, EntryState>();
+  for (const pool of pools)
+    for (const one of pool.candidates)
+      entries.set(keyOf(pool, one), { serving: one.serving, leads: one.leads });
+  return entries;
 }
 
 export function isSwapDue(entries: Entries, nowMs: number): boolean {
@@ -86,9 +84,8 @@ export function entryCommands(
       const idle = sides.filter((side) => is.serving === 0 || side !== chosen);
       off.push(...idle.flatMap(each).map((entry) => `set server ${entry} state maint`));
       if (is.serving === 0 && pool.isExclusive)
-        endings.push(
-          ...[...each('a'), ...each('z')].map((one) => `shutdown sessions server ${one}`),
-        );
+        for (const entry of [...each('a'), ...each('z')])
+          endings.push(`shutdown sessions server ${entry}`);
       if (is.serving === 0) continue;
       // Mark the host as up now instead of waiting up to two seconds for the health check.
       if (was?.serving === 0)
@@ -96,12 +93,8 @@ export function entryCommands(
       // haproxy closes idle connections when an entry enters `maint`, not when it leaves it. Passing through `drain`
       // re-enters `maint` without admitting requests.
       if (was !== undefined && sideOf(was) === 'b' && chosen === 'a')
-        on.push(
-          ...each(chosen).flatMap((one) => [
-            `set server ${one} state drain`,
-            `set server ${one} state maint`,
-          ]),
-        );
+        for (const entry of each(chosen))
+          on.push(`set server ${entry} state drain`, `set server ${entry} state maint`);
       for (const entry of each(chosen))
         on.push(`set server ${entry} weight ${weightOf(is)}`, `set server ${entry} state ready`);
     }

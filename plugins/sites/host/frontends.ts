@@ -30,21 +30,15 @@ export function requestRules(
   };
   const isPlain = `{ var(${scheme}) -m str http }`;
   const alias = `var(${host}),map_str(${files.aliases})`;
+  const aliasRedirect = `http-request redirect code 308 prefix %[var(${scheme})]://%[${alias}] if { ${alias} -m found }`;
+  const httpsRedirect = `http-request redirect code 308 prefix https://%[var(${host})] if ${isPlain} { var(${site}),map_str(${files.secure}) -m found }`;
   return [
     `http-request set-var(${host}) req.hdr(host),field(1,:),lower,rtrim(.)`,
     challengeRule(),
     ...siteRules(sites),
     ...clientRules(trust),
-    ...(sites.some(({ aliases }) => aliases.length > 0)
-      ? [
-          `http-request redirect code 308 prefix %[var(${scheme})]://%[${alias}] if { ${alias} -m found }`,
-        ]
-      : []),
-    ...(sites.some(({ tls }) => tls !== 'off')
-      ? [
-          `http-request redirect code 308 prefix https://%[var(${host})] if ${isPlain} { var(${site}),map_str(${files.secure}) -m found }`,
-        ]
-      : []),
+    ...(sites.some(({ aliases }) => aliases.length > 0) ? [aliasRedirect] : []),
+    ...(sites.some(({ tls }) => tls !== 'off') ? [httpsRedirect] : []),
     ...headerRules(trust.length > 0, when),
     ...relayRules(sites),
     `use_backend %[var(${site})] if ${isOurs}`,

@@ -37,7 +37,8 @@ export class Generations {
     const draft = join(this.#dir, '.draft');
     const refusal = await validateFiles(draft, all);
     if (refusal !== null) return refusal;
-    await writeFile(join(draft, sumsFile), sumsOf(all), { mode: 0o600 });
+    const sums = Object.entries(all).map(([file, text]) => `${hash('sha256', text)}  ${file}\n`);
+    await writeFile(join(draft, sumsFile), sums.join(''), { mode: 0o600 });
     const before = await this.#numbers();
     const name = String(Number(before.at(-1) ?? 0) + 1).padStart(numberDigits, '0');
     await rename(draft, join(this.#dir, name));
@@ -88,12 +89,6 @@ export class Generations {
   async #numbers(): Promise<readonly string[]> {
     return (await readdir(this.#dir)).filter((name) => /^\d+$/.test(name)).toSorted();
   }
-}
-
-function sumsOf(all: Files): string {
-  return Object.entries(all)
-    .map(([file, text]) => `${hash('sha256', text)}  ${file}\n`)
-    .join('');
 }
 
 /** Writes the files to `dir` and validates them with haproxy. Returns the errors, or null if they are valid. */

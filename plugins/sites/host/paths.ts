@@ -19,11 +19,8 @@ const withoutParameters = 'regsub(;[^/]*,,g)';
 const withSingleSlashes = 'regsub(/+,/,g)';
 
 export function siteRules(sites: readonly DesiredSite[]): readonly string[] {
-  const wildcards = sites.some(({ name }) => isWildcard(name))
-    ? [
-        `http-request set-var(${site}) var(${host}),field(2,.,0),map_str(${files.wildcards}) unless ${isOurs}`,
-      ]
-    : [];
+  const wildcardRule = `http-request set-var(${site}) var(${host}),field(2,.,0),map_str(${files.wildcards}) unless ${isOurs}`;
+  const wildcards = sites.some(({ name }) => isWildcard(name)) ? [wildcardRule] : [];
   if (!sites.some(({ name }) => name.includes('/')))
     return [
       `http-request set-var(${site}) var(${host}),concat(/),map_str(${files.sites})`,

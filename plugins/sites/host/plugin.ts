@@ -12,6 +12,7 @@ import {
   type BalancerFact,
   type BalancerTrial,
   balancerOff,
+  describePortConflict,
 } from '../schema/balancer-fact.ts';
 import { PluginError, type PluginKey } from '../../api.ts';
 import type {
@@ -23,9 +24,10 @@ import type {
 } from '../../api.ts';
 import type { DesiredBalancer } from '../schema/desired.ts';
 import { isHere } from '../../shared/addresses.ts';
+import { listenerOn } from '../../shared/port-owner.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import type { Draft, BalancerInput } from './config-validator.ts';
-import { AdoptedHaproxy, readAdopted } from './adopted-haproxy.ts';
+import { type Draft, type BalancerInput, tryOut, type Trial } from './config-validator.ts';
+import { AdoptedHaproxy, readAdopted, isStartedWith } from './adopted-haproxy.ts';
 import { chrootedLogSocket, fileStamp, socketDirectories } from './adopted-files.ts';
 import { ConfigApplier } from './config-applier.ts';
 import { listenedPorts } from './config.ts';
@@ -40,10 +42,8 @@ import {
 } from './stats.ts';
 import { Generations } from './generations.ts';
 import { files } from './labels.ts';
-import { takenPorts, describePortConflict } from './listeners.ts';
 import { BalancerProcess, findHaproxy, unitName, type Program } from './process.ts';
 import { programStamp } from '../../shared/find-program.ts';
-import { tryOut, type Trial } from './dry-run.ts';
 import { Installation } from '../../shared/installation.ts';
 import type { CertificateStore } from '../certificates/store.ts';
 
@@ -236,9 +236,22 @@ export class RunningBalancer implements RunningPlugin {
     return { ...checks, failing };
   }
 
-  #taken(wanted: readonly number[], running: Running | null, adopted: string | null) {
+  /**
+   * Names the other processes that listen on these ports. A second haproxy could bind the same port without an error,
+   * and connections would then be split between the two at random.
+   */
+  async #taken(wanted: readonly number[], running: Running | null, adopted: string | null) {
     const { ports } = parseFingerprint(running?.description ?? '');
-    return takenPorts(wanted, { ports, runDir: this.#ports.runDir, adopted });
+    const isOurs = (word: string): boolean => word.startsWith(`${this.#ports.runDir}/`);
+    const taken: { port: number; by: string }[] = [];
+    for (const port of new Set(wanted).difference(new Set(ports))) {
+      const listener = await listenerOn(port);
+      if (listener === null || listener.words.some(isOurs)) continue;
+      // A haproxy that was started with the adopted file is about to be stopped, so its ports are no conflict.
+      if (adopted === null || !isStartedWith(listener.words, adopted))
+        taken.push({ port, by: listener.name });
+    }
+    return taken;
   }
 
   async #buildInput(

@@ -72,11 +72,8 @@ export function buildTlsFiles(sites: readonly DesiredSite[], held: CertificateSo
 
 export function secureFiles({ certificates, list, maps }: TlsFiles): Record<string, string> {
   const text = (lines: readonly string[]): string => lines.map((line) => `${line}\n`).join('');
-  return {
-    ...Object.fromEntries(certificates),
-    [files.certificates]: text(list),
-    ...Object.fromEntries(
-      [...maps].map(([file, entries]) => [file, text([...entries].map((one) => one.join(' ')))]),
-    ),
-  };
+  const all: Record<string, string> = Object.fromEntries(certificates);
+  all[files.certificates] = text(list);
+  for (const [file, entries] of maps) all[file] = text([...entries].map((one) => one.join(' ')));
+  return all;
 }

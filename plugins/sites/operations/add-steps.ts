@@ -5,7 +5,6 @@ import type { ServicePort } from '../../../crdt/objects.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { domainsOf, listenPorts, type ResolvedSite } from '../schema/resolve.ts';
 import { letsEncrypt } from '../schema/site-settings.ts';
-import { describePortConflict } from '../host/listeners.ts';
 import { certificateStatuses } from '../certificates/status.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
@@ -15,6 +14,7 @@ import { nodeOf, type OperationContext } from '../../../daemon/operations/operat
 import { formatDnsStatus } from './format.ts';
 import type { NewService } from './new-service.ts';
 import type { BalancerLook, NameInDns, SiteAddAnswer } from './site-answers.ts';
+import { describePortConflict } from '../schema/balancer-fact.ts';
 
 type Step = SiteAddAnswer['parts'][number];
 
@@ -88,10 +88,8 @@ async function balancerSteps(
   const hosts = balancers.map(({ name }) => name);
   const lacking = probes.filter(({ isInstalled }) => !isInstalled).map(({ host }) => host);
   const line = plan?.services?.find(({ name }) => name === `site ${one.site.name}`);
-  const isNew =
-    nodeOf(context)
-      .committedPlan()
-      ?.inputs.sites?.some(({ name }) => name === one.site.name) !== true;
+  const planned = nodeOf(context).committedPlan()?.inputs.sites ?? [];
+  const isNew = !planned.some(({ name }) => name === one.site.name);
   const what = isNew
     ? `serve the site on ${ports.length === 1 ? 'port' : 'ports'} ${ports.join(' and ')}`
     : `change: ${line?.what}`;

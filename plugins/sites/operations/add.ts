@@ -5,7 +5,6 @@
 import { stringify } from 'yaml';
 import { z } from 'zod';
 import { objectInFile } from '../../../crdt/kinds/object.ts';
-import type { PlanInputs } from '../../../crdt/plan.ts';
 import { resolveSites, balancersOf } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
 import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operations.ts';
@@ -54,7 +53,9 @@ async function add(context: OperationContext, given: Given): Promise<SiteAddAnsw
   };
   const { dryRun, seenPlan, timeoutMs } = given;
   try {
-    const inputs = await inputsWith(context, file);
+    const wanted = await parse(context, node, file);
+    const original = await parseOriginalText(context, node, file);
+    const inputs = inputsAfter(node, compare(context, file, wanted, original).result.edit.puts);
     const one = resolveSites(inputs).find(({ site }) => site.name === name)!;
     const ids = new Set(balancersOf(one, inputs.hosts).map(({ id }) => id));
     const balancers = node
@@ -166,16 +167,6 @@ function siteFields(given: Given, hasPort: boolean): object {
     ...(authHeaders === undefined ? {} : { authHeaders: list(authHeaders) }),
     ...(stripPrefix === undefined ? {} : { stripPrefix: stripPrefix || undefined }),
   };
-}
-
-async function inputsWith(
-  context: OperationContext,
-  file: Parameters<typeof compare>[1],
-): Promise<PlanInputs> {
-  const node = nodeOf(context);
-  const wanted = await parse(context, node, file);
-  const was = await parseOriginalText(context, node, file);
-  return inputsAfter(node, compare(context, file, wanted, was).result.edit.puts);
 }
 
 /**

@@ -32,25 +32,14 @@ import type { Operation, OperationContext } from '../../../daemon/operations/ope
 import { certificateRows, isSettled } from './certificate-rows.ts';
 import type { CertificatePutAnswer, CertificateRow } from './site-answers.ts';
 import { certificatesKey } from '../certificates/certificates.ts';
+import { flagOf } from '../../../crdt/file/field-reader.ts';
 
 const pem = z.string().max(200_000);
-/** Names that a certificate cannot have, because they have another meaning in a site's `tls` setting. */
-const reserved = [
-  'acme',
-  'off',
-  'none',
-  'auto',
-  'letsencrypt',
-  'on',
-  'yes',
-  'y',
-  'no',
-  'n',
-  'true',
-  'false',
-  '0',
-  '1',
-];
+/** Whether a certificate cannot have this name, because it has another meaning in a site's `tls` setting. */
+function isReserved(name: string): boolean {
+  return ['acme', 'none', 'auto', 'letsencrypt'].includes(name) || flagOf(name) !== null;
+}
+
 const uploadedMax = 200;
 /** Allowance for clock skew when checking that a certificate is already valid. */
 const earlyMsMax = 300_000;
@@ -87,16 +76,14 @@ async function put(
   const node = nodeOf(context, given);
   const { name } = given;
   const known = Object.keys(node.envView().siteSettings?.certificates ?? {});
-  if (reserved.includes(name))
+  if (isReserved(name))
     throw invalid(`a certificate cannot be named ${name}, which is a reserved value of \`tls\``);
   if (!known.includes(name) && known.length >= uploadedMax)
     throw invalid(`the limit of ${uploadedMax} uploaded certificates has been reached`);
   const id = certificateId(name, '');
   const read = usable(`${given.chain}\n${given.key}`, context.clock.wallMs());
-  const lost =
-    needsOf(node.committedPlan()?.inputs)
-      .get(id)
-      ?.domains.filter((domain) => !covers(read.names, domain)) ?? [];
+  const { domains = [] } = needsOf(node.committedPlan()?.inputs).get(id) ?? {};
+  const lost = domains.filter((domain) => !covers(read.names, domain));
   if (lost.length > 0)
     throw invalid(
       `certificate ${name} is used for ${listed(lost)}, but the new one covers only ${listed(read.names)}`,

@@ -5,21 +5,17 @@
 import { labelPattern } from '../../../crdt/file/field-reader.ts';
 import { balancerRole } from '../schema/resolve.ts';
 import { placeOfSite } from '../../../crdt/addresses/site-name.ts';
+import type commands from '../commands.ts';
 import type { ImageHints } from '../../container-runtime.ts';
 import { ClusterError, asClusterError } from '../../../daemon/errors.ts';
 import { type NodeApi, envMembers } from '../../../daemon/sdk/cluster.ts';
 import { firstRoleName } from '../../../daemon/sdk/edits.ts';
 import { pushImage } from '../../../daemon/sdk/images.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
+import type { ParamsOf } from '../../../daemon/sdk/operations.ts';
 
-export interface ServiceOptions {
-  readonly image: string;
-  readonly port?: string | undefined;
-  readonly role?: string | undefined;
-  readonly health?: string | undefined;
-  readonly count?: number | undefined;
-  readonly environment?: Readonly<Record<string, string>> | undefined;
-}
+type Given = ParamsOf<(typeof commands)['site add']>;
+type ServiceOptions = Partial<Given> & { readonly image: string };
 
 export interface NewService {
   /** The service's fields as they would appear in a file. */

@@ -1,12 +1,11 @@
 /** Finds sites by name, and computes the status of each site in the active plan from the reports of its load balancers. */
 import { missingRoleAdvice } from '../../../crdt/held-hosts.ts';
-import { balancerTopic, type BalancerFact } from '../schema/balancer-fact.ts';
+import { balancerTopic, type BalancerFact, describePortConflict } from '../schema/balancer-fact.ts';
 import { listed } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { certificateId } from '../schema/certificate-id.ts';
 import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
 import { isWildcard, readSiteName } from '../../../crdt/addresses/site-name.ts';
-import { describePortConflict } from '../host/listeners.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { poolKey, authPoolKey } from '../plan/render-balancer.ts';
 import { certificateRows } from './certificate-rows.ts';
@@ -186,7 +185,7 @@ export function siteName(typed: string): string {
 }
 
 /** Finds a site by its name or an alias. Throws INVALID or NOT_FOUND. */
-export function findSite<Found extends Site>(sites: readonly Found[], typed: string): Found {
+export function findSite(sites: readonly Site[], typed: string): Site {
   const name = siteName(typed);
   const found =
     sites.find((site) => site.name === name) ??

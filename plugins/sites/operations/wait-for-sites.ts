@@ -39,14 +39,12 @@ export async function waitForSites(
       const nowhere = own.find(({ hosts }) => hosts.length === 0)?.row;
       if (nowhere !== undefined && !isServiceOnly) throw failed(nowhere.name, nowhere);
       missing = own.flatMap(({ one, hosts }) =>
-        hosts
-          .filter(
-            ({ state, cause }) => state !== 'serving' && cause !== 'daemon' && cause !== 'errors',
-          )
-          .filter(({ cause }) =>
-            cause === 'service' ? one.service?.isEnabled !== false : !isServiceOnly,
-          )
-          .map((host) => ({ ...host, site: one.site.name })),
+        hosts.flatMap((host) => {
+          const { state, cause } = host;
+          if (state === 'serving' || cause === 'daemon' || cause === 'errors') return [];
+          const isAwaited = cause === 'service' ? one.service?.isEnabled !== false : !isServiceOnly;
+          return isAwaited ? { ...host, site: one.site.name } : [];
+        }),
       );
       const forMs = clock.monotonicMs() - beganMs;
       const hopeless = missing.find(({ cause }) => cause === 'balancer');

@@ -49,12 +49,16 @@ function lineOf(
   const fields = changedFields(was.site, is.site).filter(
     (field) => !['id', 'source', 'service', 'port', 'lb', 'aliases', 'allow'].includes(field),
   );
+  const listChange = (field: 'aliases' | 'allow', title: string, none: string): string[] => {
+    const [from, to] = [was, is].map(({ site }) => (site[field] ? listed(site[field]) : none));
+    return String(was.site[field]) === String(is.site[field]) ? [] : [`${title} ${from} → ${to}`];
+  };
   const isMoved = was.hosts.join() !== is.hosts.join();
   const news = [
     ...(targetOf(was) === targetOf(is) ? [] : [targetOf(is)]),
     ...(fields.length === 0 ? [] : [fieldTitles('site', fields)]),
-    ...describeListChange('aliases', [was.site.aliases, is.site.aliases], 'none'),
-    ...describeListChange('allows', [was.site.allow, is.site.allow], 'everyone'),
+    ...listChange('aliases', 'aliases', 'none'),
+    ...listChange('allow', 'allows', 'everyone'),
     ...(isMoved ? [`load balancers ${formatHosts(was.hosts)} → ${formatHosts(is.hosts)}`] : []),
   ];
   if (news.length === 0) return null;
@@ -66,18 +70,6 @@ function lineOf(
       : `clients that DNS still sends to ${listed(left)} will get no response`,
   ];
   return { what: news.join(', '), how: how.join('; ') };
-}
-
-function describeListChange(
-  title: string,
-  lists: readonly (readonly string[] | undefined)[],
-  none: string,
-): readonly string[] {
-  const [was, is] = lists;
-  if (String(was) === String(is)) return [];
-  return [
-    `${title} ${lists.map((list) => (list === undefined ? none : listed(list))).join(' → ')}`,
-  ];
 }
 
 function targetOf({ site, port, isApi }: ResolvedSite): string {

@@ -25,11 +25,13 @@ import { isWildcard, isAddressName } from '../../../crdt/addresses/site-name.ts'
 import { hash32 } from '../../../crdt/hash32.ts';
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { unverifiedRepositoryHosts } from '../../backups/service.ts';
-import { apiPool } from './api-pool.ts';
 import { namesTopic } from '../../../crdt/facts/names-fact.ts';
 import type { RoutePort, SiteRequest, SiteName } from '../../routes-api.ts';
 import { contentLines } from '../../../crdt/text.ts';
 import { parseAuthUrl } from '../../../crdt/addresses/auth-url.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
+import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { hostTopic } from '../../../crdt/facts/host-fact.ts';
 
 /**
  * Matches health check paths that are safe to write into the configuration unescaped. Services with other paths get a
@@ -285,4 +287,29 @@ function nearest(role: string, { self, committed, hosts, view }: RenderContext):
         isGone(a) - isGone(b) || shared(b) - shared(a) || hash32(self + a.id) - hash32(self + b.id),
     );
   return first?.address ?? null;
+}
+
+/** Every load balancer checks each candidate with a TLS handshake. */
+const candidatesMax = 3;
+
+/**
+ * Returns the backend of a site with `service: trellis`.
+ * Logins and uploads belong to one host, so all load balancers must choose the same one. No candidate is enabled, and
+ * haproxy uses the first backup that passes its check. The oldest hosts come first, so that a new one ends no login.
+ */
+export function apiPool(context: RenderContext): DesiredPool {
+  const facts = new Map(context.facts(hostTopic).map(({ owner, value }) => [owner, value]));
+  const isDead = ({ liveness }: HostView): number => Number(liveness === 'dead');
+  const candidates = context.hosts
+    .filter((host) => !isRented(host) && !isWitness(host))
+    .toSorted((a, b) => isDead(a) - isDead(b) || (a.joinedAtWallMs ?? 0) - (b.joinedAtWallMs ?? 0))
+    .flatMap(({ id: host, node, name, address, liveness }) => {
+      const port = facts.get(node)?.apiPort ?? 0;
+      if (liveness === 'left' || !address || port === 0) return [];
+      return { host, name, address, port, serving: 0, leads: '' };
+    })
+    .slice(0, candidatesMax);
+  const site = { host: 'trellis.internal', scheme: 'https', protocol: 'https' } as const;
+  const check = { path: '/healthz', timeoutMs: 5_000, site };
+  return { key: apiService, number: 0, isExclusive: false, drainMs: 0, check, candidates };
 }

@@ -67,3 +67,18 @@ export interface RequestCount {
   readonly errors: number;
   readonly open: number;
 }
+
+export function describePortConflict(
+  port: number,
+  by: string,
+  host: string,
+): { readonly reason: string; readonly todo: string } {
+  const reason = `port ${port} is in use by ${by}, so sites cannot be served on it`;
+  if (by.startsWith('haproxy'))
+    return {
+      reason,
+      todo: `serve both configurations from one haproxy with \`trellis lb adopt --host ${host}\``,
+    };
+  const role = 'or run the load balancer on another host with `trellis role add lb --host HOST`';
+  return { reason, todo: `stop that process, ${role}` };
+}

@@ -38,10 +38,8 @@ export function checkSites(
   // as further errors.
   for (const name of keysIn(tree, 'services')) services.set(name, null);
   // Without the cluster, the authentication service of another project cannot be checked.
-  for (const { service } of file.sites.flatMap(
-    ({ forwardAuth }) => parseAuthUrl(forwardAuth) ?? [],
-  ))
-    if (existing === undefined) services.set(service, null);
+  const authUrls = file.sites.flatMap(({ forwardAuth }) => parseAuthUrl(forwardAuth) ?? []);
+  if (existing === undefined) for (const { service } of authUrls) services.set(service, null);
   for (const service of file.services) {
     const ports = (service.ports ?? []).map(
       (port) => ({ protocol: 'tcp', expose: 'members', ...port }) as const,
@@ -77,14 +75,9 @@ function writtenNames(tree: FileNode, errors: FileErrors): ReadonlyMap<string, s
     const read = readSiteName(key);
     if (!('name' in read)) continue;
     const other = keys.get(read.name);
-    const where = ['sites', key];
+    const path = pathOf(['sites', key]);
     if (other === undefined) keys.set(read.name, key);
-    else
-      errors.add(
-        locate(tree, where),
-        pathOf(where),
-        `${pathOf(where)} is the same site as ${other}`,
-      );
+    else errors.add(locate(tree, ['sites', key]), path, `${path} is the same site as ${other}`);
   }
   return keys;
 }

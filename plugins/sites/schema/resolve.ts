@@ -130,11 +130,10 @@ export function portOfSite(
   const own = service.ports.filter(isTcp);
   const all = [...own, ...imagePortsOf(service, image).filter(isTcp)];
   const choices = own.length > 0 ? own : all;
+  const usual = choices.length === 1 ? choices[0] : choices.find(({ name }) => name === 'http');
   const found =
     site.port === undefined
-      ? choices.length === 1
-        ? choices[0]
-        : choices.find(({ name }) => name === 'http')
+      ? usual
       : all.find(({ name, container }) => name === site.port || String(container) === site.port);
   if (found !== undefined) return found;
   if (all.length === 0)

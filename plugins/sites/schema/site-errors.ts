@@ -45,22 +45,19 @@ export function siteErrors(
   const aliased = new Map<string, string>();
   return sites.flatMap((site) => {
     const siblings = byDomain.get(domainKey(site.name)) ?? [];
-    const found: readonly (readonly [string | null, string | null, ErrorDetails?])[] = [
+    const found: (readonly [string | null, string | null, ErrorDetails?])[] = [
       serviceError(site, context),
       ['forwardAuth', authError(site, context)],
       [null, portError(site, hasDomains), { takenPort: site.name }],
       ['tls', tlsError(site, siblings, context.settings)],
       ['tls', disagreement(site, siblings, 'tls')],
       ['lb', disagreement(site, siblings, 'lb')],
-      ...(site.aliases ?? []).map((alias) => {
-        const other = byDomain.get(alias)?.[0]?.name ?? aliased.get(alias);
-        aliased.set(alias, site.name);
-        return [
-          'aliases',
-          other === undefined ? null : `${alias} belongs to site ${other}`,
-        ] as const;
-      }),
     ];
+    for (const alias of site.aliases ?? []) {
+      const other = byDomain.get(alias)?.[0]?.name ?? aliased.get(alias);
+      aliased.set(alias, site.name);
+      if (other !== undefined) found.push(['aliases', `${alias} belongs to site ${other}`]);
+    }
     return found.flatMap(([field, words, details]) =>
       words === null ? [] : [{ site: site.name, field, words, ...details }],
     );

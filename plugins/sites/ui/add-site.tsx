@@ -37,17 +37,12 @@ async function showPlan(password: string): Promise<void> {
   const user = draft('site.user').value.trim();
   const hashed =
     user + password === '' ? null : await call('site/hash-password', { user, password });
-  const typed = Object.keys(hints).map(
-    (name) => [name, draft(`site.${name}`).value.trim()] as const,
-  );
-  const params = Object.fromEntries(
-    typed
-      .filter(([, text]) => text !== '')
-      .map(([name, text]) => [
-        name,
-        name === 'aliases' || name === 'allow' ? text.split(/[\s,]+/) : text,
-      ]),
-  );
+  const params: Record<string, string | string[]> = {};
+  for (const name of Object.keys(hints)) {
+    const text = draft(`site.${name}`).value.trim();
+    const isList = name === 'aliases' || name === 'allow';
+    if (text !== '') params[name] = isList ? text.split(/[\s,]+/) : text;
+  }
   const domain = String(params['domain']);
   confirmAction({
     title: `Add site ${domain}`,

@@ -2,7 +2,7 @@
 import { createServer as createHttpsServer } from 'node:https';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
-import { apiPool } from '../../../plugins/sites/plan/api-pool.ts';
+import { apiPool } from '../../../plugins/sites/plan/render-balancer.ts';
 import { eventually } from '../../await.ts';
 import { candidate, freePort, site, startHaproxy } from './haproxy.ts';
 import { listen, selfSigned } from './instances.ts';

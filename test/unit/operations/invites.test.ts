@@ -15,7 +15,7 @@ import { spareHosts } from '../../../daemon/plan/explain/advice.ts';
 import { copyTargets } from '../../../plugins/logs/copies.ts';
 import { sendersOf } from '../../../plugins/notifications/service.ts';
 import { vaultHosts } from '../../../plugins/secrets/service.ts';
-import { apiPool } from '../../../plugins/sites/plan/api-pool.ts';
+import { apiPool } from '../../../plugins/sites/plan/render-balancer.ts';
 import { eventually } from '../../await.ts';
 import { startWorld } from '../api/world.ts';
 import { fakeClient } from '../cli/fake-client.ts';
