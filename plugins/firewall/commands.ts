@@ -25,7 +25,7 @@ import type { Style } from '../../daemon/sdk/cli.ts';
 
 const portArg = { name: 'PORT', param: 'port', max: 20 } as const;
 
-const changes = { access: 'operator', privilege: 'none', isMutation: true } as const;
+const changes = mutation('operator');
 
 const whereFlags = [
   hostFlag('Apply only to the given host (default: all hosts)'),

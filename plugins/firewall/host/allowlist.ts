@@ -5,7 +5,7 @@
 import { portRangeText, type PortRange } from '../schema/settings.ts';
 import type { DesiredHostPort } from '../schema/desired.ts';
 import { distinctNetworks } from './networks.ts';
-import { isProtocol, ruleKey, type Policy, type Protocol } from './policy.ts';
+import { isProtocol, ruleKey, type Policy, type Port } from './policy.ts';
 import { isPort } from '../../shared/network-rules.ts';
 import { tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 
@@ -17,9 +17,7 @@ export interface AllowlistEntry extends PortRange {
 /** An allowlist, or null if the `closed` policy is not in effect. */
 export type Allowlist = readonly AllowlistEntry[] | null;
 
-export interface Listener {
-  readonly protocol: Protocol;
-  readonly port: number;
+export interface Listener extends Port {
   /** The process's name, or '' if it is not visible. */
   readonly program: string;
 }
@@ -46,7 +44,7 @@ export function unmanagedListeners(all: readonly Listener[], policy: Policy): re
   return all.filter((one) => !ours.has(ruleKey({ ...one, at: null }))).slice(0, takenMax);
 }
 
-export function rangeOf({ protocol, port }: Pick<Listener, 'protocol' | 'port'>): PortRange {
+export function rangeOf({ protocol, port }: Port): PortRange {
   return { protocol, first: port, last: port };
 }
 

@@ -4,8 +4,9 @@
  */
 import { mustRun, run, type Machine } from './machine.ts';
 import { addressOf } from './networks.ts';
-import type { Attempt, Port } from './verdict.ts';
+import type { Attempt } from './verdict.ts';
 import { bracketed, type HostAddress } from '../../../crdt/addresses/host-address.ts';
+import type { Port } from './policy.ts';
 
 export interface Connection extends Attempt {
   /** The destination port after address translation. */
@@ -18,6 +19,9 @@ export interface Connection extends Attempt {
 const portsMax = 4;
 /** The maximum number of clients to disconnect at a time, because each one requires running two commands. */
 export const closedMax = 100;
+/** A line of `conntrack -L`. */
+const linePattern =
+  /^(tcp|udp) +\d+ \d+ (?:([A-Z_\d]+) )?src=(\S+) dst=(\S+) sport=\d+ dport=(\d+) (?:packets=\d+ bytes=\d+ )?src=\S+ dst=\S+ sport=(\d+)/gm;
 
 /**
  * Lists the connections that got a reply, one per client and port. If `ports` is null, covers all ports. Rejects with
@@ -35,14 +39,7 @@ export async function connectionsOf(
   for (const filter of filters)
     for (const family of ['ipv4', 'ipv6'])
       texts.push(await mustRun(machine, ['conntrack', '-L', '-f', family, ...filter]));
-  return connectionsIn(texts.join('\n'));
-}
-
-const linePattern =
-  /^(tcp|udp) +\d+ \d+ (?:([A-Z_\d]+) )?src=(\S+) dst=(\S+) sport=\d+ dport=(\d+) (?:packets=\d+ bytes=\d+ )?src=\S+ dst=\S+ sport=(\d+)/gm;
-
-/** Parses the output of `conntrack -L`. */
-function connectionsIn(text: string): readonly Connection[] {
+  const text = texts.join('\n');
   const found = new Map<string, Connection>();
   for (const [, protocol, state, from = '', to = '', port, at] of text.matchAll(linePattern)) {
     const key = `${protocol} ${from} ${to} ${port}`;

@@ -22,23 +22,19 @@ const sshEveryMs = 600_000;
 /** The maximum number of observed addresses kept per member, in addition to those that it reports. */
 const seenMax = 2;
 
+export interface HostAccess {
+  readonly context: PluginContext;
+  readonly machine: Machine;
+  readonly ports: FirewallPorts;
+  readonly state: StateFile<State>;
+}
+
 export class HostInspector {
-  readonly #context: PluginContext;
-  readonly #machine: Machine;
-  readonly #ports: FirewallPorts;
-  readonly #state: StateFile<State>;
+  readonly #host: HostAccess;
   #ssh = { mark: '', markedMs: -Infinity, askedMs: -Infinity };
 
-  constructor(
-    context: PluginContext,
-    machine: Machine,
-    ports: FirewallPorts,
-    state: StateFile<State>,
-  ) {
-    this.#context = context;
-    this.#machine = machine;
-    this.#ports = ports;
-    this.#state = state;
+  constructor(host: HostAccess) {
+    this.#host = host;
   }
 
   /**
@@ -46,15 +42,11 @@ export class HostInspector {
    * addresses.
    */
   mark(desired: DesiredFirewall): string {
-    const seen = this.#ports.peers().flatMap(({ seenAt }) => seenAt);
-    const containers = desired.inside === undefined ? [] : this.#ports.containers();
-    return JSON.stringify([
-      seen,
-      this.#ports.ownPorts(),
-      containers,
-      this.#ports.sharedBridges(),
-      desired.outgoing && this.#ports.clusterAddresses?.(),
-    ]);
+    const { ports } = this.#host;
+    const seen = ports.peers().flatMap(({ seenAt }) => seenAt);
+    const containers = desired.inside === undefined ? [] : ports.containers();
+    const cluster = desired.outgoing && ports.clusterAddresses?.();
+    return JSON.stringify([seen, ports.ownPorts(), containers, ports.sharedBridges(), cluster]);
   }
 
   /** Forces the SSH ports to be detected again on the next check. */
@@ -68,7 +60,7 @@ export class HostInspector {
    */
   async look(desired: DesiredFirewall): Promise<HostState> {
     if (desired.policy === 'closed' || restrictsPorts(desired)) await this.#detectSshPorts();
-    await this.#state.save({
+    await this.#host.state.save({
       members: this.#members(desired),
       sharedBridges: this.#sharedBridges(),
     });
@@ -79,31 +71,31 @@ export class HostInspector {
   known(desired: DesiredFirewall): HostState {
     const members = Object.entries(this.#members(desired));
     return {
-      bridge: bridgeNameOf(this.#context.self),
+      bridge: bridgeNameOf(this.#host.context.self),
       sharedBridges: this.#sharedBridges(),
-      interfaces: this.#machine.interfaces(),
-      ownPorts: this.#ports.ownPorts(),
-      sshPorts: this.#state.now.sshPorts,
+      interfaces: this.#host.machine.interfaces(),
+      ownPorts: this.#host.ports.ownPorts(),
+      sshPorts: this.#host.state.now.sshPorts,
       memberAddresses: Object.fromEntries(
         members.map(([host, { said, seen }]) => [host, [...said, ...seen]]),
       ),
-      ...(desired.outgoing && { clusterAddresses: this.#ports.clusterAddresses?.() ?? [] }),
-      containers: desired.inside === undefined ? [] : this.#ports.containers(),
+      ...(desired.outgoing && { clusterAddresses: this.#host.ports.clusterAddresses?.() ?? [] }),
+      containers: desired.inside === undefined ? [] : this.#host.ports.containers(),
     };
   }
 
   #sharedBridges(): readonly string[] {
-    return this.#ports.sharedBridges() ?? this.#state.now.sharedBridges;
+    return this.#host.ports.sharedBridges() ?? this.#host.state.now.sharedBridges;
   }
 
   async #detectSshPorts(): Promise<void> {
-    const nowMs = this.#context.clock.monotonicMs();
+    const nowMs = this.#host.context.clock.monotonicMs();
     if (nowMs - this.#ssh.markedMs < markEveryMs) return;
-    const mark = await listeningMark(this.#machine);
+    const mark = await listeningMark(this.#host.machine);
     if (mark !== this.#ssh.mark || nowMs - this.#ssh.askedMs > sshEveryMs) {
-      const sshPorts = await sshPortsOf(this.#machine);
+      const sshPorts = await sshPortsOf(this.#host.machine);
       // Keep the previous ports if none are found, as happens while SSH is being upgraded.
-      if (sshPorts.length > 0) await this.#state.save({ sshPorts });
+      if (sshPorts.length > 0) await this.#host.state.save({ sshPorts });
       this.#ssh.askedMs = nowMs;
     }
     this.#ssh = { ...this.#ssh, mark, markedMs: nowMs };
@@ -114,10 +106,10 @@ export class HostInspector {
    * saved addresses are used, because its containers may be running even though its daemon is not.
    */
   #members({ members }: DesiredFirewall): State['members'] {
-    const now = new Map(this.#ports.peers().map(({ host, seenAt }) => [host, seenAt]));
+    const now = new Map(this.#host.ports.peers().map(({ host, seenAt }) => [host, seenAt]));
     const known: Record<HostId, State['members'][HostId]> = {};
     for (const { host, addresses } of members) {
-      const before = this.#state.now.members[host] ?? { said: [], seen: [] };
+      const before = this.#host.state.now.members[host] ?? { said: [], seen: [] };
       const said = addresses.length > 0 ? addresses : before.said;
       // Drop the observed addresses of a host that has moved, because they may now belong to someone else.
       const hasMoved = !before.said.some((address) => said.includes(address));

@@ -9,11 +9,7 @@ const programCharsMax = 32;
 
 /** Lists non-loopback listeners, sorted by port. Rejects with TOOL_MISSING or COMMAND_FAILED. */
 export async function listenersOf(machine: Machine): Promise<readonly Listener[]> {
-  return listenersIn(await mustRun(machine, ['ss', '-H', '-l', '-n', '-t', '-u', '-p']));
-}
-
-/** Parses the output of `ss -Hlntup`. */
-function listenersIn(text: string): readonly Listener[] {
+  const text = await mustRun(machine, ['ss', '-H', '-l', '-n', '-t', '-u', '-p']);
   const found = new Map<string, Listener>();
   for (const line of text.split('\n')) {
     const [protocol, , , , local = ''] = line.trim().split(/\s+/);
@@ -43,21 +39,12 @@ export async function sshPortsOf(machine: Machine): Promise<readonly number[]> {
     listenersOf(machine),
   ]);
   const running = listeners.filter((one) => one.protocol === 'tcp' && sshPrograms.has(one.program));
-  const all = [
-    ...sshPortsIn(configured.stdout, sockets.stdout),
-    ...running.map(({ port }) => port),
-  ];
+  const declared = [
+    ...configured.stdout.matchAll(/^(?:port |listenaddress \S+:)(\d+)\b/gm),
+    ...sockets.stdout.matchAll(/^Listen=(?:\S*:)?(\d+) \(Stream\)/gm),
+  ].map(([, port]) => Number(port));
+  const all = [...declared.filter(isPort), ...running.map(({ port }) => port)];
   return [...new Set(all)].toSorted((a, b) => a - b);
-}
-
-/** Parses the SSH ports from the output of `sshd -T` and `systemctl show --property=Listen`. */
-function sshPortsIn(configured: string, sockets: string): readonly number[] {
-  return [
-    ...configured.matchAll(/^(?:port |listenaddress \S+:)(\d+)\b/gm),
-    ...sockets.matchAll(/^Listen=(?:\S*:)?(\d+) \(Stream\)/gm),
-  ]
-    .map(([, port]) => Number(port))
-    .filter(isPort);
 }
 
 /** Returns a fingerprint of the listening TCP sockets. This is much cheaper than finding out which processes own them. */

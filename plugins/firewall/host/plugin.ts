@@ -15,12 +15,11 @@ import type {
 } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
-import { describeActive, describePreview } from './describe.ts';
 import { firewallState, type State } from './files.ts';
-import { FirewallReconciler, type Parts } from './reconciler.ts';
+import { FirewallReconciler, type Parts, type ActiveRules } from './reconciler.ts';
 import { KernelTable, removeTable, tableNameOf, type TableOwner } from './kernel-table.ts';
 import { HostInspector } from './host-inspector.ts';
-import { thisMachine, type Machine } from './machine.ts';
+import { thisMachine, type Machine, orNone } from './machine.ts';
 import { keepOpened, openingsFor } from './other-firewalls.ts';
 import type { FirewallPorts } from './ports.ts';
 import type { FirewallReport, Kept } from './report-types.ts';
@@ -31,7 +30,13 @@ import { blocksMore } from './outgoing.ts';
 import { StateFile } from '../../shared/state.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hostError } from '../../shared/host-error.ts';
-import { restrictsPorts } from './policy.ts';
+import { restrictsPorts, policyOf } from './policy.ts';
+import { connectionsOf } from './connections.ts';
+import { listenersOf, sshPortsOf } from './listeners.ts';
+import { countsOf, droppingChains } from './counters.ts';
+import { blockedCallerRows, rowsOf, type ReportInput, refusedRows } from './report.ts';
+import { filterOf } from './verdict.ts';
+import { unmanagedListeners, buildAllowlist } from './allowlist.ts';
 
 export const firewallName: PluginKey<RunningFirewall> = 'firewall';
 
@@ -54,16 +59,14 @@ export function firewallPlugin(
     name: firewallName,
     async start(context) {
       const state = new StateFile<State>(firewallState, context);
-      const parts = {
-        context,
-        machine,
-        state,
+      const host = { context, machine, ports, state };
+      return new RunningFirewall({
+        ...host,
         table: new KernelTable(context, machine),
-        inspector: new HostInspector(context, machine, ports, state),
+        inspector: new HostInspector(host),
         trials: new Trials(context.clock, state, trialMs),
         witness: new Witness(context, ports),
-      };
-      return new RunningFirewall(parts);
+      });
     },
   };
 }
@@ -367,4 +370,57 @@ function failureOf(item: keyof typeof consequences, error: unknown): ItemFailure
   const usual = 'run `trellis firewall show` for details; Trellis retries automatically';
   const todo = isMissing ? `install it with: ${how}` : (remedy ?? usual);
   return { ...conflict(item, reason, todo), code, details: { ...details, reason, todo } };
+}
+
+type Listed = Pick<FirewallReport, 'rows' | 'refused' | 'others' | 'sshPorts'>;
+
+/** Gathers the host data for a report of the active rules. */
+async function describeActive(
+  parts: Parts,
+  desired: DesiredFirewall,
+  active: ActiveRules | null,
+): Promise<Listed> {
+  const { context, machine, state, table } = parts;
+  const sshPorts = await orNone(context, sshPortsOf(machine));
+  const local = active?.local ?? { ...parts.inspector.known(desired), sshPorts };
+  const policy = active?.policy ?? policyOf(desired, local);
+  const isTried = active?.trial != null && active.trial.leftMs() > 0;
+  const found: ReportInput = {
+    desired: active?.desired ?? desired,
+    // Add the SSH ports for the report. The policy itself includes them only when one of its rules could block them.
+    policy: {
+      ...policy,
+      neverClosed: [...new Set([...policy.neverClosed, ...(active?.kept == null ? sshPorts : [])])],
+    },
+    local: { ...local, sshPorts: [...local.sshPorts, ...sshPorts] },
+    allowlist: (isTried ? active.trial?.allowlist : active?.kept) ?? null,
+    isClosing: active !== null,
+    taken: state.now.taken ?? [],
+    listeners: await orNone(context, listenersOf(machine)),
+    opened: state.now.opened,
+    counts: active === null ? {} : await countsOf(machine, table.name),
+  };
+  const others = machine.hasRight ? await orNone(context, droppingChains(machine)) : [];
+  return { rows: rowsOf(found), refused: blockedCallerRows(found), others };
+}
+
+/**
+ * Previews the effect of a firewall policy. Rejects with TOOL_MISSING or COMMAND_FAILED instead of returning an
+ * incomplete, misleading preview.
+ */
+async function describePreview(parts: Parts, desired: DesiredFirewall): Promise<Listed> {
+  const { context, machine, state } = parts;
+  const sshPorts = await orNone(context, sshPortsOf(machine));
+  const local = { ...parts.inspector.known(desired), sshPorts };
+  const policy = policyOf(desired, local);
+  const listeners = await listenersOf(machine);
+  const taken = state.now.taken ?? unmanagedListeners(listeners, policy);
+  const allowlist = desired.policy === 'closed' ? buildAllowlist(taken, desired.hostPorts) : null;
+  const isClosing = desired.policy !== 'off';
+  const { opened } = state.now;
+  const found = { desired, policy, local, allowlist, isClosing, taken, listeners, opened };
+  const admits = filterOf(policy, allowlist, local.interfaces);
+  const seen = isClosing ? await connectionsOf(machine, null) : [];
+  const blocked = seen.filter((one) => !admits(one));
+  return { rows: rowsOf(found), refused: refusedRows(found, blocked), others: [], sshPorts };
 }

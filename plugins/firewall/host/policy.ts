@@ -15,6 +15,7 @@ import { isPort } from '../../shared/network-rules.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
 
 export type Protocol = 'tcp' | 'udp';
+export type Port = Pick<DesiredRule, 'protocol' | 'port'>;
 
 export interface Policy {
   /** TCP ports that are always open to everyone, regardless of other rules. */
@@ -37,9 +38,7 @@ export interface Policy {
   readonly tunnel?: FirewallTunnel | undefined;
 }
 
-export interface Rule {
-  readonly protocol: Protocol;
-  readonly port: number;
+export interface Rule extends Port {
   /** The address that the rule applies to, or null for all of the host's addresses. */
   readonly at: string | null;
   /** The allowed sources, or null to allow anyone. */

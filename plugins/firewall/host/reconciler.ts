@@ -2,31 +2,26 @@
  * Reconciles the nftables table with the desired state: builds the policy, activates a stricter allowlist provisionally
  * until it is confirmed, and closes connections that are now forbidden.
  */
-import type { PluginContext } from '../../api.ts';
 import type { DesiredFirewall } from '../schema/desired.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { connectionsOf, closeConnection, closedMax, type Connection } from './connections.ts';
 import type { KernelTable } from './kernel-table.ts';
 import { listenersOf } from './listeners.ts';
-import type { HostInspector } from './host-inspector.ts';
-import { type Machine, orNone } from './machine.ts';
-import { closesAnything, policyOf, type Policy, type HostState } from './policy.ts';
+import type { HostInspector, HostAccess } from './host-inspector.ts';
+import { orNone } from './machine.ts';
+import { closesAnything, policyOf, type Policy, type HostState, type Port } from './policy.ts';
 import { tableOf, type Table } from './table-text.ts';
 import type { LockoutRisk, Trial, Trials } from './trial.ts';
-import { changedPorts, filterOf, type Port } from './verdict.ts';
+import { changedPorts, filterOf } from './verdict.ts';
 import { isNarrower, unmanagedListeners, buildAllowlist, type Allowlist } from './allowlist.ts';
 import type { Witness } from './witness.ts';
 import { blocksMore, outgoingChains } from './outgoing.ts';
 import { isSameValue } from '../../../crdt/same-value.ts';
-import type { StateFile } from '../../shared/state.ts';
-import { type State, bootRulesName } from './files.ts';
+import { bootRulesName } from './files.ts';
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 
-export interface Parts {
-  readonly context: PluginContext;
-  readonly machine: Machine;
-  readonly state: StateFile<State>;
+export interface Parts extends HostAccess {
   readonly table: KernelTable;
   readonly inspector: HostInspector;
   readonly trials: Trials;

@@ -11,7 +11,7 @@
  */
 import { isIpv6, maskOf } from './networks.ts';
 import { callersByDestination, type Policy, type Rule, isPlainPath } from './policy.ts';
-import { openUdpPorts, type AllowlistEntry, type Allowlist } from './allowlist.ts';
+import { openUdpPorts, type Allowlist } from './allowlist.ts';
 import { aliasNetwork, probePort } from '../../../crdt/addresses/tunnel-address.ts';
 
 export interface Table {
@@ -80,8 +80,8 @@ export function tableOf(
     ...outgoing,
   };
   const body = [
-    ...Object.entries(chains).map(([name, rules]) => chainText(name, rules.join('\n'))),
-    ...[...numbered].map(([text, name]) => chainText(name, text)),
+    ...Object.entries(chains).map(([name, rules]) => `chain ${name} {\n${rules.join('\n')}\n}`),
+    ...[...numbered].map(([text, name]) => `chain ${name} {\n${text}\n}`),
   ];
   return {
     body: [...entranceRules(policy), '}', ...body].join('\n'),
@@ -127,10 +127,6 @@ export function loadText({ name, table, stamp, trialMs, formerNumbered }: Load):
 /** Returns the commands that remove a table. Adding it first ensures that the delete cannot fail. */
 export function removalText(name: string): string {
   return `add table inet ${name}\ndelete table inet ${name}`;
-}
-
-function chainText(name: string, rules: string): string {
-  return `chain ${name} {\n${rules}\n}`;
 }
 
 /** Renders a rule with a list, or nothing if the list is empty, because nft has no syntax for an empty list. */
@@ -273,10 +269,10 @@ function insideRules(
 }
 
 function allowlistRules(allowlist: Allowlist): string[] {
-  return allowlist === null ? ['accept'] : [...allowlist.flatMap(allowlistEntryRules), 'goto shut'];
-}
-
-function allowlistEntryRules({ protocol, first, last, from }: AllowlistEntry): string[] {
-  const ports = `${protocol} dport ${first}${last === first ? '' : `-${last}`} `;
-  return from === null ? [`${ports}goto visit`] : fromRules(from, 'goto visit', ports);
+  if (allowlist === null) return ['accept'];
+  const rules = allowlist.flatMap(({ protocol, first, last, from }) => {
+    const ports = `${protocol} dport ${first}${last === first ? '' : `-${last}`} `;
+    return from === null ? [`${ports}goto visit`] : fromRules(from, 'goto visit', ports);
+  });
+  return [...rules, 'goto shut'];
 }

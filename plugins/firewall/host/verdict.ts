@@ -1,20 +1,17 @@
 /** Predicts whether the firewall table would accept an existing connection if it were opened now. No side effects. */
 import { distinctNetworks, isIpv6, matcherOf } from './networks.ts';
-import { callersByDestination, ownAddresses, ruleKey } from './policy.ts';
-import type { Interface, Policy, Protocol, Rule } from './policy.ts';
+import { callersByDestination, ownAddresses, ruleKey, type Port } from './policy.ts';
+import type { Interface, Policy, Rule } from './policy.ts';
 import { openUdpPorts, type Allowlist } from './allowlist.ts';
 import { hasPort } from '../schema/settings.ts';
 import { isContainerBridge } from '../../shared/bridge.ts';
 
 /** A connection attempt as the client sent it, before address translation. */
-export interface Attempt {
-  readonly protocol: Protocol;
+export interface Attempt extends Port {
   readonly source: string;
   readonly destination: string;
-  readonly port: number;
 }
 
-export type Port = Pick<Attempt, 'protocol' | 'port'>;
 export type ConnectionFilter = (attempt: Attempt) => boolean;
 
 /**
@@ -27,14 +24,10 @@ export function filterOf(
   interfaces: readonly Interface[],
 ): ConnectionFilter {
   const own = new Set([...ownAddresses(interfaces), ...policy.serviceAddresses]);
-  const networksOf = (isMeant: (name: string) => boolean): ((address: string) => boolean) =>
-    matcherOf(
-      distinctNetworks(
-        interfaces
-          .flatMap((one) => (isMeant(one.name) ? one.addresses : []))
-          .filter((one) => !one.startsWith('fe80:')),
-      ),
-    );
+  const networksOf = (isMeant: (name: string) => boolean): ((address: string) => boolean) => {
+    const all = interfaces.flatMap((one) => (isMeant(one.name) ? one.addresses : []));
+    return matcherOf(distinctNetworks(all.filter((one) => !one.startsWith('fe80:'))));
+  };
   const isContainer = networksOf(isContainerBridge);
   const isOurContainer = networksOf((name) => policy.bridges.includes(name));
   const serviceAddresses = new Set(policy.serviceAddresses);

@@ -6,10 +6,7 @@ import { takenOverProgram } from '../../../crdt/older-reasons.ts';
 
 const namesShown = 6;
 
-export function formatFirewallState({
-  state,
-  leftMs = 0,
-}: Pick<FirewallAnswer, 'state' | 'leftMs'>): string {
+export function formatFirewallState({ state, leftMs = 0 }: FirewallAnswer): string {
   return {
     'in-force': 'active',
     none: 'no rules',

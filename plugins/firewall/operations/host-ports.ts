@@ -60,12 +60,9 @@ export async function setHostPort(
   const message = `firewall: ${text} is ${from === null ? 'closed' : `allowed${who}`} on ${words}`;
   const obstacles = value === true ? [] : staysOpen(node, range, ports, neverClosed);
   const isKnown = obstacles.length > 0 || same.some((one) => one.from !== false);
+  const inactive = `the firewall policy is ${policy}, so this rule takes effect only after \`trellis env set firewall closed\``;
   const warnings = [
-    ...(policy === 'closed'
-      ? []
-      : [
-          `the firewall policy is ${policy}, so this rule takes effect only after \`trellis env set firewall closed\``,
-        ]),
+    ...(policy === 'closed' ? [] : [inactive]),
     ...obstacles,
     ...(from === null && !isKnown ? await unknownPortWarnings(context, given, range) : []),
   ];

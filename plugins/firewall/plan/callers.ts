@@ -5,7 +5,6 @@
 import { compareText } from '../../../crdt/codec.ts';
 import { joinedServices } from '../../../crdt/containers/shared-namespaces.ts';
 import type { HostId } from '../../../crdt/ids.ts';
-import type { Service } from '../../../crdt/objects.ts';
 import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { numberedPorts, type FirewallInputs } from './firewall-inputs.ts';
@@ -22,7 +21,9 @@ export const callersOf = memoized((inputs: PlanInputs): ReadonlyMap<string, read
     ({ need }) => need.service,
   );
   const sharing = Map.groupBy(
-    inputs.services.flatMap((caller) => networksOf(caller).map((name) => ({ caller, name }))),
+    inputs.services.flatMap((caller) =>
+      Object.keys(caller.networks ?? {}).map((name) => ({ caller, name })),
+    ),
     ({ name }) => name,
   );
   const undeclared = inputs.services.map((service) => ({
@@ -37,7 +38,7 @@ export const callersOf = memoized((inputs: PlanInputs): ReadonlyMap<string, read
         ...(needs.get(service.name) ?? []).filter(
           ({ need }) => (need.port ?? port.name) === port.name,
         ),
-        ...networksOf(service).flatMap((name) => sharing.get(name) ?? []),
+        ...Object.keys(service.networks ?? {}).flatMap((name) => sharing.get(name) ?? []),
       ];
       // A container that shares another service's network connects from that service's address.
       const names = all.flatMap(({ caller: { name, networkMode } }) => [
@@ -48,10 +49,6 @@ export const callersOf = memoized((inputs: PlanInputs): ReadonlyMap<string, read
     }),
   );
 });
-
-function networksOf({ networks = {} }: Service): readonly string[] {
-  return Object.keys(networks);
-}
 
 /**
  * Returns a function that lists the hosts that the firewall treats as running a service. Hosts that have an instance

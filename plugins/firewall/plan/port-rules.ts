@@ -178,11 +178,9 @@ function declaredClients(
     ];
     const named = services.filter((name) => name !== service.name);
     const parts = [
-      ...(balancers.length === 0
-        ? []
-        : [`load balancers ${firstOf(balancers.map(({ name }) => name))}`]),
-      ...(named.length === 0 ? [] : [firstOf(named)]),
-    ];
+      balancers.length > 0 && `load balancers ${firstOf(balancers.map(({ name }) => name))}`,
+      firstOf(named),
+    ].filter(Boolean);
     return {
       hosts: [...services.flatMap(hostsOf), ...balancers.map(({ id }) => id)],
       words: `for ${parts.join(' and ') || 'its own instances only'}`,

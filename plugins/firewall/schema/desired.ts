@@ -1,5 +1,5 @@
 /** The part of a host's desired state that defines who may connect to it. Like `api.ts`, this file imports only types. */
-import type { FirewallPolicy, PortRange } from './settings.ts';
+import type { FirewallPolicy, PortSetting } from './settings.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { OutgoingLimits } from './outgoing.ts';
 
@@ -95,12 +95,7 @@ export interface DesiredCallee {
   readonly callers: readonly string[];
 }
 
-export interface DesiredHostPort extends PortRange {
-  /**
-   * Who may connect: true for anyone, false if the port was closed with `trellis firewall close`, or a list of
-   * networks.
-   */
-  readonly from: boolean | readonly string[];
+export interface DesiredHostPort extends Omit<PortSetting, 'scope'> {
   /** Why the rule exists, for display, such as 'allowed for role web'. */
   readonly askedBy: string;
 }
