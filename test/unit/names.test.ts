@@ -5,14 +5,18 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, test } from 'vitest';
 import { clientsIn } from '../../plugins/names/host/connections.ts';
-import { readShared, replaceShared } from '../../plugins/names/host/files.ts';
+import {
+  readShared,
+  replaceShared,
+  renderHostsBlock,
+  replaceHostsBlock,
+} from '../../plugins/names/host/hosts-block.ts';
 import {
   bridgesOf,
   parseSockets,
   subnetOf,
   linkLocalIn,
 } from '../../plugins/names/host/host-network.ts';
-import { renderHostsBlock, replaceHostsBlock } from '../../plugins/names/host/hosts-block.ts';
 import { hasEngineRules, internalNetworks } from '../../plugins/names/host/engine-rules.ts';
 import {
   applyRules,

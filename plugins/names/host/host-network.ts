@@ -61,9 +61,7 @@ export function bridgesOf(
   for (const link of interfaces) {
     for (const { address, prefixLength } of link.addresses) {
       const subnet = subnetOf(address, prefixLength);
-      const holds = others.some(
-        (other) => other !== address && subnetOf(other, prefixLength) === subnet,
-      );
+      const holds = others.some((other) => subnetOf(other, prefixLength) === subnet);
       if (prefixLength < 32 && (holds || link.name === own))
         found.push({ name: link.name, subnet });
     }

@@ -1,12 +1,17 @@
 /**
  * Maintains service names in /etc/hosts, in one marked block per daemon. All other lines are preserved byte for byte.
- * No side effects.
  *
  * If the file does not end with a line break, the block adds one and notes that in its first line, so that removing the
  * block also removes the break.
  */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { DesiredView } from '../../api.ts';
+import { constants, existsSync } from 'node:fs';
+import { chown, open, readFile, realpath, stat } from 'node:fs/promises';
+import { selinuxDir } from '../../shared/selinux.ts';
+import { runTool } from '../../shared/tools.ts';
+import { writeDurably } from '../../shared/atomic-file.ts';
+import { orNull, isCode } from '../../shared/system-calls.ts';
 
 /** The maximum number of names. A longer file would slow down every lookup on the host. */
 const namesMax = 5_000;
@@ -34,14 +39,15 @@ export function renderHostsBlock(
 /** Replaces this host's block in `text`, appends it if it is missing, or removes it if `block` is ''. */
 export function replaceHostsBlock(text: string, hostId: HostId, block: string): string {
   const found = findBlock(text, hostId);
+  const marked = block.replace(beginOf(hostId), beginOf(hostId) + breakMark);
   if (found === null) {
     if (block === '') return text;
     const needsBreak = text !== '' && !text.endsWith('\n');
-    return needsBreak ? `${text}\n${marked(block, hostId)}` : text + block;
+    return needsBreak ? `${text}\n${marked}` : text + block;
   }
   const { before, after, hasBreak } = found;
   if (block === '') return (hasBreak && after === '' ? before.slice(0, -1) : before) + after;
-  return before + (hasBreak ? marked(block, hostId) : block) + after;
+  return before + (hasBreak ? marked : block) + after;
 }
 
 function isHostName(name: string): boolean {
@@ -76,10 +82,6 @@ function findBlock(
 const siteMark = ' # site of trellis';
 const breakMark = ' (with the line break before)';
 
-function marked(block: string, hostId: HostId): string {
-  return block.replace(beginOf(hostId), beginOf(hostId) + breakMark);
-}
-
 function isOurLine(line: string): boolean {
   if (line.endsWith(siteMark)) return true;
   const [address = '', name = '', ...rest] = line.split(' ');
@@ -99,4 +101,37 @@ function beginOf(hostId: HostId): string {
 
 function endOf(hostId: HostId): string {
   return `# end trellis ${hostId.slice(0, 8)}`;
+}
+
+/** Other programs may write /etc/hosts in any encoding. Latin-1 preserves every byte, and the Trellis lines are ASCII. */
+const sharedEncoding = 'latin1';
+
+/** Reads a shared file in the encoding that `replaceShared` writes, or returns null if it does not exist. */
+export function readShared(path: string): Promise<string | null> {
+  return orNull(readFile(path, sharedEncoding));
+}
+
+/**
+ * Replaces a shared file, keeping its mode, owner and label, atomically if possible. In a container, /etc/hosts is a bind
+ * mount that cannot be renamed over (EBUSY), so it is rewritten in place.
+ */
+export async function replaceShared(path: string, text: string): Promise<void> {
+  // Replace the target of a symbolic link, not the link itself.
+  const real = (await orNull(realpath(path))) ?? path;
+  const old = await stat(real).catch(() => null);
+  const mode = (old?.mode ?? 0o644) & 0o7777;
+  const bytes = Buffer.from(text, sharedEncoding);
+  try {
+    await writeDurably(real, bytes, mode, async (temporary) => {
+      if (old) await chown(temporary, old.uid, old.gid);
+      if (existsSync(`${selinuxDir}/enforce`))
+        await runTool('chcon', ['--reference', real, temporary]);
+    });
+  } catch (error) {
+    if (old === null || !isCode(error, 'EBUSY', 'EXDEV', 'EACCES', 'EPERM', 'EROFS')) throw error;
+    await using file = await open(real, constants.O_WRONLY);
+    await file.write(bytes, 0, bytes.length, 0);
+    await file.truncate(bytes.length);
+    await file.sync();
+  }
 }

@@ -113,10 +113,7 @@ export interface Table {
   readonly rules: readonly string[];
 }
 
-export interface Tables {
-  readonly nat: Table;
-  readonly filter: Table;
-}
+export type Tables = Readonly<Record<'nat' | 'filter', Table>>;
 
 /** Reads all iptables tables with one command, because spawning a process briefly blocks the daemon. */
 export async function readTables(program: string, signal?: AbortSignal): Promise<Tables> {

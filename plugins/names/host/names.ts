@@ -17,7 +17,7 @@ import type {
   RunningPlugin,
 } from '../../api.ts';
 import { closeConnections, forgetClosed, forgetUnanswered, flushUdp } from './connections.ts';
-import { readShared, replaceShared } from './files.ts';
+import { readShared, replaceShared, renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { FixedPorts } from './fixed-ports.ts';
 import {
   Forwarding,
@@ -37,7 +37,6 @@ import {
   setHairpin,
   addressesIn,
 } from './host-network.ts';
-import { renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { purgeRules, readTables } from './iptables.ts';
 import { byAddress } from './service-address-rules.ts';
 import { chainsOf } from './rules.ts';
@@ -146,7 +145,9 @@ export class RunningNames implements RunningPlugin {
     // container on the host network.
     const chosen = new Set(routes.filter(isChosen).map(keyOf));
     const taken = new Set([...listening].filter((key) => !chosen.has(key)));
-    run.failures.push(...routes.flatMap((route) => takenFailure(view, route, taken) ?? []));
+    const blocked = routes.filter((route) => taken.has(keyOf(route)));
+    for (const route of blocked)
+      if (route.port.local.length > 0) run.failures.push(takenFailure(view, route));
     const found = { routes, otherPorts, interfaces, taken };
     await run.step('address', () => this.#keepAddresses(run, view, found, signal));
     const kept = await run.step('rules', () => this.#rules.keep(view, found, signal));
@@ -172,7 +173,7 @@ export class RunningNames implements RunningPlugin {
       virtualAddress: view.virtualAddress,
       ports: routes.length,
       ...(Object.keys(this.#leads).length > 0 && { leads: this.#leads }),
-      taken: [...taken].filter((key) => routes.some((route) => keyOf(route) === key)).toSorted(),
+      taken: blocked.map(keyOf).toSorted(),
       listening: fixedListeners(listening),
       faults: run.failures.slice(0, failuresMax).map(publishedFault),
       // Commands that wait for a service to be reachable everywhere use this list to see that the host has opened its
@@ -423,13 +424,8 @@ function publishedFault({ item, code, message, details }: ItemFailure) {
   return { item, code, message, isDisputed: details?.['isDisputed'] === true };
 }
 
-function takenFailure(
-  view: DesiredView,
-  route: UsableRoute,
-  taken: ReadonlySet<string>,
-): ItemFailure | null {
-  const { protocol, number, local } = route.port;
-  if (local.length === 0 || !taken.has(keyOf(route))) return null;
+function takenFailure(view: DesiredView, route: UsableRoute): ItemFailure {
+  const { protocol, number } = route.port;
   const details = { port: number, host: view.hostName, owner: 'another program' };
   const message = `port ${number}/${protocol} is in use by another program: other hosts cannot reach ${itemOf(route)} on this host`;
   return { item: itemOf(route), code: 'PORT_TAKEN', message, details, isTransient: true };

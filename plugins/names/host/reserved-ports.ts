@@ -181,37 +181,24 @@ async function open(
   place: PortBinding,
   onClient: (client: Socket) => void,
 ): Promise<Close | string> {
-  const opened = await (place.protocol === 'tcp' ? openTcp(place, onClient) : openUdp(place));
+  const opened = await bind(place, onClient);
   // Behind 1:1 NAT the advertised address is not a local one, and traffic may arrive on any address.
   const isElsewhere =
     opened === 'EADDRNOTAVAIL' && !place.address.startsWith('::') && place.isAlone !== true;
   return isElsewhere ? await open({ ...place, address: '0.0.0.0' }, onClient) : opened;
 }
 
-function openTcp(
-  { port, address }: PortBinding,
-  onClient: (client: Socket) => void,
-): Promise<Close | string> {
+function bind(place: PortBinding, onClient: (client: Socket) => void): Promise<Close | string> {
+  const { protocol, port, address } = place;
+  const options = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
   return new Promise((resolve) => {
-    const server = createServer(
-      { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: 60_000 },
-      onClient,
-    );
-    server.unref();
-    server.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    // Closing the listener does not interrupt proxied connections.
-    server.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, () =>
-      resolve(() => void server.close()),
-    );
-  });
-}
-
-function openUdp({ port, address }: PortBinding): Promise<Close | string> {
-  return new Promise((resolve) => {
-    const socket = createSocket('udp4');
+    const socket = protocol === 'tcp' ? createServer(options, onClient) : createSocket('udp4');
     socket.unref();
     socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
-    socket.bind({ port, address, exclusive: true }, () => resolve(() => void socket.close()));
+    // Closing the listener does not interrupt proxied connections.
+    const done = (): void => resolve(() => void socket.close());
+    if ('bind' in socket) socket.bind({ port, address, exclusive: true }, done);
+    else socket.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, done);
   });
 }
 

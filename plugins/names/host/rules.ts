@@ -19,7 +19,7 @@ import type { HostId } from '../../../crdt/ids.ts';
 import { balance, inboundOf, inboundTargetsOf, targetsOf, spread, samePort } from './balance.ts';
 import { fixedRules } from './fixed-rules.ts';
 import { serviceAddressRules } from './service-address-rules.ts';
-import type { Bridge, RuleInputs } from './rule-inputs.ts';
+import type { Bridge, RuleInputs, ChainRules } from './rule-inputs.ts';
 import { isIpv4, isSubnet, type UsableRoute } from './usable-routes.ts';
 import { projectNetworkRules } from './engine-rules.ts';
 
@@ -39,12 +39,7 @@ export interface RuleSet {
   readonly jumps: readonly Jump[];
 }
 
-export interface Chains {
-  readonly nat: string;
-  readonly post: string;
-  readonly forward: string;
-  readonly input: string;
-}
+export type Chains = Readonly<Record<keyof ChainRules | 'input', string>>;
 
 /** Returns this host's chain names, which stay within the iptables limit of 28 characters. */
 export function chainsOf(hostId: HostId): Chains {

@@ -53,11 +53,8 @@ export function serviceAddressRules(
     }
     const { local = [], remote = [] } = undeclared.get(address) ?? {};
     const targets = [...samePort(local, true), ...samePort(remote, false)];
-    rules.push(
-      ...(targets.length > 0
-        ? spread(chain, [destination], targets)
-        : [`-A ${chain} ${destination} -j ${none}`]),
-    );
+    if (targets.length > 0) rules.push(...spread(chain, [destination], targets));
+    else rules.push(`-A ${chain} ${destination} -j ${none}`);
   }
   const jumps = [...parts.keys()].map(
     (part) => `-A ${own} -d 169.254.${part * partBlocks}.0/22 -j ${named(`OWN${part}`)}`,
