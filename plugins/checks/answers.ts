@@ -1,14 +1,18 @@
 /** Response types of the `check` commands. They are public API: add fields, but never change or remove one. */
 
+/** The states, worst first. */
+export const checkStates = [
+  'failing',
+  'retrying',
+  'unknown',
+  'pending',
+  'ok',
+  'skipped',
+  'disabled',
+] as const;
+
 /** `retrying` has failed fewer than `failures` times, `unknown` is an offline host, and `skipped` does not apply there. */
-export type HostCheckState =
-  | 'failing'
-  | 'retrying'
-  | 'unknown'
-  | 'pending'
-  | 'ok'
-  | 'skipped'
-  | 'disabled';
+export type HostCheckState = (typeof checkStates)[number];
 
 export interface CheckHostRow {
   readonly host: string;

@@ -1,13 +1,6 @@
 /** Commands for the checks that hosts run. */
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import {
-  hostFlag,
-  maxFlag,
-  mutation,
-  reads,
-  stringFlag,
-  waitTimeLimitMs,
-} from '../../daemon/cli/flags.ts';
+import { changes, hostFlag, maxFlag, mutation, reads, stringFlag } from '../../daemon/cli/flags.ts';
 import type {
   CheckAccepted,
   CheckDiff,
@@ -20,7 +13,6 @@ import { checkTable, diffTables, previewAccept, runResults } from './cli/views.t
 const nameArg = { name: 'NAME', param: 'name', isName: true } as const;
 /** A parameter named `host` would keep the call from being forwarded to another environment. */
 const onHost = { ...hostFlag('Use only this host'), param: 'onHost' } as const;
-const runs = { ...mutation('operator'), timeLimitMs: waitTimeLimitMs } as const;
 
 export default section('looking', {
   'check ls': command({
@@ -35,7 +27,7 @@ export default section('looking', {
   'check run': command({
     summary: 'Run a check now, or test a log check against a line',
     about: 'Exits with code 1 if the check does not pass on a host, or if the line does not match.',
-    ...runs,
+    ...changes,
     positionals: [nameArg],
     flags: [
       onHost,
@@ -91,7 +83,7 @@ export default section('looking', {
   }),
   'check probe': command({
     summary: 'Run a check on this host; other hosts call this',
-    ...runs,
+    ...changes,
     otherEnv: 'refuse',
     positionals: [nameArg],
     answer: typed<CheckHostRow>(),

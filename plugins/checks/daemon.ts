@@ -1,10 +1,10 @@
 /** Runs checks on hosts. */
 import { definePlugin } from '../../daemon/plugin.ts';
 import { agentKey, CheckAgent } from './agent/agent.ts';
-import { listingsToKeep } from './agent/baselines.ts';
 import { checkOperations } from './operations.ts';
 import { checksTopic } from './report.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
+import { listingsToKeep } from './status.ts';
 
 export default definePlugin({
   operations: checkOperations,

@@ -6,8 +6,7 @@ import { memoized } from '../../crdt/memoized.ts';
 import type { HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { builtIn, isBuiltIn } from './schema/built-in.ts';
-import { formsOf, type CheckForm, type CheckSpec } from './schema/kind.ts';
+import { builtIn, isBuiltIn, formsOf, type CheckForm, type CheckSpec } from './schema/kind.ts';
 
 export interface HostCheck extends CheckSpec {
   /** The key of the check's results. Configuring a built-in check keeps them. */

@@ -29,12 +29,10 @@ function symptomOf(status: CheckStatus): Symptom {
   );
   const names = (list: readonly HostResult[]): string => listed(list.map(({ host }) => host.name));
   const first = online[0] ?? silent[0]!;
-  const parts = [
-    ...(online.length === 0 ? [] : [`is failing on ${names(online)}`]),
-    ...(silent.length === 0
-      ? []
-      : [`is unknown on ${names(silent)} (offline), where it last failed`]),
-  ];
+  const parts: string[] = [];
+  if (online.length > 0) parts.push(`is failing on ${names(online)}`);
+  if (silent.length > 0)
+    parts.push(`is unknown on ${names(silent)} (offline), where it last failed`);
   const isShared = failing.every(({ result }) => result.reason === first.result.reason);
   return {
     subject: check.name,

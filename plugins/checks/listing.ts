@@ -4,6 +4,7 @@ import type { Hash } from '../../crdt/ids.ts';
 import type { Blobs } from '../api.ts';
 import type { ListingChange } from './answers.ts';
 import type { Timers } from '../timers.ts';
+import { createHash } from 'node:crypto';
 
 export type Listing = ReadonlyMap<string, string>;
 
@@ -12,10 +13,6 @@ export function listingOf(items: Iterable<readonly [string, string]>): Listing {
   const groups = [...Map.groupBy(items, ([name]) => name)].toSorted(([a], [b]) => (a < b ? -1 : 1));
   const valuesOf = (own: (readonly [string, string])[]): string[] => own.map(([, value]) => value);
   return new Map(groups.map(([name, own]) => [name, valuesOf(own).toSorted().join(', ')]));
-}
-
-export function encodeListing(listing: Listing): Uint8Array {
-  return Buffer.from(JSON.stringify([...listing]));
 }
 
 export type ListingSource = { readonly blobs: Blobs; readonly timers: Timers };
@@ -40,4 +37,10 @@ export function changesBetween(before: Listing, after: Listing): readonly Listin
       accepted: before.get(item) ?? null,
       current: after.get(item) ?? null,
     }));
+}
+
+export async function storeListing(blobs: Blobs, listing: Listing): Promise<string> {
+  const bytes = Buffer.from(JSON.stringify([...listing]));
+  const known = createHash('sha256').update(bytes).digest('hex') as Hash;
+  return blobs.has(known) ? known : (await blobs.put(bytes)).hash;
 }

@@ -18,13 +18,14 @@ import { memberOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
 import { agentKey } from './agent/agent.ts';
 import { matchesText } from './agent/log-watch.ts';
-import type {
-  CheckAccepted,
-  CheckDiff,
-  CheckHostRow,
-  CheckList,
-  CheckRunAnswer,
-  HostCheckState,
+import {
+  type CheckAccepted,
+  type CheckDiff,
+  type CheckHostRow,
+  type CheckList,
+  type CheckRunAnswer,
+  type HostCheckState,
+  checkStates,
 } from './answers.ts';
 import commands from './commands.ts';
 import { checksOf, isComparing, type HostCheck } from './definitions.ts';
@@ -44,18 +45,8 @@ interface Selection {
   readonly onHost?: string | undefined;
 }
 
-const order: readonly HostCheckState[] = [
-  'failing',
-  'retrying',
-  'unknown',
-  'pending',
-  'ok',
-  'skipped',
-  'disabled',
-];
-
 function byState(a: { state: HostCheckState }, b: { state: HostCheckState }): number {
-  return order.indexOf(a.state) - order.indexOf(b.state);
+  return checkStates.indexOf(a.state) - checkStates.indexOf(b.state);
 }
 
 export function checkOperations(tools: HostTools): readonly Operation[] {

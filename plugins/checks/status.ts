@@ -5,6 +5,8 @@ import { count } from '../../crdt/listed.ts';
 import { checksOf, isOnHost, probersMax, runnersOf, type HostCheck } from './definitions.ts';
 import { checksTopic, type Report, type Result, resultShape, noReport } from './report.ts';
 import { checksLevel } from './schema/kind.ts';
+import type { Hash } from '../../crdt/ids.ts';
+import { isWitness } from '../../crdt/witness-hosts.ts';
 
 export interface HostResult {
   readonly host: HostView;
@@ -80,4 +82,15 @@ export function describeSystem(
       updates: `${updates.all} pending, ${updates.security} for security (package lists are ${age(updates.listsMs)} old)`,
     }),
   };
+}
+
+/** Returns the listings of this host and, unless it is a witness, of the two that follow it by name. */
+export function listingsToKeep(node: NodeApi): readonly Hash[] {
+  const hosts = checkingHosts(node);
+  const index = hosts.findIndex(({ id }) => id === node.self.host);
+  const results = [...hosts, ...hosts]
+    .slice(index, index + (isWitness(hosts[index] ?? {}) ? 1 : 3))
+    .flatMap((host) => Object.values(reportOf(node, host).results));
+  const hashes = results.flatMap(({ accepted, current }) => [accepted, current]);
+  return [...new Set(hashes)].filter(Boolean) as Hash[];
 }

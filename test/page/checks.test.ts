@@ -10,7 +10,7 @@ import { silentLog as log } from '../../daemon/logger.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import { agentKey, CheckAgent } from '../../plugins/checks/agent/agent.ts';
-import { builtIn } from '../../plugins/checks/schema/built-in.ts';
+import { builtIn } from '../../plugins/checks/schema/kind.ts';
 import { runnerKey, TaskRunner } from '../../plugins/tasks/runner.ts';
 import { launch, pageOf } from './browser.ts';
 import { hostile } from './small.ts';

@@ -9,7 +9,7 @@ import { logsKey, type WrittenLine } from '../../logs/service.ts';
 import { isInContainer } from '../../shared/container.ts';
 import { tasksKey } from '../../tasks/service.ts';
 import { checksOf, isComparing, runnersOf, type HostCheck } from '../definitions.ts';
-import { loadListing } from '../listing.ts';
+import { loadListing, storeListing, changesBetween, type Listing } from '../listing.ts';
 import {
   checksTopic,
   type Report,
@@ -20,17 +20,16 @@ import {
   noReport,
 } from '../report.ts';
 import { acceptPointer } from '../schema.ts';
-import { checkingHosts, noResult } from '../status.ts';
-import { compareListing, listingsToKeep, storeListing } from './baselines.ts';
-import { listFiles } from './files.ts';
+import { checkingHosts, noResult, listingsToKeep } from '../status.ts';
+import { listFiles, failedUnits, requestUrl, runCommand, timedOut } from './probes.ts';
 import { listHardware } from './hardware.ts';
 import { Limits } from './limits.ts';
 import { logOutcome, LogWatch } from './log-watch.ts';
 import { dueMs, failed, nextResult, outcomeOf, passed, type Outcome } from './outcome.ts';
-import { failedUnits, requestUrl, runCommand, timedOut } from './probes.ts';
 import { UpdateCounter } from './updates.ts';
 import { parseAs } from '../../../crdt/shapes.ts';
 import { defineState, StateFile } from '../../shared/state.ts';
+import { formatChange, kindOf } from '../format.ts';
 
 export const agentKey: PluginKey<CheckAgent> = 'check-agent';
 
@@ -175,7 +174,7 @@ export class CheckAgent {
       if (listing !== undefined) {
         current = await storeListing(blobs, listing);
         const accepted = this.#resultOf(check).accepted || current;
-        if (accepted !== current) outcome = await compareListing(this.#context, listing, accepted);
+        if (accepted !== current) outcome = await this.#compare(listing, accepted);
       }
     } catch (error) {
       // A built-in check that cannot run raises no finding, but neither does it resolve one.
@@ -194,6 +193,18 @@ export class CheckAgent {
       tookMs: Math.round(clock.monotonicMs() - startedMs),
     });
     return { result: this.#resultOf(check), output: outcome.output?.slice(-8_000) ?? '' };
+  }
+
+  async #compare(listing: Listing, accepted: string): Promise<Outcome> {
+    const before = await loadListing(this.#context, accepted);
+    if (before === null)
+      return failed('something changed, and no online host has the accepted listing');
+    const changes = changesBetween(before, listing);
+    if (changes.length === 0) return passed;
+    const counts = [...Map.groupBy(changes, kindOf)].map(
+      ([kind, { length }]) => `${length} ${kind}`,
+    );
+    return { ...failed(counts.join(', '), changes.map(formatChange).join('\n')), isCertain: true };
   }
 
   async #probe(check: HostCheck, signal: AbortSignal): Promise<Outcome> {

@@ -17,7 +17,6 @@ import { listed } from '../../../crdt/listed.ts';
 import type { Grant } from '../../../crdt/privileges/privilege.ts';
 import { readSchedule } from '../../../crdt/schedule/schedule.ts';
 import { boundsForm, dayMs, type Bounds } from './bounds.ts';
-import { builtIn, isBuiltIn } from './built-in.ts';
 
 export interface CheckFields {
   readonly command?: readonly string[];
@@ -45,17 +44,29 @@ export interface CheckFields {
 }
 
 export type CheckSpec = ObjectSpec & CheckFields;
-export type CheckForm =
-  | 'command'
-  | 'files'
-  | 'log'
-  | 'url'
-  | 'limits'
-  | 'doctor'
-  | 'hardware'
-  | 'units';
+export type CheckForm = 'command' | 'files' | 'url' | BuiltInForm;
 
 export const checksLevel = 7;
+
+const hourMs = 3_600_000;
+
+/**
+ * The checks that every host runs unless the configuration has a check of the same name. `delayMs` keeps the first run
+ * out of the daemon's start.
+ */
+export const builtIn = {
+  disk: { form: 'limits', max: { diskUsed: 90 }, delayMs: 30_000 },
+  doctor: { form: 'doctor', everyMs: hourMs, delayMs: 30_000 },
+  hardware: { form: 'hardware', delayMs: 30_000 },
+  kernel: { form: 'log', logSource: 'kernel', delayMs: 30_000 },
+  units: { form: 'units', delayMs: 30_000 },
+  updates: { form: 'limits', max: { updateAge: 14 * dayMs }, everyMs: hourMs, delayMs: 600_000 },
+} as const;
+type BuiltInForm = (typeof builtIn)[keyof typeof builtIn]['form'];
+
+export function isBuiltIn(name: string): name is keyof typeof builtIn {
+  return Object.hasOwn(builtIn, name);
+}
 
 export function formsOf(check: CheckFields): readonly CheckForm[] {
   const forms = (['command', 'files', 'log', 'url'] as const).filter(

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { CheckAgent } from '../../../plugins/checks/agent/agent.ts';
-import { builtIn } from '../../../plugins/checks/schema/built-in.ts';
+import { builtIn } from '../../../plugins/checks/schema/kind.ts';
 import { failingChecks } from '../../../plugins/checks/status.ts';
 import { worldWith } from '../environments/world.ts';
 import { Timers } from '../../../plugins/timers.ts';
