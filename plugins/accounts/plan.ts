@@ -21,13 +21,11 @@ export default definePlanHooks({
       const [old, next] = [was!.get(name), is!.get(name)];
       const [from, to] = [hostsOf(old, before), hostsOf(next, after)];
       const what = describeChange(old, next);
-      const moves = [
-        ['added to', to.filter((host) => !from.includes(host))],
-        ['removed from', from.filter((host) => !to.includes(host))],
-      ] as const;
-      const how = moves.flatMap(([verb, hosts]) =>
-        hosts.length === 0 ? [] : `${verb} ${firstOf(hosts)}`,
-      );
+      const added = to.filter((host) => !from.includes(host));
+      const removed = from.filter((host) => !to.includes(host));
+      const how: string[] = [];
+      if (added.length > 0) how.push(`added to ${firstOf(added)}`);
+      if (removed.length > 0) how.push(`removed from ${firstOf(removed)}`);
       if (what === '' && how.length === 0) return [];
       return { name: `account ${name}`, what: what || 'changes hosts', how: how.join('; ') };
     });

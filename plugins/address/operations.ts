@@ -2,10 +2,10 @@
 import { addressFault, addressHookFault } from '../../crdt/kinds/role.ts';
 import { commandSource } from '../../crdt/kinds/object.ts';
 import type { Role } from '../../crdt/objects.ts';
-import { ClusterError, invalid, refuse } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/errors.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
-import { handle, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { handle, type ParamsOf, notFound } from '../../daemon/sdk/operations.ts';
 import { assertRole, editAndPlan, newRolePuts, objectIds } from '../../daemon/sdk/edits.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
@@ -18,11 +18,7 @@ export const addressOperations: readonly Operation[] = [
   handle(commands['address rm'], (context, given) => {
     const role = editable(nodeOf(context, given), given.role);
     if (role?.address === undefined)
-      throw new ClusterError('NOT_FOUND', {
-        kind: 'address of role',
-        name: given.role,
-        list: 'trellis address ls',
-      });
+      throw notFound('address of role', given.role, 'trellis address ls');
     const puts = ['/address', '/addressHook'].map((pointer) => ({
       object: role.id,
       pointer,
@@ -42,12 +38,10 @@ async function set(
   const role = editable(node, name);
   assertRole(node, name);
   const hook = given.hook === 'off' ? undefined : (given.hook ?? role?.addressHook);
-  const faults = {
-    'the address': addressFault(address),
-    '--hook': hook === undefined ? null : addressHookFault(hook),
-  };
-  for (const [what, fault] of Object.entries(faults))
-    if (fault !== null) throw invalid(`${what} ${fault}`);
+  const fault = addressFault(address);
+  if (fault !== null) throw invalid(`the address ${fault}`);
+  const hookFault = hook === undefined ? null : addressHookFault(hook);
+  if (hookFault !== null) throw invalid(`--hook ${hookFault}`);
   const others = [...node.envView().roles.values()].filter((one) => one !== role);
   const conflict = addressConflicts(node, [...others, { name, address }]).find(
     (one) => one.role === name,

@@ -23,15 +23,11 @@ export default definePlanHooks({
   explain: (before, after) => {
     const [was, is] = [before === null ? [] : floatingRoles(before), floatingRoles(after)];
     const changes = (from: typeof is, to: typeof is, verb: string, how: string) =>
-      to
-        .filter(
-          ({ name, address }) => !from.some((one) => one.name === name && one.address === address),
-        )
-        .map(({ name, address }) => ({
-          name: `role ${name}`,
-          what: `${verb} the address ${address}`,
-          how,
-        }));
+      to.flatMap(({ name, address }) =>
+        from.some((one) => one.name === name && one.address === address)
+          ? []
+          : { name: `role ${name}`, what: `${verb} the address ${address}`, how },
+      );
     return [
       ...changes(is, was, 'loses', ''),
       ...changes(was, is, 'gets', 'its hosts install and run keepalived'),

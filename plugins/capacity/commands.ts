@@ -10,11 +10,12 @@ import {
 import { table } from '../../daemon/cli/layout.ts';
 import type { EditAnswer } from '../../daemon/sdk/answers.ts';
 import type { CapacityAnswer } from './answers.ts';
-import { serviceColumns, serviceCells, describeProvider, roleNotes } from './format.ts';
+import { serviceCells, describeProvider, roleNotes } from './format.ts';
 
 function capacityView({ services, roles }: CapacityAnswer, { style }: ViewContext): string {
-  const titles = serviceColumns.map((one) => one.toUpperCase());
-  const parts = services.length === 0 ? [] : [table(titles, services.map(serviceCells), style)];
+  const cells = services.map(serviceCells);
+  const titles = Object.keys(cells[0] ?? {}).map((one) => one.toUpperCase());
+  const parts = cells.length === 0 ? [] : [table(titles, cells.map(Object.values), style)];
   for (const role of roles) {
     const title = `role ${role.role}: ${describeProvider(role)}`;
     const machines = role.machines.map(

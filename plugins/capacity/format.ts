@@ -1,18 +1,15 @@
 /** Text that the CLI and the web UI share. */
 import type { RentingRole, ScaledService } from './answers.ts';
 
-export const serviceColumns = [
-  'Service',
-  'Instances',
-  'Range',
-  'Wanted',
-  'Load per instance',
-  'Details',
-];
-
-export function serviceCells(row: ScaledService): string[] {
-  const { service, instances, min, max, wanted, load, details } = row;
-  return [service, String(instances), `${min}-${max}`, String(wanted), load, details];
+export function serviceCells(row: ScaledService): Record<string, string> {
+  return {
+    Service: row.service,
+    Instances: String(row.instances),
+    Range: `${row.min}-${row.max}`,
+    Wanted: String(row.wanted),
+    'Load per instance': row.load,
+    Details: row.details,
+  };
 }
 
 export function describeProvider(role: RentingRole): string {

@@ -6,19 +6,22 @@ import { nodeOf, type OperationContext } from '../../daemon/operations/operation
 import { isSameValue } from '../../crdt/same-value.ts';
 import { managersOf } from './operations.ts';
 import { ClusterError, asClusterError, invalid } from '../../daemon/errors.ts';
-import { machinesOf, rentingProblems, rentingRoles } from './status.ts';
+import { rentingProblems, rentingRoles } from './status.ts';
 import { demands } from './scaling/demand.ts';
-import { regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { envMembers, regularMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
 import { listed, count } from '../../crdt/listed.ts';
 import { isRented, providerKey } from '../../crdt/rented-hosts.ts';
 import { providerRoles } from './automation.ts';
 import type { Provider } from '../../crdt/objects.ts';
 
 function refuseWhileRenting(node: NodeApi, role: string, action: string): void {
-  const machines = machinesOf(node, role);
-  if (machines.length > 0)
+  const hosts = envMembers(node).filter((host) => isRented(host) && host.roles.includes(role));
+  const { machines = [] } = rentingRoles(node).find((one) => one.role === role) ?? {};
+  // These are the machines that the role may still be paying for.
+  const names = [...new Set([...hosts, ...machines].map(({ name }) => name))];
+  if (names.length > 0)
     throw new ClusterError('CONFLICT', {
-      reason: `cannot ${action} while role ${role} rents ${listed(machines)}`,
+      reason: `cannot ${action} while role ${role} rents ${listed(names)}`,
       todo: "set its provider's `max` to 0, and wait until `trellis capacity show` lists no machines",
     });
 }

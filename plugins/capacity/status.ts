@@ -42,10 +42,3 @@ export function rentingProblems(node: NodeApi): readonly Symptom[] {
     return [{ subject: role, text: `role ${role}: ${text}`, todo, ...stopped }, ...stuck];
   });
 }
-
-/** Lists the machines that a role may still be paying for. */
-export function machinesOf(node: NodeApi, role: string): readonly string[] {
-  const hosts = envMembers(node).filter((host) => isRented(host) && host.roles.includes(role));
-  const { machines = [] } = rentingRoles(node).find((one) => one.role === role) ?? {};
-  return [...new Set([...hosts, ...machines].map(({ name }) => name))];
-}

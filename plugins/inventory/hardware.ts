@@ -95,14 +95,11 @@ export async function readDisks(source: Source): Promise<InventoryFact['disks']>
 
 export async function readFilesystems(source: TimedSource): Promise<InventoryFact['filesystems']> {
   const mounts = await readMounts(source);
-  const seen = new Set<string>();
-  const local = mounts.filter(({ device, mount, type }) => {
-    const isLocal = localKinds.has(type) || (mount === '/' && type === 'overlay');
-    // Bind mounts list the same device several times. The first entry is its real mount point.
-    if (!isLocal || seen.has(device)) return false;
-    seen.add(device);
-    return true;
-  });
+  const all = mounts.filter(
+    ({ mount, type }) => localKinds.has(type) || (mount === '/' && type === 'overlay'),
+  );
+  // Bind mounts list the same device several times. The first entry is its real mount point.
+  const local = [...Map.groupBy(all, ({ device }) => device).values()].map((same) => same[0]!);
   const withSpace = local.slice(0, filesystemsMax).map(async ({ mount, type }) => {
     const space = await readDiskSpace(source, mount);
     return space === null ? null : { mount, type, ...space };

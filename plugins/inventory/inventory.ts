@@ -19,7 +19,7 @@ import {
   readOs,
   readPrivileges,
 } from './system.ts';
-import { queryEngine, engineEndpoint, socketOf, toolVersions } from './tools.ts';
+import { queryEngine, socketOf, toolVersions } from './tools.ts';
 import { listBlockDevices } from '../shared/block-devices.ts';
 
 export interface InventoryConfig {
@@ -47,7 +47,7 @@ export function inventoryPlugin(settings: Partial<InventoryConfig> = {}): Plugin
         intervalMs: 300_000,
         intervalScale: () => 1,
         bootIdPath: process.env['TRELLIS_BOOT_ID_PATH'] ?? null,
-        engineEndpoint: engineEndpoint(process.env),
+        engineEndpoint: process.env['DOCKER_HOST'] || 'unix:///var/run/docker.sock',
         stateDir: '/var/lib/trellis',
         ...settings,
       });
@@ -98,43 +98,38 @@ export class RunningInventory implements RunningPlugin {
   /** Does nothing, because this plugin creates nothing on the host. */
   async purge(): Promise<void> {}
 
+  /** Collects the complete inventory. Anything that cannot be read is listed in `gaps`. */
   async #take(): Promise<InventoryFact> {
-    const taken = await takeInventory(this.#config, this.#context);
+    const [config, { clock, timers }] = [this.#config, this.#context];
+    const source: TimedSource = { root: config.sysroot, gaps: [], timers };
+    const machine = await allFields({
+      hostname: readHostname(source),
+      cpu: readCpu(source),
+      memory: readMemory(source),
+      stateDisk: readStateDisk(source, config.stateDir),
+      filesystems: readFilesystems(source),
+      disks: disksWithContents(source),
+      kernel: readKernel(source),
+      os: readOs(source),
+    });
+    const state = await allFields({
+      bootId: readBootId(source, config.bootIdPath),
+      machineId: readValue(source, 'etc/machine-id').then((id) => id || null),
+      engine: queryEngine(config.engineEndpoint),
+      tools: config.sysroot === '/' ? toolVersions() : {},
+      privileges: readPrivileges(source, socketOf(config.engineEndpoint)),
+      interfaces: readInterfaces(source),
+      load: readLoad(source),
+    });
+    // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
+    const takenAtWallMs = clock.wallMs();
+    const taken: InventoryFact = { v: 1, takenAtWallMs, ...machine, ...state, gaps: source.gaps };
     this.#current = taken;
     this.#takenAtMs = this.#context.clock.monotonicMs();
     if (taken.gaps.length > 0) this.#context.log.warn('inventory.gaps', { gaps: taken.gaps });
     this.#context.publish(inventoryTopic, taken);
     return taken;
   }
-}
-
-/** Collects the complete inventory. Anything that cannot be read is listed in `gaps`. */
-async function takeInventory(
-  config: InventoryConfig,
-  { clock, timers }: PluginContext,
-): Promise<InventoryFact> {
-  const source: TimedSource = { root: config.sysroot, gaps: [], timers };
-  const machine = await allFields({
-    hostname: readHostname(source),
-    cpu: readCpu(source),
-    memory: readMemory(source),
-    stateDisk: readStateDisk(source, config.stateDir),
-    filesystems: readFilesystems(source),
-    disks: disksWithContents(source),
-    kernel: readKernel(source),
-    os: readOs(source),
-  });
-  const state = await allFields({
-    bootId: readBootId(source, config.bootIdPath),
-    machineId: readValue(source, 'etc/machine-id').then((id) => id || null),
-    engine: queryEngine(config.engineEndpoint),
-    tools: config.sysroot === '/' ? toolVersions() : {},
-    privileges: readPrivileges(source, socketOf(config.engineEndpoint)),
-    interfaces: readInterfaces(source),
-    load: readLoad(source),
-  });
-  // Take the timestamp last, because it is used to compare clocks and a scan can take seconds on a busy host.
-  return { v: 1, takenAtWallMs: clock.wallMs(), ...machine, ...state, gaps: source.gaps };
 }
 
 async function disksWithContents(source: TimedSource): Promise<InventoryFact['disks']> {

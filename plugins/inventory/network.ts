@@ -1,5 +1,5 @@
 /** Reads the host's network interfaces, with their addresses and each address's scope. */
-import { networkInterfaces, type NetworkInterfaceInfo } from 'node:os';
+import { networkInterfaces } from 'node:os';
 import type { InventoryFact } from '../../crdt/facts/inventory-fact.ts';
 import { namesIn, readValue, type Source } from './source.ts';
 
@@ -18,23 +18,20 @@ export async function readInterfaces(source: Source): Promise<readonly Interface
     const mac = await read('address');
     // Use IFF_UP, bit 0 of the flags, because `operstate` is 'unknown' for loopback and tunnels.
     const flags = Number((await read('flags')) || 0);
+    const own = (addresses[name] ?? []).slice(0, addressesPerInterfaceMax);
     return {
       name,
       mac: /^(?!00:00:00:00:00:00$)[0-9a-f]{2}(:[0-9a-f]{2}){5}$/.test(mac) ? mac : null,
       mtu: Number(await read('mtu')) || 0,
       isUp: (flags & 1) === 1,
-      addresses: (addresses[name] ?? []).slice(0, addressesPerInterfaceMax).map(described),
+      addresses: own.map(({ address, cidr, family }) => ({
+        address,
+        prefixBits: Number(cidr?.split('/')[1] ?? (family === 'IPv4' ? 32 : 128)),
+        scope: scopeOf(address),
+      })),
     };
   });
   return Promise.all(interfaces);
-}
-
-function described(info: NetworkInterfaceInfo): Interface['addresses'][number] {
-  return {
-    address: info.address,
-    prefixBits: Number(info.cidr?.split('/')[1] ?? (info.family === 'IPv4' ? 32 : 128)),
-    scope: scopeOf(info.address),
-  };
 }
 
 /** Classifies an address according to RFC 1918, 3927, 4193, 4291 and 6598. */

@@ -26,10 +26,6 @@ export async function toolVersions(
   return Object.fromEntries(await Promise.all(entries));
 }
 
-export function engineEndpoint(environment: Readonly<Record<string, string | undefined>>): string {
-  return environment['DOCKER_HOST'] || 'unix:///var/run/docker.sock';
-}
-
 /** Returns the path of a Unix socket endpoint, or null for other endpoints. */
 export function socketOf(endpoint: string): string | null {
   return endpoint.startsWith('unix://') ? endpoint.slice('unix://'.length) : null;

@@ -293,17 +293,15 @@ export class TunnelAgent {
     const current = { ...self, tunnel: this.#fact };
     const ids = new Set(peers.map(({ id }) => id));
     const { needs } = this.#context.member.node.envView();
+    const relays: Record<string, string> = {};
     const next = checked.map((peer) => {
       const other = byId.get(peer.id)!;
       const relay =
         other.tunnel === noTunnel ? peer.relay : relayOf(current, other, members, needs);
-      return { ...peer, relay: ids.has(relay ?? '') ? relay : null };
+      if (relay !== null && ids.has(relay)) relays[peer.id] = relay;
+      return { ...peer, relay: relays[peer.id] ?? null };
     });
-    this.#update({
-      relays: Object.fromEntries(
-        next.flatMap(({ id, relay }) => (relay === null ? [] : [[id, relay]])),
-      ),
-    });
+    this.#update({ relays });
     return { resets, next };
   }
 

@@ -11,16 +11,11 @@ export default definePlanHooks({
       ? {}
       : { names: [...hostNames(context), ...roleNames(context)] },
   warnings: (_, { roles, services }) =>
-    roles
-      .filter(
-        ({ name, service }) =>
-          service !== undefined &&
-          !services.some((one) => one.name === service && one.role === name),
-      )
-      .map(
-        ({ name, service }) =>
-          `the name of role ${name} does not resolve, because the role has no service ${service}`,
-      ),
+    roles.flatMap(({ name, service }) =>
+      service === undefined || services.some((one) => one.name === service && one.role === name)
+        ? []
+        : `the name of role ${name} does not resolve, because the role has no service ${service}`,
+    ),
 });
 
 function hostNames({ hosts, self, view, pathTo }: RenderContext): readonly NamedAddress[] {

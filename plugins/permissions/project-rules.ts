@@ -214,9 +214,7 @@ const ofData: typeof ofDeployment = {
   'storage/restore': named('storage', 'name'),
   'storage/discard': named('storage', 'name'),
   'storage/begin': { ...named('storage', 'name'), ...step },
-  'volume/ls': {
-    filter: ({ scope }, all) => all.filter((one) => scope.owns('service', one.service)),
-  },
+  'volume/ls': rows('service', 'service'),
   'repository/ls': {
     filter: (limits, all) =>
       all.map((one) => ({

@@ -129,7 +129,10 @@ export class BootAgent implements Boots {
     for (const witness of [node.self.node, ...voters])
       if (!this.#asked.has(witness) && this.#isReachable(witness))
         void this.#ask(witness, mode === 'enforced');
-    this.#setDraining(status?.withheld === 'disabled');
+    // Until the other hosts have reported, this host cannot tell whether they are disabled too.
+    const isDraining =
+      status?.withheld === 'disabled' && this.#context.isSynced() && drainsDisabledHosts(node);
+    this.#context.member.ownFact.setDraining('reboot', isDraining);
   }
 
   #ownBoot(): OwnBoot {
@@ -189,12 +192,5 @@ export class BootAgent implements Boots {
       for (const one of this.#failed.splice(0)) this.#asked.delete(one);
       this.update();
     });
-  }
-
-  #setDraining(isDisabled: boolean): void {
-    const { ownFact } = this.#context.member;
-    // Until the other hosts have reported, this host cannot tell whether they are disabled too.
-    const isDraining = isDisabled && this.#context.isSynced() && drainsDisabledHosts(this.#node);
-    ownFact.setDraining('reboot', isDraining);
   }
 }

@@ -86,12 +86,8 @@ function collect(node: NodeApi): ReadonlyMap<string, BootStatus> {
   const published = node.facts(bootsTopic);
   const members = published.length === 0 ? [] : envMembers(node);
   const ids = new Map(members.map((host) => [host.node, host.id as string]));
-  const facts = new Map(
-    published.flatMap(({ owner, value }) => {
-      const witness = ids.get(owner);
-      return witness === undefined ? [] : [[witness, value] as const];
-    }),
-  );
+  const facts = new Map<string, BootsFact>();
+  for (const { owner, value } of published) if (ids.has(owner)) facts.set(ids.get(owner)!, value);
   const all = [...facts].flatMap(([witness, { entries }]) =>
     Object.entries(entries).map(([id, entry]) => ({ id, witness, isOwn: id === witness, entry })),
   );

@@ -160,9 +160,8 @@ export class TaskRunner implements Tasks {
     this.#track(saved.id, task);
     await task.launch();
     if (!task.dir.startsWith(stateDir)) return;
-    for (const [id, old] of ended
-      .toSorted(([, a], [, b]) => b.startedMs - a.startedMs)
-      .slice(keptMax - 1)) {
+    ended.sort(([, a], [, b]) => b.startedMs - a.startedMs);
+    for (const [id, old] of ended.slice(keptMax - 1)) {
       this.#tasks.delete(id);
       remove(old.dir);
     }

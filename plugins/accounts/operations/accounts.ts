@@ -25,6 +25,7 @@ import { accountsMax, isOnHost, namePattern, nameRule, type Account } from '../s
 import type { AccountRow } from './answers.ts';
 import { hostsWith, stateOn, waitForAccounts } from './hosts.ts';
 import { readTextOrEmpty } from '../../shared/system-calls.ts';
+import { definedFields } from '../../shared/defined.ts';
 
 const askMsMax = 5_000;
 
@@ -73,11 +74,7 @@ function add(
   if (added.length === 0) throw invalid('no key was given: name a .pub file, or use --key');
   const known = accounts.has(name) ? editable(node, name) : undefined;
   const keys = keysIn([...(known?.keys ?? []), ...added].join('\n'));
-  const fields = {
-    keys,
-    ...(role !== undefined && { role }),
-    ...(given.sudo && { hasSudo: true }),
-  };
+  const fields = definedFields({ keys, role, hasSudo: given.sudo || undefined });
   if (known !== undefined) {
     // Moving the account here would remove it from its present hosts without a confirmation.
     if (role !== undefined && role !== known.role)

@@ -121,14 +121,11 @@ export class RunningAddresses implements RunningPlugin {
       if (failure !== null) failures.push(failure);
     }
     this.#context.publish(addressTopic, fact);
-    const changes = [
-      ...held
-        .filter((one) => !this.#held.includes(one))
-        .map((one) => `took over the address ${one}`),
-      ...this.#held
-        .filter((one) => !held.includes(one))
-        .map((one) => `released the address ${one}`),
-    ];
+    const changes: string[] = [];
+    for (const one of held)
+      if (!this.#held.includes(one)) changes.push(`took over the address ${one}`);
+    for (const one of this.#held)
+      if (!held.includes(one)) changes.push(`released the address ${one}`);
     this.#held = held;
     return { changes, failures };
   }
@@ -182,8 +179,10 @@ export class RunningAddresses implements RunningPlugin {
 
   /** Reads everything that changes without the daemon. It runs no program. */
   #observe(): { held: readonly string[]; running: readonly string[]; other: readonly unknown[] } {
-    const isRunning = (unit: string, program: string): boolean =>
-      hasProcess(join(this.#dirs.runDir, '..', unit, `${program}.pid`));
+    const isRunning = (unit: string, program: string): boolean => {
+      const pid = readTextOrEmpty(join(this.#dirs.runDir, '..', unit, `${program}.pid`));
+      return existsSync(`/proc/${Number(pid)}`);
+    };
     const own = Object.values(networkInterfaces()).flatMap((all = []) =>
       all.map(({ address }) => address),
     );
@@ -209,10 +208,6 @@ export class RunningAddresses implements RunningPlugin {
       statSync(join(this.#dirs.runDir, file), { throwIfNoEntry: false })?.mtimeMs ?? 0,
     );
   }
-}
-
-function hasProcess(pidFile: string): boolean {
-  return existsSync(`/proc/${Number(readTextOrEmpty(pidFile))}`);
 }
 
 async function assertUnused(address: string, own: readonly InterfaceAddress[]): Promise<void> {

@@ -1,6 +1,6 @@
 /** Rents Droplets from DigitalOcean. Labels are stored as tags in the form NAME:VALUE. */
 import { z } from 'zod';
-import { CloudApi } from './http.ts';
+import { cloudApi } from './http.ts';
 import { type ProviderClient, type ProviderSettings, RejectedRequest } from './provider.ts';
 import type { Timers } from '../../timers.ts';
 
@@ -41,7 +41,7 @@ export function digitalocean(
   timers: Timers,
   base = 'https://api.digitalocean.com/v2',
 ): ProviderClient {
-  const api = new CloudApi(base, token, timers);
+  const api = cloudApi(base, token, timers);
   return {
     async size(size) {
       if (size.startsWith('gpu-'))

@@ -1,6 +1,6 @@
 /** Rents servers from Hetzner Cloud. */
 import { z } from 'zod';
-import { CloudApi } from './http.ts';
+import { cloudApi } from './http.ts';
 import {
   type ProviderClient,
   type ProviderSettings,
@@ -38,7 +38,7 @@ export function hetzner(
   timers: Timers,
   base = 'https://api.hetzner.cloud/v1',
 ): ProviderClient {
-  const api = new CloudApi(base, token, timers);
+  const api = cloudApi(base, token, timers);
   return {
     async size(size) {
       const [type] = (await api.get(`/server_types?name=${encodeURIComponent(size)}`, types))

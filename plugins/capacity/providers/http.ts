@@ -6,43 +6,38 @@ import type { Timers } from '../../timers.ts';
 
 const pagesMax = 100;
 
-export class CloudApi {
-  readonly #base: string;
-  readonly #token: string;
-  readonly #timers: Timers;
+export function cloudApi(base: string, token: string, timers: Timers) {
+  return { get, list, send };
 
-  constructor(base: string, token: string, timers: Timers) {
-    this.#timers = timers;
-    this.#base = base;
-    this.#token = token;
-  }
-
-  async get<T>(path: string, schema: z.ZodType<T>): Promise<T> {
-    return parseResponse(schema, await this.send('GET', path));
+  async function get<T>(path: string, schema: z.ZodType<T>): Promise<T> {
+    return parseResponse(schema, await send('GET', path));
   }
 
   /** Reads all pages of a list. `path` must have a query. */
-  async list<T>(path: string, schema: z.ZodType<{ items: T[]; hasMore: boolean }>): Promise<T[]> {
+  async function list<T>(
+    path: string,
+    schema: z.ZodType<{ items: T[]; hasMore: boolean }>,
+  ): Promise<T[]> {
     const all: T[] = [];
     for (let page = 1; page <= pagesMax; page++) {
-      const { items, hasMore } = await this.get(`${path}&page=${page}`, schema);
+      const { items, hasMore } = await get(`${path}&page=${page}`, schema);
       all.push(...items);
       if (!hasMore) return all;
     }
     throw new Error(`its list has more than ${pagesMax} pages`);
   }
 
-  async send(method: string, path: string, body?: object): Promise<string> {
-    if (!/^[!-~]+$/.test(this.#token))
+  async function send(method: string, path: string, body?: object): Promise<string> {
+    if (!/^[!-~]+$/.test(token))
       throw new RejectedRequest('its secret must contain only the API token');
-    const response = await fetch(this.#base + path, {
+    const response = await fetch(base + path, {
       method,
-      headers: { authorization: `Bearer ${this.#token}`, 'content-type': 'application/json' },
+      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       ...(body && { body: JSON.stringify(body) }),
       redirect: 'error',
-      signal: this.#timers.timeout(callMsMax),
+      signal: timers.timeout(callMsMax),
     }).catch((error: Error) => {
-      throw new Error(`${this.#base} is unreachable: ${reasonOf(error.cause ?? error)}`);
+      throw new Error(`${base} is unreachable: ${reasonOf(error.cause ?? error)}`);
     });
     const [text, { ok, status }] = [await response.text(), response];
     if (ok || (method === 'DELETE' && status === 404)) return text;

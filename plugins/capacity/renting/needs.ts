@@ -40,9 +40,7 @@ export function needsOf(
   );
   const instancesOn = ({ id }: PlanHost): readonly string[] =>
     (placed.get(id) ?? []).map(instanceOf);
-  const isDegraded = now.inputs.hosts.some(
-    (host) => own.includes(host) && !host.isAlive && placed.has(host.id),
-  );
+  const isDegraded = own.some((host) => !host.isAlive && placed.has(host.id));
   const useOf = (host: PlanHost, index: number): string => {
     if (available.filter((one) => one !== host).length < role.minHosts)
       return `the role needs ${role.minHosts} hosts`;

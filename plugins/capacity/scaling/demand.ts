@@ -20,8 +20,8 @@ export interface Demand extends ScaledService {
 }
 
 interface Signal {
-  /** Undefined for an instance or load balancer that has not reported. */
-  readonly samples: readonly (number | undefined)[];
+  /** Null for an instance or load balancer that has not reported. */
+  readonly samples: readonly (number | null)[];
   readonly target: number;
   readonly text: string;
 }
@@ -63,17 +63,13 @@ export function demands(node: NodeApi): readonly Demand[] {
 function isComplete(signals: readonly Signal[]): boolean {
   return (
     signals.length > 0 &&
-    signals.every(({ samples }) => samples.length > 0 && !samples.includes(undefined))
+    signals.every(({ samples }) => samples.length > 0 && !samples.includes(null))
   );
-}
-
-function totalOf(samples: Signal['samples']): number {
-  return sum(samples.map((one) => one ?? 0));
 }
 
 function wantedCount(instances: number, signals: readonly Signal[]): number {
   // Without an instance there would be no load to measure.
-  const need = Math.max(1, ...signals.map(({ samples, target }) => totalOf(samples) / target));
+  const need = Math.max(1, ...signals.map(({ samples, target }) => sum(samples) / target));
   if (need > instances * (1 + tolerance)) return Math.ceil(need);
   return need < instances * (1 - tolerance) && isComplete(signals) ? Math.ceil(need) : instances;
 }
@@ -87,10 +83,10 @@ function signalsOf(
   const placed = plan.placements.filter(({ service }) => service === id);
   const signals: Signal[] = [];
   if (cpu !== undefined && resources.cpu !== undefined) {
-    const samples = placed.map((one) => cores.get(instanceOf(one)));
-    const known = samples.filter((one) => one !== undefined).length;
+    const samples = placed.map((one) => cores.get(instanceOf(one)) ?? null);
+    const known = samples.filter((one) => one !== null).length;
     const usage =
-      known === 0 ? 'unknown' : `${Math.round((100 * totalOf(samples)) / known / resources.cpu)}%`;
+      known === 0 ? 'unknown' : `${Math.round((100 * sum(samples)) / known / resources.cpu)}%`;
     signals.push({
       samples,
       target: (resources.cpu * cpu) / 100,
@@ -101,11 +97,11 @@ function signalsOf(
     const samples = sitesOf(inputs, name).flatMap(({ site, role }) =>
       envMembers(node)
         .filter((host) => host.roles.includes(role) && !isRented(host))
-        .map((host) => factOf(node, host).requests[site.name]),
+        .map((host) => factOf(node, host).requests[site.name] ?? null),
     );
-    const rate = samples.every((one) => one === undefined)
+    const rate = samples.every((one) => one === null)
       ? 'unknown'
-      : Math.round(totalOf(samples) / Math.max(1, placed.length));
+      : Math.round(sum(samples) / Math.max(1, placed.length));
     signals.push({ samples, target: requests, text: `${rate} requests/s (target ${requests})` });
   }
   return signals;

@@ -11,7 +11,7 @@ import {
   Table,
 } from '../../../daemon/sdk/ui-parts.ts';
 import type { RentingRole } from '../answers.ts';
-import { serviceColumns, serviceCells, describeProvider, roleNotes } from '../format.ts';
+import { serviceCells, describeProvider, roleNotes } from '../format.ts';
 import { capitalize } from '../../../daemon/ui/parts/format.ts';
 
 const tones = {
@@ -42,9 +42,7 @@ export default function Capacity() {
             </p>
           )}
           <Table label="Autoscaled services" rows={services} by="service">
-            {(row) =>
-              Object.fromEntries(serviceCells(row).map((cell, i) => [serviceColumns[i], cell]))
-            }
+            {serviceCells}
           </Table>
           {roles?.length === 0 && (
             <p>

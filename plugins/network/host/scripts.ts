@@ -1,4 +1,5 @@
 /** Generates the files from which the tunnel is set up, both by the daemon and at boot without it. No side effects. */
+import type { Peer } from '../mesh.ts';
 import { aliasBlockOf, probePort, tunnelPort } from '../../../crdt/addresses/tunnel-address.ts';
 import { zoneScript } from '../../shared/firewalld-zone.ts';
 import { keepDomainLine } from '../../shared/selinux.ts';
@@ -7,13 +8,8 @@ import { routeProtocol } from './routes.ts';
 export interface TunnelConfig {
   readonly address: string;
   readonly mtu: number;
-  readonly peers: readonly {
-    readonly key: string;
-    readonly address: string;
-    readonly endpoint: string | null;
-    /** The networks that are sent to this peer, sorted and separated by commas. */
-    readonly allowed: string;
-  }[];
+  /** `allowed` has the networks that are sent to a peer, sorted and separated by commas. */
+  readonly peers: readonly (Omit<Peer, 'id' | 'relay'> & { readonly allowed: string })[];
 }
 
 export const keepaliveSeconds = 25;

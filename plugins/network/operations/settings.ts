@@ -143,22 +143,20 @@ function consequences(members: readonly Member[], target: 'on' | 'off'): readonl
   const hasNat = members.some(
     ({ tunnel }) => Object.keys({ ...tunnel.relays, ...tunnel.seen }).length > 0,
   );
-  return [
+  const warnings = [
     target === 'on'
       ? 'connections that were already open stay unencrypted until they close; `trellis service restart NAME` closes those of a service'
       : 'connections that are still open in the tunnels are interrupted',
-    ...(target === 'off' && hasNat
-      ? ['services on hosts behind NAT become unreachable from other hosts']
-      : []),
-    ...(target === 'off' && ipv6.length > 0
-      ? [
-          `services on ${firstOf(ipv6)} become unreachable from other hosts, because the unencrypted path needs IPv4`,
-        ]
-      : []),
-    ...(offline.length > 0
-      ? [`services on ${firstOf(offline)} are unreachable until the daemon there is back`]
-      : []),
   ];
+  if (target === 'off' && hasNat)
+    warnings.push('services on hosts behind NAT become unreachable from other hosts');
+  if (target === 'off' && ipv6.length > 0)
+    warnings.push(
+      `services on ${firstOf(ipv6)} become unreachable from other hosts, because the unencrypted path needs IPv4`,
+    );
+  if (offline.length > 0)
+    warnings.push(`services on ${firstOf(offline)} are unreachable until the daemon there is back`);
+  return warnings;
 }
 
 function stillOff({ text, todo }: { readonly text: string; readonly todo: string }): ClusterError {

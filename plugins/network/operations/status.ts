@@ -57,18 +57,15 @@ function pairOf(a: Member, b: Member, members: readonly Member[]): HostPair {
     };
   }
   const size = Math.min(...ends.map(({ own, id }) => own.tunnel.pathMtus[id] ?? Infinity));
-  const details = [
-    ...(relay === undefined
-      ? []
-      : [`through ${relay.name}, because NAT or a firewall blocks ${port}`]),
-    ...(size === Infinity ? [] : [`the MTU is too large: ${lostAbove(size)}`]),
-  ].join('; ');
+  const details: string[] = [];
+  if (relay) details.push(`through ${relay.name}, because NAT or a firewall blocks ${port}`);
+  if (size !== Infinity) details.push(`the MTU is too large: ${lostAbove(size)}`);
   return {
     ...pair,
     path: relay === undefined ? 'direct' : 'relayed',
     relay: relay?.name ?? null,
     pathMtu: size === Infinity ? null : size,
-    details,
+    details: details.join('; '),
   };
 }
 

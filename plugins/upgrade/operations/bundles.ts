@@ -1,5 +1,5 @@
-/** Identifies the bundles of an upgrade, and stores them where the other hosts can download them. */
-import { createReadStream, existsSync } from 'node:fs';
+/** Identifies the bundles of an upgrade, and provides their archives. */
+import { existsSync } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { isAbsolute, join } from 'node:path';
 import { archiveAt } from '../../../bootstrap/archive.ts';
@@ -96,15 +96,6 @@ async function readBundle(file: string, signal: AbortSignal): Promise<Bundle> {
   return { build: { ...build, blob: sha256 }, arch, file };
 }
 
-/** Stores the bundle's archive as a blob, and returns its hash. */
-export async function storeBundle(
-  { blobs }: OperationContext,
-  bundle: Bundle,
-  dir: string,
-): Promise<string> {
-  return (await blobs.put(createReadStream(await archiveOf(bundle, dir)))).hash;
-}
-
-async function archiveOf({ file }: Bundle, dir: string): Promise<string> {
+export async function archiveOf({ file }: Bundle, dir: string): Promise<string> {
   return file ?? (await new BundleSource(join(dir, 'own')).bundle()).file;
 }

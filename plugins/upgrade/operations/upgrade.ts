@@ -1,4 +1,5 @@
 /** Implements the `upgrade` commands. They only write the request; each host's agent does the work. */
+import { createReadStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { LeafPut } from '../../../crdt/document/leaves.ts';
@@ -24,7 +25,7 @@ import commands from '../commands.ts';
 import { editPrefix, formatRequest, latestUpgrade, requestId, type Target } from '../request.ts';
 import { approvedPointer, canceledPointer, requestPointer } from '../schema.ts';
 import { membersInOrder, upgradeStatus, type Member } from '../status.ts';
-import { addConverted, bundlesByArch, storeBundle } from './bundles.ts';
+import { addConverted, bundlesByArch, archiveOf } from './bundles.ts';
 import { downloadRelease } from './releases.ts';
 import {
   choosePrevious,
@@ -93,7 +94,8 @@ async function start(
     store: async (build) => {
       const bundle = [...bundles.values()].find((one) => one.build === build)!;
       context.progress(`storing the bundle for ${bundle.arch}`);
-      return { ...build, blob: await storeBundle(context, bundle, dir) };
+      const { hash } = await context.blobs.put(createReadStream(await archiveOf(bundle, dir)));
+      return { ...build, blob: hash };
     },
   });
 }
