@@ -12,7 +12,7 @@ import { makeImage } from '../testbed/image.ts';
 const soon = { withinMs: 60_000, everyMs: 200 };
 const timeout = 240_000;
 /** The service keeps its log open, so after a restore it writes to the previous data unless it is restarted. */
-const command = `[sh, -c, 'trap exit TERM; exec >>/data/log; while :; do date +%s; sleep 0.2; done']`;
+const command = `[sh, -c, 'trap "[ -e /data/hang ] || exit" TERM; exec >>/data/log; while :; do date +%s; sleep 0.2; done']`;
 const backup = "backup: { repository: offsite, schedule: '0 0 29 2 *' }";
 const project = (settings: string): string => `x-trellis: { ${settings} }
 services:
@@ -132,6 +132,8 @@ describe.each(['snapshots', 'rsync'])('a project that is replicated with %s', (n
   );
 
   test('has the restored files on its standby too', { timeout }, async () => {
+    // The service ignores SIGTERM, so that its stop takes longer than a replica may lag.
+    await inside(0, data, 'touch hang');
     const { discard } = await restore(0, name, '--from', saved.id);
     const rows = await cluster.ask<StorageRow[]>(0, 'storage/ls');
     expect(rows.find((row) => row.name === name)?.hosts).toContainEqual(

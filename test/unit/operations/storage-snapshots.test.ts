@@ -79,6 +79,7 @@ function pluginOn(host: string): Partial<RunningStorage> {
       calls.push(`${host} roll back ${name.slice(9, 15)}`);
       return snapshot('15:30:00', 'before-rollback');
     },
+    flush: async () => [],
     convert: (_id, to) => {
       calls.push(`${host} convert ${to}`);
       return convert();
