@@ -1,7 +1,7 @@
 /** Prompts, calls and output for commands that run their own code in the CLI. */
 export { usageError } from '../cli/args.ts';
 export type { Params } from '../cli/client.ts';
-export { askForConfirmation, dryRun } from '../cli/confirm.ts';
+export { askForConfirmation } from '../cli/confirm.ts';
 export { run } from '../cli/handlers/logs.ts';
 export { plainData, plainText } from '../cli/plain-text.ts';
 export { withProject } from '../cli/project-hint.ts';
