@@ -21,10 +21,11 @@ export const undoneOf = memoized((view: EnvView): ReadonlyMap<string, ReadonlySe
       const canReturn = current.has(owner)
         ? travels(path) && !isNew
         : !path.startsWith(imagePrefix);
-      const replaced = path in before ? before[path]! : from;
+      const isEarlier =
+        equalLeaves(value, from) || (path in before && equalLeaves(value, before[path]!));
       if (action === 'published' || equalLeaves(value, to) || isCovered(path, skipped))
         writers.delete(path);
-      else if (writers.has(path) || (canReturn && equalLeaves(value, replaced)))
+      else if (writers.has(path) || (canReturn && isEarlier))
         writers.set(path, [...(writers.get(path) ?? []), change.id]);
     }
   }

@@ -148,21 +148,22 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
       what.length === 0 || change.fields.keys().some((path) => isCovered(path, selection.paths)),
   );
   const news = [...matching.filter(({ change }) => !ledger.entries.has(change.id)), ...fresh];
-  const later = compose(news.map(({ change }) => renamed(change.fields, ledger.sites)));
-  const wanted = matching.filter(
-    (offer) => news.includes(offer) || returnsWith(view, offer, later),
-  );
+  const wanted = withReturning(view, news, matching);
   const ids = new Set([
     ...selection.ids,
     ...wanted.flatMap(({ change }) => [change.id, ...change.includes]),
   ]);
   const published = lacking.filter(({ change }) => ids.has(change.id));
+  const undone = lacking.filter(
+    ({ change }) => undoneOf(view).has(change.id) && !ids.has(change.id),
+  );
+  const again = `trellis promote ${undone.map(({ change }) => change.name).join(' ')}`;
   const warnings = lacking.flatMap(({ change: { id, name } }) => {
     if (ids.has(id) && ledger.entries.has(id))
       return `${name} was reverted here, and is deployed again`;
     const paths = undoneOf(view).get(id);
     if (paths === undefined) return [];
-    return `${name} was rolled back here in ${firstOf([...paths])}; deploy it again with \`trellis promote ${name}\``;
+    return `${name} was rolled back here in ${firstOf([...paths])}; deploy it again with \`${again}\``;
   });
   if (waiting.size > 0 && !mayPublish)
     warnings.push(
@@ -182,6 +183,17 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
     warnings,
     ...(there && offer && { publish: () => publish(there, offer) }),
   };
+}
+
+/** Adds the reverted changes that come back with the chosen ones, so that no field ends at a value in between. */
+function withReturning(
+  view: EnvView,
+  chosen: readonly Offer[],
+  all: readonly Offer[],
+): readonly Offer[] {
+  const fields = compose(chosen.map(({ change }) => renamed(change.fields, ledgerOf(view).sites)));
+  const more = all.filter((offer) => !chosen.includes(offer) && returnsWith(view, offer, fields));
+  return more.length === 0 ? chosen : withReturning(view, [...more, ...chosen], all);
 }
 
 /** Whether later changes bring back one that was reverted here. Otherwise it comes back only by name. */

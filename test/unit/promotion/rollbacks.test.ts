@@ -72,3 +72,31 @@ test('a reverted change of a file returns with a later change of its service', a
   await chain.apply('staging', version('b', 'demo/shop:2'));
   expect((await chain.promote()).changes).toEqual(['staging-2', 'staging-3']);
 });
+
+/** Promotes two releases, the second one together with the first, and rolls both back. */
+async function rolledBackTwice() {
+  const chain = await rolledBack('service rollback shop');
+  await chain.apply('staging', withShop({ ...second, image: 'demo/shop:3' }));
+  await chain.promote();
+  chain.world.pass(60_000);
+  expect((await cli(chain, 'service rollback shop --yes')).exit).toBe(0);
+  chain.world.pass(60_000);
+  return chain;
+}
+
+test('a change that returns with a fix brings the later changes of its fields', async () => {
+  const chain = await rolledBackTwice();
+  const fixed = { image: 'demo/shop:3', env: { DB: 'three' } };
+  await chain.apply('staging', withShop(fixed));
+  await chain.promote();
+  expect(chain.view().services.get('shop')).toMatchObject(fixed);
+});
+
+test('a later change stays reverted when only an earlier one is promoted again', async () => {
+  const chain = await rolledBackTwice();
+  expect((await chain.promote()).warnings.join()).toContain('trellis promote staging-1 staging-2');
+  await chain.promote({ what: ['staging-1'] });
+  expect(await chain.states()).toMatchObject({ 'staging-2': { prod: 'reverted' } });
+  await chain.promote({ what: ['staging-2'] });
+  expect(chain.view().services.get('shop')).toMatchObject({ image: 'demo/shop:3' });
+});
