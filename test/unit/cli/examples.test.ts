@@ -98,7 +98,7 @@ const preparations: readonly (readonly [RegExp, string])[] = [
   [/^address set/, 'role create edge'],
   [/^firewall allow .*gateway/, 'role create gateway'],
   [/^(exec db|lease release db)/, 'lease switch db --to h2 --yes'],
-  [/^host sole-copies h3/, 'lease switch shop --to h3 --yes'],
+  [/^host sole-copies/, 'lease switch shop --to h3 --yes'],
   [/^link rm/, `link allow dev ${'1'.repeat(32)}`],
   [/^secret renew/, 'apply -f secrets.yaml'],
   [/^secret rollback/, 'secret put db-password key.pem'],
@@ -174,7 +174,7 @@ test.each(examples)('trellis %s', async (line) => {
   for (const [pattern, preparation] of preparations)
     if (pattern.test(line)) await runLine(world, await withRealIds(preparation));
   if (line.startsWith('operator grant')) world.addOperator('ben', [{ right: 'viewer' }]);
-  if (/^(status$|exec db|lease release db|host sole-copies h3)/.test(line)) world.pass(10_000);
+  if (/^(status$|exec db|lease release db|host sole-copies)/.test(line)) world.pass(10_000);
   const typed = await withRealIds(line);
   const { command, params } = parseArgs(commands, wordsOf(line));
   if (command.flags?.some(({ name }) => name === 'dry-run') && params['dryRun'] !== true) {
