@@ -116,6 +116,7 @@ export class Guard {
 
   /** Starts the guard and resolves once its socket accepts connections. Throws if the lease port is in use. */
   async start(): Promise<void> {
+    this.#durable.reserveSpace();
     await this.#mesh.start();
     await this.#clients.listen(join(this.#parts.settings.runDir, guardRunFiles.socket));
     const desired = this.#desiredFile.read(this.#log);

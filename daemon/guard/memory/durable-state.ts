@@ -27,6 +27,7 @@ import {
   readBytes,
 } from '../../store/durable.ts';
 import { LatestFile, readText } from '../../store/latest-file.ts';
+import { DiskReserve } from './disk-reserve.ts';
 import { validateDesired, withKnownProfiles } from '../validation.ts';
 import { jsonOrNull } from '../../../crdt/json.ts';
 
@@ -48,6 +49,7 @@ export class DurableLog {
   readonly #path: string;
   readonly #markPath: string;
   readonly #log: Log;
+  readonly #reserve: DiskReserve;
   /** The last record for each key, which is all that is needed at startup. */
   #newest: DurableRecord[];
   readonly #waiting: Batch[] = [];
@@ -70,6 +72,7 @@ export class DurableLog {
     mkdirSync(dir, { recursive: true, mode: privateDirMode });
     this.#path = join(dir, 'log');
     this.#log = log;
+    this.#reserve = new DiskReserve(dir, log);
     this.#markPath = join(dir, markFile);
     const bytes = existsSync(this.#path) ? readBytes(this.#path) : new Uint8Array(0);
     const { records, damage, goodBytes } = decodeLog(bytes);
@@ -107,6 +110,11 @@ export class DurableLog {
     this.#newest = compactRecords([...this.#newest, lost]);
   }
 
+  /** Reserves disk space for later appends, without waiting. */
+  reserveSpace(): void {
+    this.#writing ??= this.#reserve.fill().then(() => this.#drain());
+  }
+
   /** Returns the current records in a valid replay order. */
   records(): readonly DurableRecord[] {
     return this.#newest;
@@ -142,16 +150,19 @@ export class DurableLog {
     this.#newest = compactRecords([...this.#newest, ...records]);
     this.#appended += records.length;
     let isWritten = false;
+    const write = async (): Promise<void> => {
+      // Write the records only once, so that the log does not grow when only the following write of the voter
+      // configuration file is retried.
+      if (!isWritten) {
+        if (this.#appended > compactAfterRecords + this.#newest.length) await this.#rewrite();
+        else await this.#write(encodeBatch(records));
+        isWritten = true;
+      }
+      await this.#raiseMark(records);
+    };
     for (;;) {
       try {
-        // Write the records only once, so that the log does not grow when only the following write of the voter
-        // configuration file is retried.
-        if (!isWritten) {
-          if (this.#appended > compactAfterRecords + this.#newest.length) await this.#rewrite();
-          else await this.#write(encodeBatch(records));
-          isWritten = true;
-        }
-        await this.#raiseMark(records);
+        await this.#reserve.use(write);
         this.syncs += 1;
         this.isFailing = false;
         return;

@@ -4,6 +4,7 @@ import { systemError } from './kernel.ts';
 
 const empty = Buffer.alloc(0);
 const linksMax = 16;
+const noSpace = (): Error => systemError('ENOSPC', 'no space left on device');
 
 export class Inode {
   readonly kind: 'file' | 'directory' | 'link';
@@ -33,13 +34,22 @@ export class Inode {
 
 export class FileSystem {
   readonly root: Inode;
-  isFull = false;
+  /** Zero when the disk is filled. Deleting a file makes its space available again. */
+  freeBytes = Number.POSITIVE_INFINITY;
   readonly #wallMs: () => number;
   #nextIno = 2;
 
   constructor(wallMs: () => number) {
     this.#wallMs = wallMs;
     this.root = new Inode('directory', 1, wallMs(), false);
+  }
+
+  get isFull(): boolean {
+    return Number.isFinite(this.freeBytes);
+  }
+
+  set isFull(isFull: boolean) {
+    this.freeBytes = isFull ? 0 : Number.POSITIVE_INFINITY;
   }
 
   /** Returns the file at a path, or null. With `isFollowed`, a symbolic link at the end of the path is resolved. */
@@ -67,7 +77,7 @@ export class FileSystem {
   create(path: string, kind: Inode['kind']): Inode {
     const parent = this.directory(dirname(path));
     if (parent.entries.has(basename(path))) throw systemError('EEXIST', `file exists, '${path}'`);
-    this.#assertSpace(parent);
+    if (this.freeBytes === 0 && !parent.isVolatile) throw noSpace();
     const inode = new Inode(kind, this.#nextIno++, this.#wallMs(), parent.isVolatile);
     this.link(path, inode);
     return inode;
@@ -96,7 +106,16 @@ export class FileSystem {
 
   write(inode: Inode, data: Buffer): void {
     if (inode.kind === 'directory') throw systemError('EISDIR', 'is a directory');
-    if (data.length > inode.data.length) this.#assertSpace(inode);
+    const addedBytes = inode.isVolatile ? 0 : Math.max(0, data.length - inode.data.length);
+    if (addedBytes > this.freeBytes) {
+      inode.data = Buffer.concat(
+        [inode.data, data.subarray(inode.data.length)],
+        inode.data.length + this.freeBytes,
+      );
+      this.freeBytes = 0;
+      throw noSpace();
+    }
+    this.freeBytes -= addedBytes;
     inode.data = data;
     if (data.length === 0) inode.isUnreadable = false;
     this.#touch(inode);
@@ -150,10 +169,6 @@ export class FileSystem {
 
   #touch(inode: Inode): void {
     inode.mtimeMs = inode.ctimeMs = this.#wallMs();
-  }
-
-  #assertSpace({ isVolatile }: Inode): void {
-    if (this.isFull && !isVolatile) throw systemError('ENOSPC', 'no space left on device');
   }
 
   #walk(

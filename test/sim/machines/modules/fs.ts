@@ -289,6 +289,8 @@ export function rmSync(path: Path, options?: { force?: boolean; recursive?: bool
   if (options?.force === true && files().find(name, false) === null) return;
   if (files().get(name, false).kind === 'directory' && options?.recursive !== true)
     throw systemError('ERR_FS_EISDIR', `is a directory, '${name}'`);
+  const { data, isVolatile } = files().get(name, false);
+  if (!isVolatile) files().freeBytes += data.length;
   files().remove(name);
 }
 
