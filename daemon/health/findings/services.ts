@@ -233,6 +233,13 @@ export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
   return awaitedData(seen).map((storage) => {
     const services = causes.of('storage', storage);
     const about = services.map(({ name }) => `${leaseAlertKind}:service ${name}`);
+    // Storage that no service uses may be the unfinished copy of another one, and then has no backup of its own.
+    const isUsed = [...seen.world.view.services.values()].some(
+      ({ follows }) => follows === storage,
+    );
+    const restore = isUsed
+      ? `\`trellis backup restore ${storage}\``
+      : `\`trellis backup restore NAME --as ${storage}\` with a name from \`trellis backup ls\``;
     return {
       ...withoutData(seen, storage, services, about),
       id: `storage-awaited:${storage}`,
@@ -240,7 +247,7 @@ export function awaitedDataFindings(seen: Situation, causes: Causes): Draft[] {
         'has no data yet, because its backup has not been restored',
         statement(services, 'is waiting', 'are waiting'),
       ),
-      todo: `run \`trellis backup restore ${storage}\`; or start with the files on a host, or with none: \`trellis storage init ${storage} --on HOST\``,
+      todo: `run ${restore}; or start with the files on a host, or with none: \`trellis storage init ${storage} --on HOST\``,
     };
   });
 }
