@@ -5,6 +5,7 @@
 import type { Desired, DesiredInput } from '../compose/file-input.ts';
 import { briefRows, describeDifference } from '../compose/project-report.ts';
 import { progressHooks, show, callOperation } from './show.ts';
+import { formatUnusedFiles } from '../operations/desired/format-notes.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
 import type { Params } from './client.ts';
 import type { Run } from './spec.ts';
@@ -56,7 +57,8 @@ export async function applyFile(
   const isNew = (words: string): boolean => !printed.has(`${warningMark}${words}`);
   const { powers = [], warnings } = plan;
   const left = { powers: powers.filter(isNew), warnings: warnings.filter(isNew) };
-  show(run, { ...answer, plan: { ...plan, ...left } });
+  const unused = answer.unused?.filter((one) => isNew(formatUnusedFiles(one)));
+  show(run, { ...answer, unused, plan: { ...plan, ...left } });
 }
 
 /** Prints a plan or dry run with the images that would be built. Throws FILE_INVALID if a build context is missing. */

@@ -132,8 +132,9 @@ export async function applyParsed(
   const disks = await dataDiskWarnings(context, node, storage);
   const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
   const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
-  const unused = warnsOfUnused ? notes.unused.map(formatUnusedFiles) : [];
-  const filterPlan = relevantPlanFilter(node, file, [...unused, ...bound, ...disks, ...denied]);
+  const unused = notes.unused.map(formatUnusedFiles);
+  const added = [...(warnsOfUnused ? unused : []), ...bound, ...disks, ...denied];
+  const filterPlan = relevantPlanFilter(node, file, added);
   const relevant = filterPlan(proposal.answer);
   const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
   const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
@@ -151,7 +152,7 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
-  if (!given.noPlan) reportWarnings(context, relevant);
+  if (!given.noPlan) reportWarnings(context, relevant, unused);
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
@@ -318,11 +319,16 @@ async function waitUntilRunning(
 }
 
 /**
- * Shows the plan's warnings and any root-level host access that it grants to containers. This happens before anything
- * is written, so that the operator sees them even if the apply fails later.
+ * Shows the plan's warnings, any root-level host access that it grants to containers, and the data that is no longer
+ * mounted. This happens before anything is written, so that the operator sees them even if the apply fails later.
  */
-function reportWarnings(context: OperationContext, { powers = [], warnings }: PlanAnswer): void {
-  for (const words of [...powers, ...warnings]) context.progress(`${warningMark}${words}`);
+function reportWarnings(
+  context: OperationContext,
+  { powers = [], warnings }: PlanAnswer,
+  unused: readonly string[],
+): void {
+  for (const words of new Set([...powers, ...unused, ...warnings]))
+    context.progress(`${warningMark}${words}`);
 }
 
 async function waitForReplication(

@@ -107,6 +107,23 @@ test('warns that renaming a volume leaves the old files behind', async () => {
   });
 });
 
+test('warns of a renamed volume before it changes anything', async () => {
+  await apply(shop({ db: data }));
+  const before = node.doc.heads();
+  const lines: [string, unknown][] = [];
+  const text = shop({ db: { '/data': 'volumes/db_data' } });
+  await runOperation(
+    applyOperations,
+    'desired/apply',
+    { text, fileName: 'compose.yaml', source: 'shop' },
+    { node, onProgress: (line) => lines.push([line, node.doc.heads()]) },
+  );
+  expect(lines).toContainEqual([
+    expect.stringContaining('without the data in /srv/shop/volumes/data'),
+    before,
+  ]);
+});
+
 test('calls a directory unused only when its last read-only mount is gone too', async () => {
   await apply(shop({ web: { ...data, '/www': 'static' } }));
   expect((await apply(shop({ web: { ...data, '/www': 'static:ro' } }))).unused).toEqual([]);
