@@ -13,6 +13,14 @@ import { monitoringCommands as commands } from '../../cli/commands/monitoring.ts
 import { handle } from '../handle.ts';
 import { callOf } from '../call.ts';
 
+/** The entries whose parameters the daemon chooses, so that they contain no input of a command. */
+const daemonEntries = new Set([
+  'host/abandon-data',
+  'host/below-minimums',
+  'join/attempt',
+  'link/read',
+]);
+
 export function auditOperations(
   tools: HostTools,
   all: () => readonly Operation[],
@@ -34,6 +42,9 @@ export function auditOperations(
 
 function auditRows(tools: HostTools, max: number, all: readonly Operation[]): readonly AuditRow[] {
   const byName = new Map(all.map((one) => [`${one.group}/${one.command}`, one]));
+  // Redact the parameters again when reading the log, because older releases logged more of them.
+  const paramsOf = (name: string, params: AuditRow['params']): AuditRow['params'] =>
+    daemonEntries.has(name) ? params : auditedParams(params, byName.get(name)?.publicParams);
   return tools.auditLines(max).map((line) => ({
     at: isoOf(line.atWallMs),
     seq: line.seq,
@@ -41,8 +52,7 @@ function auditRows(tools: HostTools, max: number, all: readonly Operation[]): re
     via: line.via,
     group: line.group,
     command: line.command,
-    // Redact the parameters again when reading the log, because older releases logged more of them.
-    params: auditedParams(line.params, byName.get(`${line.group}/${line.command}`)?.publicParams),
+    params: paramsOf(`${line.group}/${line.command}`, line.params),
     result: line.outcome,
   }));
 }

@@ -84,3 +84,16 @@ test('audit, conflicts, images, names and volumes match the API description', as
   expect(await run('volume/ls')).toMatchObject([{ name: 'v', host: 'h1', isUsed: false }]);
   expect(await run('volume/rm', { names: ['v'], dryRun: true })).toMatchObject({ removed: [] });
 });
+
+test('audit shows what the daemon has recorded, and hides the input of unknown commands', async () => {
+  const params = { what: `the files kept in /srv/trellis/${'shop'.repeat(20)}`, host: 'h1' };
+  const lines = [
+    { ...line, group: 'host', command: 'abandon-data', params },
+    { ...line, group: 'join', command: 'attempt', params: { name: 'h4' } },
+    { ...line, group: 'host', command: 'unknown', params: { name: 'h4' } },
+  ];
+  const operations = auditOperations({ ...tools, auditLines: () => lines }, () => []);
+  expect(
+    await runOperation(operations, 'audit/ls', {}, { node: new FakeNode(['h1']) }),
+  ).toMatchObject([{ params }, { params: { name: 'h4' } }, { params: { name: '(hidden)' } }]);
+});
