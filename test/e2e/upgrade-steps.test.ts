@@ -57,7 +57,8 @@ test(
     expect(await versions()).toEqual([version, version, version]);
     await steps.type('trellis upgrade rollback');
     expect(await versions()).toEqual(oldVersions);
-    await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
+    const progress = await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
+    expect(progress).not.toMatch(/: done.*: preparing/s);
     expect(await versions()).toEqual([version, version, version]);
     await steps.through('trellis plan');
     await load.waitForWrites(20);
@@ -65,7 +66,7 @@ test(
     expect(await load.takeLost(await primary())).toEqual([]);
     expect(await startTime()).toBe(started);
 
-    await steps.type('trellis status --redundancy', { until: /./ });
+    await steps.type('trellis status --redundancy', { until: '1 more failure' });
     const victim = await primary();
     entry = (victim + 1) % 3;
     await cluster.host(victim).powerCut();

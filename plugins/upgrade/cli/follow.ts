@@ -51,6 +51,7 @@ async function follow(
   observeMs: number,
 ): Promise<UpgradeStatus> {
   const printed = new Map<string, string>();
+  const started = new Set<string>();
   let deadlineMs = performance.now() + stallMs;
   for (; performance.now() < deadlineMs; await new Timers(systemClock).pause(pollMs)) {
     const status = await currentStatus(run);
@@ -61,6 +62,9 @@ async function follow(
       const more = state === 'done' ? `running ${build}` : details;
       const line = `${name}: ${state}${more === '' ? '' : `, ${more}`}`;
       if (target === null || state === 'unchanged' || printed.get(name) === line) continue;
+      // A daemon that has just restarted has not heard from the hosts that were done before it.
+      if (state === 'preparing' && started.has(name)) continue;
+      if (state !== 'preparing') started.add(name);
       printed.set(name, line);
       progressHooks(run).onProgress(line);
       deadlineMs = performance.now() + stallMs + (state === 'observing' ? observeMs : 0);
