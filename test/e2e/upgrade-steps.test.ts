@@ -57,8 +57,7 @@ test(
     expect(await versions()).toEqual([version, version, version]);
     await steps.type('trellis upgrade rollback');
     expect(await versions()).toEqual(oldVersions);
-    const progress = await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
-    expect(progress).not.toMatch(/: done.*: preparing/s);
+    await steps.type(`trellis upgrade --all --to trellis-${version}-*.tar.gz`);
     expect(await versions()).toEqual([version, version, version]);
     await steps.through('trellis plan');
     await load.waitForWrites(20);

@@ -16,8 +16,9 @@ import {
 /** Lists networks whose owner process has exited. Networks without an owner are meant to persist and are not listed. */
 function abandonedRecords(): RunRecord[] {
   if (!existsSync(runsDir())) return [];
-  return readdirSync(runsDir())
-    .flatMap((name) => readRecord(join(runsDir(), name)) ?? [])
+  return readdirSync(runsDir(), { withFileTypes: true })
+    .filter((entry) => entry.isDirectory())
+    .flatMap(({ name }) => readRecord(join(runsDir(), name)) ?? [])
     .filter(({ owner }) => owner !== null && !isRunning(owner));
 }
 
