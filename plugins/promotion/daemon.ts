@@ -26,7 +26,7 @@ export default definePlugin({
         if (!mayView(context, name)) throw forbidden(context, `view ${name}`);
       }
       const isViewer = [first, second].some((env) => context.at(env).isViewer === true);
-      return differences(node.at(first).envView(), node.at(second).envView(), isViewer);
+      return differences([node.at(first), node.at(second)], isViewer);
     }),
   ],
   // A draft that is made with `--env` has its images on a host of another environment, so every host checks them all.

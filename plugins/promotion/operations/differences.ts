@@ -2,14 +2,17 @@
 import { apiService } from '../../../crdt/addresses/api-site.ts';
 import { compareText } from '../../../crdt/codec.ts';
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
+import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import type { EnvView } from '../../../crdt/model.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { DifferenceRow } from '../answers.ts';
 import { fieldRow } from '../model/display.ts';
 import { renamed, renamedPath, snapshotOf, ownValues } from '../model/fields.ts';
 import { baselineOf, hasChange, ledgerOf, siteNames, waitingOf } from '../model/ledger.ts';
 import { imagePrefix, isCovered, ownerOf, travels } from '../model/paths.ts';
 import { undoneOf } from '../model/undone.ts';
+import { rolloutFields } from './states.ts';
 
 /** Maps the fields that only `view` has changed, by the names that `other` uses, to the reason why `other` lacks them. */
 function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
@@ -28,11 +31,13 @@ function causesIn(view: EnvView, other: EnvView): ReadonlyMap<string, string> {
   return causes;
 }
 
+/** Lists the fields that differ, and those that are equal but have failed to roll out. */
 export function differences(
-  first: EnvView,
-  second: EnvView,
+  nodes: readonly [NodeApi, NodeApi],
   isViewer: boolean,
 ): readonly DifferenceRow[] {
+  const [first, second] = [nodes[0].envView(), nodes[1].envView()];
+  const rollouts = nodes.map((node) => ({ env: node.env, fields: rolloutFields(node) }));
   const [forth, back] = [siteNames(first, second), siteNames(second, first)];
   const own = [ownValues(first), ownValues(second)] as const;
   const a = new Map(
@@ -47,7 +52,14 @@ export function differences(
       const values = [a.get(path) ?? null, b.get(path) ?? null] as const;
       const isListed =
         (a.has(owner) && b.has(owner)) || (path === owner && !path.startsWith(imagePrefix));
-      if (!isListed || equalLeaves(...values) || path === `${owner}/source`) return [];
+      if (!isListed || path === `${owner}/source`) return [];
+      if (equalLeaves(...values)) {
+        const failed = rollouts.flatMap(({ env, fields }) =>
+          fields.get(path) === 'failed' ? env : [],
+        );
+        const cause = `its rollout has failed in ${listed(failed)}`;
+        return failed.length === 0 ? [] : { ...fieldRow(path, values, isViewer), cause };
+      }
       const found = [
         causes[0].get(path) ?? [],
         causes[1].get(renamedPath(path, back)) ?? [],

@@ -32,7 +32,7 @@ import { isSameValue } from '../../../crdt/same-value.ts';
 import { commit, proposePresent } from '../../../daemon/sdk/edits.ts';
 import { waitForServices, watchMsDefault } from '../../../daemon/sdk/apply.ts';
 import { digestOf } from '../model/change.ts';
-import { servicesOf, statesIn } from './states.ts';
+import { failureWarnings, servicesOf, statesIn } from './states.ts';
 
 type Given = ParamsOf<(typeof commands)['promote']>;
 
@@ -55,7 +55,8 @@ export async function promote(
   sessionOf(context, 'promote');
   const chosen = await choose(context, tools, given);
   const { source, offers } = chosen;
-  if (offers.length === 0) return await resume(context, given, source.name, chosen.warnings);
+  const known = [...chosen.warnings, ...failureWarnings(node, offers)];
+  if (offers.length === 0) return await resume(context, given, source.name, known);
   const names = listed(offers.map(({ change }) => change.name));
   const forbidden = permissionQuestions(context, offers);
   if (forbidden[0] !== undefined && !given.dryRun) {
@@ -70,10 +71,10 @@ export async function promote(
   const review = (merged: Merged): ReturnType<Deployment['review']> => {
     const untested =
       source.isPreviousLink === true ? new Map() : untestedIn(node, merged.writes, sites);
-    const warnings = [...chosen.warnings, ...forbidden.map(({ text, todo }) => `${text}; ${todo}`)];
+    const warnings = [...known, ...forbidden.map(({ text, todo }) => `${text}; ${todo}`)];
     if (untested.size > 0)
       warnings.push(`not tested in the previous environment: ${firstOf([...untested.keys()])}`);
-    const known = source.name === node.env ? merged.writes.keys() : sites.values();
+    const paths = source.name === node.env ? merged.writes.keys() : sites.values();
     return {
       puts: [
         ...[...pairs].map(([from, to]) => settingPut(to, 'sites', from)),
@@ -82,7 +83,7 @@ export async function promote(
       ],
       questions: [
         ...supportQuestions(view, offers),
-        ...siteQuestions(view, merged.writes, new Set(known)),
+        ...siteQuestions(view, merged.writes, new Set(paths)),
       ],
       warnings: [...warnings, ...rebuiltImages(source, merged.writes)],
       start: async () => {
@@ -165,6 +166,13 @@ function chooseFrom(context: OperationContext, source: Source, what: readonly st
     if (paths === undefined) return [];
     return `${name} was rolled back here in ${firstOf([...paths])}; deploy it again with \`${again}\``;
   });
+  const skipped = matching.flatMap(({ change }) =>
+    undoneOf(view).has(change.id) ? [] : change.name,
+  );
+  if (published.length + fresh.length === 0 && skipped.length > 0)
+    warnings.push(
+      `skipped ${listed(skipped)}, reverted here; deploy again with \`trellis promote ${skipped.join(' ')}\``,
+    );
   if (waiting.size > 0 && !mayPublish)
     warnings.push(
       `${source.name} has unpublished fields, which only one of its operators can publish`,

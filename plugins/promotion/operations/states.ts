@@ -1,6 +1,7 @@
 /** Derives the state of an environment's changes from its configuration and its active plan. */
 import { equalLeaves } from '../../../crdt/document/leaves.ts';
 import { listedIn, objectKinds, tableOf, type ObjectLists } from '../../../crdt/kinds/kinds.ts';
+import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { activeRollouts } from '../../../daemon/sdk/services.ts';
@@ -15,6 +16,7 @@ import {
 } from '../model/fields.ts';
 import { ledgerOf } from '../model/ledger.ts';
 import { imagePrefix, objectPath, ownerOf } from '../model/paths.ts';
+import type { Offer } from '../model/records.ts';
 import { undoneOf } from '../model/undone.ts';
 import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ConfigFile } from '../../../crdt/files/model.ts';
@@ -121,4 +123,19 @@ export function statesIn(
       worst([id, ...change.includes].map((one) => own.get(one))),
     ]),
   );
+}
+
+/** Warns of earlier changes whose rollout has failed here, unless the offers change their services again. */
+export function failureWarnings(node: NodeApi, offers: readonly Offer[]): readonly string[] {
+  const view = node.envView();
+  const states = statesIn(node);
+  const changed = new Set(offers.flatMap(({ change }) => servicesOf(view, change.fields)));
+  const rolling = rolloutFields(node);
+  return ledgerOf(view).active.flatMap(({ change: { id, name, fields } }) => {
+    const failed = where(fields, (path) => rolling.get(path) === 'failed');
+    const left = servicesOf(view, failed).filter((one) => !changed.has(one));
+    return states.get(id) === 'failed' && left.length > 0
+      ? `the rollout of ${name} has failed here for ${listed(left)}; fix it, or run \`trellis change revert ${name} --env ${node.env}\``
+      : [];
+  });
 }

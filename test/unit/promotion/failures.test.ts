@@ -106,6 +106,16 @@ test('a change whose rollout fails is listed as failed, and counts as untested',
     'trellis change revert staging-1 --env prod',
   );
   expect((await cli(chain, 'promote --yes --wait')).exit).not.toBe(0);
+  expect((await cli(chain, 'env diff staging prod')).out).toMatch(
+    /services\/shop\/image .*failed in staging and prod/,
+  );
+  const warning = expect.stringContaining('`trellis change revert staging-1 --env prod`');
+  expect((await chain.promote()).warnings).toEqual([warning]);
+  await chain.apply('staging', withShop({ image: 'demo/shop:bad' }, { mailer: shop }));
+  expect(await chain.promote()).toMatchObject({ changes: ['staging-2'], warnings: [warning] });
+  chain.world.behaviors.delete('shop');
+  await chain.apply('staging', withShop({ image: 'demo/shop:2' }, { mailer: shop }));
+  expect((await chain.promote()).warnings).toEqual([]);
 });
 
 test('a change that was published while it failed stays untested after staging is repaired', async () => {

@@ -100,3 +100,13 @@ test('a later change stays reverted when only an earlier one is promoted again',
   await chain.promote({ what: ['staging-2'] });
   expect(chain.view().services.get('shop')).toMatchObject({ image: 'demo/shop:3' });
 });
+
+test('`promote` names the reverted changes that it skips, and its advice deploys them', async () => {
+  const chain = await rolledBack('change revert staging-1');
+  expect(await chain.promote()).toMatchObject({
+    changes: [],
+    warnings: [expect.stringContaining('`trellis promote staging-1`')],
+  });
+  await chain.promote({ what: ['staging-1'] });
+  expect(chain.view().services.get('shop')).toMatchObject(second);
+});
