@@ -39,6 +39,7 @@ import type { FoundedCluster } from './create-cluster.ts';
 import { PageGuards } from './guards.ts';
 import { addressOf, version } from './facts.ts';
 import { PageHost } from './host.ts';
+import type { CallControl } from '../../daemon/operations/bus.ts';
 import type { Shared } from './host.ts';
 import { PageStreams } from './streams.ts';
 import { PageVault } from './vault.ts';
@@ -66,6 +67,7 @@ export interface PageWorldOptions {
 
 /** An operator on a host. Defaults to the first operator on the first host. */
 export interface Actor {
+  readonly control?: CallControl;
   readonly operator?: string;
   readonly host?: number;
 }
@@ -213,7 +215,7 @@ export class PageWorld {
     const [group = '', command = ''] = name.split('/');
     const caller = { via: 'https', session: this.session(actor) } as const;
     const { bus } = this.host(actor.host ?? 0).daemon;
-    return (await this.#done(bus.run({ group, command, params }, caller))) as Data;
+    return (await this.#done(bus.run({ group, command, params }, caller, actor.control))) as Data;
   }
 
   /** Adds an operator like `trellis operator add`, but without a passphrase, because tests never log in with one. */

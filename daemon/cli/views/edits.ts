@@ -12,7 +12,7 @@ export function dryRun(
   { style }: ViewContext,
 ): string {
   return [
-    ...(plan.length === 0 ? ['nothing to do'] : plan),
+    ...(plan.length === 0 ? ['nothing to do'] : plan.filter((line) => !warnings.includes(line))),
     ...warnings.map((text) => style.warn(`warning: ${text}`)),
     'dry run: nothing was changed',
   ].join('\n');

@@ -99,7 +99,7 @@ const auditTable = listView<AuditRow>('no commands were recorded', (row) => ({
   TIME: when(row.at),
   OPERATOR: row.operator ?? (row.via === 'socket' ? 'root' : '(anonymous)'),
   VIA: row.via,
-  COMMAND: [row.group, row.command, row.params['name']]
+  COMMAND: [row.group, row.command, row.params['name'] ?? row.params['what']]
     .filter((word) => typeof word === 'string')
     .join(' '),
   RESULT: row.result,

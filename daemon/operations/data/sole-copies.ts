@@ -74,7 +74,7 @@ export function lossRecord(copies: readonly SoleCopy[], wallMs: number): DataLos
 export function lossAuditEntries(
   { via, session }: Caller,
   { name }: Pick<HostView, 'name'>,
-  copies: readonly SoleCopy[],
+  copies: readonly Pick<SoleCopy, 'what' | 'details'>[],
 ): readonly AuditEntry[] {
   return copies.map(({ what, details }) => ({
     group: 'host',

@@ -65,9 +65,10 @@ export async function removeHost(
     ...added.flatMap((one) => one.puts),
   ];
   const parked = given.drain ? [] : parkedOn(world, host);
+  const unconfirmed = unconfirmedWrites(node, host);
   const consequences = [
     ...lossWarnings(host, copies),
-    ...unconfirmedWrites(node, host),
+    ...unconfirmed,
     ...(given.drain ? blockedVoteWarnings(world, host) : []),
     ...parked.map((lease) => parkedWarning(lease, host)),
   ];
@@ -77,7 +78,12 @@ export async function removeHost(
     await (given.drain
       ? drainAndDepart(context, host, { timeoutMs: given.timeoutMs, isForced: copies.length > 0 })
       : tools.removeMember(session, { node: host.node, host: host.id }, reason, loss));
-    for (const entry of lossAuditEntries(context.caller, host, copies)) tools.audit(entry);
+    const writes = unconfirmed.map((details) => ({
+      what: `the last writes on ${host.name}`,
+      details,
+    }));
+    for (const entry of lossAuditEntries(context.caller, host, [...copies, ...writes]))
+      tools.audit(entry);
   }
   const actions = [
     `${given.drain ? 'drain and ' : ''}remove host ${host.name} (${host.id}), ${host.liveness}`,

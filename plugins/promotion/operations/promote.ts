@@ -6,6 +6,7 @@ import { ClusterError } from '../../../daemon/errors.ts';
 import type { HostTools, ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { memberOf, nodeOf, sessionOf } from '../../../daemon/operations/operation.ts';
 import type { OperationContext } from '../../../daemon/operations/operation.ts';
+import { warningMark } from '../../../daemon/operations/wire.ts';
 import type { PromoteAnswer, Question } from '../answers.ts';
 import type commands from '../commands.ts';
 import {
@@ -97,6 +98,8 @@ export async function promote(
   const isIncoming = source.name !== node.env;
   return await deploy(context, given, { ...deployment, isIncoming }).catch((error: unknown) => {
     if (!(error instanceof ClusterError) || error.code !== 'SERVICE_FAILED') throw error;
+    // There is no answer to carry the warnings, and one of them may explain the failure.
+    for (const text of known) context.progress(`${warningMark}${text}`);
     const revert = `trellis change revert ${offers.map(({ change }) => change.name).join(' ')} --env ${node.env}`;
     const todo = `${String(error.details['todo'])}; to undo the whole promotion, run \`${revert}\``;
     throw new ClusterError(error.code, { ...error.details, todo });

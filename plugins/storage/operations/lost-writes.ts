@@ -55,7 +55,7 @@ export function unconfirmedWrites(node: NodeApi, { name }: HostView): readonly s
     .filter(([, { host, aside }]) => host === name && aside === null)
     .map(
       ([storage, { missingMs }]) =>
-        `${name} may have ${amountOf(missingMs)} to storage ${storage} that no other host received; to keep them, bring ${name} back online before you remove it`,
+        `${name} may have ${amountOf(missingMs)} to storage ${storage} that no other host received; they are recovered only if ${name} returns as a member`,
     );
 }
 

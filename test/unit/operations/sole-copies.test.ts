@@ -176,6 +176,8 @@ describe('a dead primary', () => {
     expect(await run('host/sole-copies', { host: 'h1' })).toMatchObject({ warnings: named });
     const { plan } = await run<HostRemovedAnswer>('host/remove', { host: 'h1', dryRun: true });
     expect(plan).toEqual(expect.arrayContaining(named));
+    await run('host/remove', { host: 'h1' });
+    expect(audited).toMatchObject([{ command: 'abandon-data', params: { details: named[0] } }]);
   });
 
   test('with writes that the new primary lacks needs --force, which records the loss', async () => {

@@ -129,3 +129,16 @@ test('a change that was published while it failed stays untested after staging i
   const { error } = await cli(chain, 'promote bad --yes --confirm-env prod --wait');
   expect(error).toContain('trellis change revert bad --env prod');
 });
+
+test('a failed promotion says which reverted change came back with it', async () => {
+  const chain = await deployed();
+  await chain.apply('staging', withShop({ image: 'demo/shop:2' }));
+  await chain.promote();
+  await chain.call('change/revert', { names: ['staging-1'] });
+  await chain.apply('staging', withShop({ image: 'demo/shop:2', env: { A: '1' } }));
+  chain.world.pass(60_000);
+  chain.world.behaviors.set('shop', { successor: { refuses: 'it ended: exit code 1' } });
+  const { exit, error } = await cli(chain, 'promote --yes --wait');
+  expect(exit).not.toBe(0);
+  expect(error).toContain('staging-1 was reverted here, and is deployed again');
+});

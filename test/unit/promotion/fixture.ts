@@ -1,4 +1,5 @@
 import { onTestFinished } from 'vitest';
+import type { CallHooks } from '../../../daemon/cli/client.ts';
 import { runCli } from '../../../daemon/cli/run.ts';
 import { Chained, shop } from '../../page/chained.ts';
 import { fakeTerminal } from '../cli/terminal.ts';
@@ -29,7 +30,8 @@ export async function cli(chain: Chained, line: string, answers?: string[]) {
     askSecret: ask,
   });
   const client = {
-    call: (name: string, params: object) => chain.call(name, params),
+    call: (name: string, params: object, hooks?: CallHooks) =>
+      chain.call(name, params, { control: { progress: (text) => hooks?.onProgress?.(text) } }),
     open: () => Promise.reject(new Error('no streams')),
   };
   const exit = await runCli(line.split(' '), terminal, () => client);
