@@ -59,9 +59,7 @@ export async function removeHost(
   const reason = `removed by ${session.operator} while ${host.liveness}`;
   const added = operationHooks.flatMap((hooks) => hooks.beforeHostRemoval?.(context, host) ?? []);
   const puts = (): readonly LeafPut[] => [
-    ...[...node.reader(`env/${node.env}`).leaves('settings').keys()]
-      .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
-      .map((pointer): LeafPut => ({ object: 'settings', pointer, value: null })),
+    ...clearedSettings(node, host),
     ...added.flatMap((one) => one.puts),
   ];
   const parked = given.drain ? [] : parkedOn(world, host);
@@ -110,6 +108,12 @@ export async function removeHost(
     planned: edited.planned ? { ...edited.planned, warnings } : null,
   };
   return given.dryRun ? answer : { ...answer, removed: host.name };
+}
+
+function clearedSettings(node: NodeApi, host: HostView): readonly LeafPut[] {
+  return [...node.reader(`env/${node.env}`).leaves('settings').keys()]
+    .filter((pointer) => pointer.startsWith(`${pointerOf('hosts', host.id)}/`))
+    .map((pointer) => ({ object: 'settings', pointer, value: null }));
 }
 
 function assertRemovable(node: NodeApi, host: HostView, given: Given): void {
