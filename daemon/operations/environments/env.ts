@@ -12,6 +12,7 @@ import { findHost, idPrefixCharsMin, runOn } from '../find-host.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { until } from '../until.ts';
 import type { EnvDetails, EnvRow, ForceVotersAnswer } from './env-answers.ts';
+import { unparkWarnings } from '../hosts/parked-leases.ts';
 import { command, leaseWorld } from '../leases/lease-commands.ts';
 import { holderOf, hostName, type LeaseWorld } from '../leases/lease-view.ts';
 import { editAndPlan, isPlanStale } from '../planning/planning.ts';
@@ -240,7 +241,8 @@ async function forceVoters(
     throw refused(node.env, `${both.name} is listed as both a survivor and dead`);
   assertCovers(world, [...voters, ...dead], voters.length);
   const answer = { env: node.env, voters: voters.map(nameOf), dead: dead.map(nameOf) };
-  const plan = [...forcePlan(answer), ...takeoverWarnings(node, dead)];
+  const unparked = voters.flatMap((host) => unparkWarnings(world, host));
+  const plan = [...forcePlan(answer), ...unparked, ...takeoverWarnings(node, dead)];
   if (given.dryRun) return { ...answer, plan };
   if (given.confirm !== node.env) {
     throw new ClusterError('CONFIRMATION_NEEDED', {

@@ -19,6 +19,14 @@ export function parkedWarning({ title, services }: LeaseSubject, { name }: HostV
   return `no other host starts ${listed(services)}, because ${title} is parked on ${name}: run \`trellis lease force-active ${title}\``;
 }
 
+/** Describes the effect of forcing the voters on a survivor's parked leases, which the new voters do not know. */
+export function unparkWarnings(world: LeaseWorld, host: HostView): readonly string[] {
+  return parkedOn(world, host).map(
+    ({ title, services }) =>
+      `end the parking of ${title} on ${host.name}, which may restart ${listed(services)}`,
+  );
+}
+
 /** Throws CONFLICT if a drain of the host could never finish. */
 export function assertNothingParked(world: LeaseWorld, host: HostView): void {
   const [parked] = parkedOn(world, host);

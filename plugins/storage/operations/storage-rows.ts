@@ -43,9 +43,14 @@ function storageRow(world: LeaseWorld, storage: Storage): StorageRow {
       : hostsOf(world).flatMap((host) => copyRow(world, host, storage) ?? []);
   // The primary may still be writing on the other side of a partition.
   const isCutOff = driver === 'sync' && holder === null && lacksQuorum(world);
-  const shown = hosts.map((copy) =>
-    isCutOff && copy.state === 'replica' ? { ...copy, lagMs: null } : copy,
-  );
+  // Nothing replicates while the holder's daemon is down, so a lag has grown since it was reported.
+  const isStalled = holder !== null && world.hosts.get(holder.host)?.liveness === 'dead';
+  const shown = hosts.map((copy) => {
+    const { state, lagMs, ageMs } = copy;
+    if (state !== 'replica' || lagMs === null) return copy;
+    if (isCutOff) return { ...copy, lagMs: null };
+    return isStalled && lagMs > 0 ? { ...copy, lagMs: lagMs + (ageMs ?? 0) } : copy;
+  });
   const method = driver === 'sync' ? methodIn(reportsOn(world.node, storage)) : null;
   const lost = lostWrites(world.node, storage);
   return {
