@@ -10,6 +10,8 @@ export class Secret {
   /** The values that the secret can have. There are several after a change with an uncertain outcome. */
   #current: readonly string[] = [firstPassword];
   #previous: readonly string[] = [];
+  /** Every value that the secret has had. */
+  readonly #past = new Set([firstPassword]);
 
   constructor(project: string) {
     this.#project = project;
@@ -19,6 +21,12 @@ export class Secret {
   /** Records a command with its input. It is certain if it has succeeded and no other change can compete with it. */
   record(line: string, input: string, isCertain: boolean): void {
     const [current, previous] = [this.#current, this.#previous];
+    for (const value of current) this.#past.add(value);
+    // A version of a project includes its secrets, and the explorer does not track which version is restored.
+    if (line.startsWith(`project rollback ${this.#project} `) && !line.includes('--keep-secrets')) {
+      this.#current = this.#previous = [...this.#past];
+      return;
+    }
     const isApply = line.startsWith('apply ') && line.includes(`/${this.#project}/`);
     const verb = /^secret (put|import|rollback) /.exec(line)?.[1];
     if (!isApply && (verb === undefined || !line.includes(` ${this.#project}.`))) return;
