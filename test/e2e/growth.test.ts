@@ -97,7 +97,7 @@ it('the new host has the events and the edit history from before it joined', asy
     ['admin', 'host h1'],
     ['admin', 'apply desired.yaml'],
     // This edit set the environment's feature level when the cluster was created.
-    ['admin', 'environment prod'],
+    ['admin', 'create environment prod'],
   ]);
   const image = await cluster.json<HistoryRow[]>(1, ['history', 'services/site/image']);
   expect(image.map(({ hash }) => hash)).toEqual([history[1]?.hash]);
