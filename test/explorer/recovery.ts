@@ -72,6 +72,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const isChoice = output.includes('`--init-on HOST`');
     const chosen = isChoice ? [`${line} --init-on ${state.primaries.get(client.project)}`] : [];
     if (output.includes('choose one with --role')) chosen.push(`${line} --role ${role}`);
+    if (output.includes('`trellis pool add HOST`')) chosen.push(...(await addPools(run, env)));
     const offered = [...chosen, ...suggestedCommands(output, host.name)];
     // The explorer cannot move files, so in the end it accepts those that are there.
     const givesUp = isLastResort && offered.length === 0 && output.includes('--empty');
@@ -117,6 +118,17 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
   }
   const findings = outputOf(await operator.run(anyHost(), 'findings'));
   throw new Violation('Recovery', `${problem}; the findings on ${anyHost()} are:\n${findings}`);
+}
+
+/** Completes the advice to add a pool. A mirrored volume needs two hosts, so a new one joins if only one is left. */
+async function addPools({ state, operator }: Run, env: string): Promise<readonly string[]> {
+  const [first, second] = state.usable(env);
+  const spare = state.hosts.find((one) => one.env === env && !one.isMember && !one.isRemoved);
+  if (first !== undefined && second === undefined && spare !== undefined) {
+    if (!spare.isOn) await operator.install(spare);
+    await operator.join(spare, first.name, true);
+  }
+  return state.usable(env).map(({ name }) => `pool add ${name} --size 4Gi --yes`);
 }
 
 /** Returns the hosts in whose pools the volume has its copies. */
