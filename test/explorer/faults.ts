@@ -1,7 +1,7 @@
 /** Applies and heals faults, and creates a loss record when one of them crashes or isolates a primary. */
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import type { Run } from './run.ts';
-import { isOnVolume } from './setup.ts';
+import { isOnVolume, rentedHost } from './setup.ts';
 import type { HostState } from './state.ts';
 import type { HostAction } from './steps.ts';
 
@@ -9,6 +9,12 @@ interface Transition {
   isPossible(host: HostState): boolean;
   readonly result: Partial<HostState>;
 }
+
+/** The rented host has its only copy in a Docker volume, which a prune may delete. */
+const onEngine: Transition = {
+  isPossible: (host) => host.isOn && host.name !== rentedHost,
+  result: {},
+};
 
 const transitions: Readonly<Record<HostAction, Transition>> = {
   'power off': { isPossible: (host) => host.isOn, result: { isOn: false, hasDaemon: false } },
@@ -38,6 +44,9 @@ const transitions: Readonly<Record<HostAction, Transition>> = {
     isPossible: (host) => host.isOn && host.isPluginBroken,
     result: { isPluginBroken: false },
   },
+  'docker network prune': onEngine,
+  'docker system prune': onEngine,
+  'docker restart': onEngine,
 };
 
 export function isPossible(host: HostState, action: HostAction): boolean {

@@ -93,6 +93,7 @@ export class Generator {
     }
     if (projects.some((one) => one.features.includes('secret')))
       always.push(this.#commands(secretCommands));
+    if (seed > lastFixedSeed && seed % 4 < 2) always.push(this.#engineFaults());
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
@@ -136,6 +137,26 @@ export class Generator {
       [2, (state) => this.#join(state)],
       [2, (state, project) => this.#replace(state, project)],
       [1, (state, project) => this.#forceVoters(state, project)],
+    ];
+  }
+
+  #engineFaults(): readonly (readonly [weight: number, Kind])[] {
+    return [
+      [1, this.#fault('docker network prune')],
+      [1, this.#fault('docker system prune')],
+      [2, this.#fault('docker restart')],
+      [2, (state, project) => this.#pruneFormerPrimary(state, project)],
+    ];
+  }
+
+  /** Only a container that has run remembers the IDs of its networks. */
+  #pruneFormerPrimary(state: State, project: Project): readonly Step[] {
+    const host = state.host(state.primaries.get(project) ?? '');
+    if (host?.hasDaemon !== true) return [];
+    const action = this.#random.pick(['docker network prune', 'docker system prune'] as const);
+    return [
+      commandOn(host, `project move ${project.name} --yes`),
+      { kind: 'host', host: host.name, action },
     ];
   }
 
@@ -189,7 +210,7 @@ export class Generator {
   }
 
   /** Applies a fault to a host, or heals it if the host has it already. */
-  #fault(action: HostAction, repair: HostAction): Kind {
+  #fault(action: HostAction, repair = action): Kind {
     return (state, project) => {
       const host = this.#target(state, project);
       const possible = [action, repair].find((one) => isPossible(host, one));

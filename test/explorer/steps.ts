@@ -13,6 +13,9 @@ export const hostActions = [
   'free disk',
   'break storage plugin',
   'repair storage plugin',
+  'docker network prune',
+  'docker system prune',
+  'docker restart',
 ] as const;
 export type HostAction = (typeof hostActions)[number];
 

@@ -181,6 +181,16 @@ export class RealCluster implements Cluster {
         return void (await host.mustExec(`rm -rf ${brokenPluginPath}; touch ${brokenPluginPath}`));
       case 'repair storage plugin':
         return void (await host.mustExec(`rm -f ${brokenPluginPath}`));
+      case 'docker network prune':
+        return void (await host.mustExec('docker network prune -f'));
+      case 'docker system prune':
+        // Without a registry, no host could get the image back.
+        return void (await host.mustExec(
+          `docker system prune -f --volumes ${this.#forge === null ? '' : '--all'}`,
+        ));
+      case 'docker restart':
+        await host.stopEngine();
+        return await host.startEngine();
     }
   }
 

@@ -24,6 +24,8 @@ export interface Container {
   readonly mounts: readonly Mount[];
   /** The endpoint settings, by network name. */
   readonly networks: Record<string, object>;
+  /** The IDs of the networks on which the container last ran, by name. Docker looks for these at the next start. */
+  readonly networkIds: Record<string, string>;
   readonly createdMs: number;
   startedMs: number;
   finishedMs: number;
@@ -39,6 +41,15 @@ export interface Named {
   readonly Name: string;
   readonly Labels?: Readonly<Record<string, string>>;
 }
+
+export interface EngineEvent {
+  readonly Type: 'container' | 'network' | 'image' | 'volume';
+  readonly Action: string;
+  readonly Actor: { readonly ID: string; readonly Attributes: Readonly<Record<string, string>> };
+}
+
+/** How long a restarting engine takes to stop its slowest container and the others, and to start again. */
+const restartMs = { slowStop: 3_000, stop: 100, start: 2_000 };
 
 export const volumesDir = '/var/lib/docker/volumes';
 
@@ -58,7 +69,11 @@ export class ContainerEngine implements Freezer {
   readonly volumes = new Map<string, Named>();
   /** The references of the pulled images, by image ID. */
   readonly images = new Map<string, string>();
-  readonly listeners = new Set<(container: Container, action: string) => void>();
+  /** They get null when the engine exits. */
+  readonly listeners = new Set<(event: EngineEvent | null) => void>();
+  /** A stopping engine accepts no connections, but still serves those that are open. */
+  state: 'running' | 'stopping' | 'stopped' = 'running';
+  #networksCreated = 0;
   readonly #machine: Machine;
   readonly #frozen = new WeakSet<Inode>();
 
@@ -67,13 +82,79 @@ export class ContainerEngine implements Freezer {
   }
 
   boot(): void {
+    this.state = 'running';
     for (const container of this.containers.values()) {
       const policy = container.options.HostConfig?.RestartPolicy?.Name;
       const isRestarted =
         policy === 'always' || (policy === 'unless-stopped' && !container.isStopped);
       const hasSources = container.mounts.every(({ Source }) => this.#machine.files.find(Source));
-      if (isRestarted && hasSources && container.startedMs > 0) this.start(container);
+      const canStart = hasSources && this.#missingNetwork(container) === undefined;
+      if (isRestarted && canStart && container.startedMs > 0) this.start(container);
     }
+  }
+
+  /** Does what `systemctl restart docker` does without live-restore. Containers that start meanwhile are killed. */
+  async restart(wait: (delayMs: number) => Promise<void>): Promise<void> {
+    this.state = 'stopping';
+    const running = [...this.containers.values()].filter(({ process }) => process !== null);
+    await Promise.all(
+      running.map(async (container, index) => {
+        const { process } = container;
+        this.emit(container, 'kill');
+        await wait(index === running.length - 1 ? restartMs.slowStop : restartMs.stop);
+        if (container.process !== process) return;
+        container.exitCode = 0;
+        process?.exit();
+        this.emit(container, 'stop');
+      }),
+    );
+    await wait(restartMs.stop);
+    this.state = 'stopped';
+    for (const listener of this.listeners) listener(null);
+    for (const { process } of this.containers.values()) process?.exit();
+    await wait(restartMs.start);
+    if (this.#machine.isOn) this.boot();
+  }
+
+  /** Does what `docker system prune -af --volumes` does. */
+  prune(): void {
+    for (const one of this.containers.values()) if (one.process === null) this.remove(one);
+    this.pruneNetworks();
+    for (const name of this.volumes.keys()) if (!this.isVolumeUsed(name)) this.removeVolume(name);
+    for (const [id, name] of this.images) {
+      const isUsed = this.containers
+        .values()
+        .some(({ options }) => options.Image === id || options.Image === name);
+      if (!isUsed && this.images.delete(id)) this.#emit('image', 'delete', id);
+    }
+  }
+
+  /** Only running containers keep a network. */
+  pruneNetworks(): void {
+    for (const { Id, Name } of this.networks.values())
+      if (!this.containers.values().some((one) => one.process !== null && Name in one.networks))
+        this.removeNetwork(Id);
+  }
+
+  createNetwork(options: Named): string {
+    const Id = digestOf(`${options.Name} ${this.#networksCreated++}`);
+    this.networks.set(Id, { ...options, Id });
+    return Id;
+  }
+
+  findNetwork(idOrName: string): (Named & { readonly Id: string }) | undefined {
+    return this.networks.values().find(({ Id, Name }) => Id === idOrName || Name === idOrName);
+  }
+
+  removeNetwork(id: string): void {
+    this.networks.delete(id);
+    this.#emit('network', 'destroy', id);
+  }
+
+  #missingNetwork({ networks, networkIds }: Container): string | undefined {
+    return Object.keys(networks)
+      .map((name) => networkIds[name] ?? name)
+      .find((idOrName) => this.findNetwork(idOrName) === undefined);
   }
 
   find(idOrName: string): Container {
@@ -96,6 +177,7 @@ export class ContainerEngine implements Freezer {
       options,
       mounts: mountsOf(options),
       networks: { ...options.NetworkingConfig?.EndpointsConfig },
+      networkIds: {},
       createdMs: kernel.wallMs,
       startedMs: 0,
       finishedMs: 0,
@@ -122,6 +204,8 @@ export class ContainerEngine implements Freezer {
   start(container: Container): void {
     const { kernel, files } = this.#machine;
     if (container.process !== null) throw engineError(304, 'container already started');
+    const network = this.#missingNetwork(container);
+    if (network !== undefined) throw engineError(404, `network ${network} not found`);
     for (const bind of container.options.HostConfig?.Binds ?? [])
       files.makeDirectories(bind.split(':')[0]!);
     const binds = container.mounts.filter(({ Type }) => Type === 'bind');
@@ -133,6 +217,8 @@ export class ContainerEngine implements Freezer {
       if (Type === 'volume' && !files.isFull)
         files.put(`${volumesDir}/${Source}/note`, 'the only copy');
     files.makeDirectories(cgroupOf(container));
+    for (const name of Object.keys(container.networks))
+      container.networkIds[name] = this.findNetwork(name)!.Id;
     container.process = new SimProcess(this.#machine, container.name);
     container.process.onExit.add(() => {
       container.process = null;
@@ -166,10 +252,15 @@ export class ContainerEngine implements Freezer {
     if (this.isVolumeUsed(name)) throw engineError(409, 'volume is in use');
     if (!this.volumes.delete(name)) throw engineError(404, `${name} not found`);
     this.#machine.files.remove(`${volumesDir}/${name}`);
+    this.#emit('volume', 'destroy', name);
   }
 
-  emit(container: Container, action: string): void {
-    for (const listener of this.listeners) listener(container, action);
+  emit({ id, name, options, exitCode }: Container, action: string): void {
+    this.#emit('container', action, id, { ...options.Labels, name, exitCode: String(exitCode) });
+  }
+
+  #emit(Type: EngineEvent['Type'], Action: string, ID: string, Attributes = {}): void {
+    for (const listener of this.listeners) listener({ Type, Action, Actor: { ID, Attributes } });
   }
 
   /** Returns the containers whose programs can execute now. */

@@ -114,6 +114,12 @@ export class SimulatedCluster implements Cluster {
         return void files.put(brokenPluginPath, '');
       case 'repair storage plugin':
         return files.remove(brokenPluginPath);
+      case 'docker network prune':
+        return machine.engine.pruneNetworks();
+      case 'docker system prune':
+        return machine.engine.prune();
+      case 'docker restart':
+        return await machine.engine.restart((delayMs) => this.wait(delayMs));
     }
   }
 

@@ -2,8 +2,8 @@
 import { PassThrough, Readable } from 'node:stream';
 import type { ContainerCreateOptions } from 'dockerode';
 import { notesImage } from '../../../explorer/extras.ts';
-import { digestOf, engineError, type Container, type Named } from '../container-engine.ts';
-import { current } from '../kernel.ts';
+import { engineError, type Container, type EngineEvent, type Named } from '../container-engine.ts';
+import { current, systemError } from '../kernel.ts';
 import { publishedDigest } from '../registry.ts';
 
 type Filters = Readonly<Record<string, readonly string[] | undefined>>;
@@ -30,11 +30,12 @@ function stateOf({ process, startedMs }: Container): string {
   return process !== null ? 'running' : startedMs === 0 ? 'created' : 'exited';
 }
 
-function networksOf({ networks, process }: Container): object {
+function networksOf({ networks, networkIds, process }: Container): object {
   const endpoints = Object.entries(networks).map(([name, settings]) => {
     const { IPAMConfig } = settings as { IPAMConfig?: { IPv4Address?: string } };
     const IPAddress = process === null ? '' : (IPAMConfig?.IPv4Address ?? '172.31.0.2');
-    return [name, { ...settings, IPAddress, EndpointID: process === null ? '' : name }];
+    const ids = { NetworkID: networkIds[name] ?? '', EndpointID: process === null ? '' : name };
+    return [name, { ...settings, IPAddress, ...ids }];
   });
   return { Networks: Object.fromEntries(endpoints) as object };
 }
@@ -95,6 +96,10 @@ function imageOf(Id: string, reference: string): object {
   };
 }
 
+function refused(): Error {
+  return systemError('ECONNREFUSED', 'connect /var/run/docker.sock');
+}
+
 export default class Docker {
   readonly #process = current();
   readonly #engine = this.#process.machine.engine;
@@ -103,8 +108,11 @@ export default class Docker {
 
   readonly modem = {
     buildRequest: (): void => undefined,
-    dial: (_ping: unknown, done: (error: null, response: object) => void): void =>
-      done(null, { headers: { 'api-version': apiVersion }, resume: () => undefined }),
+    dial: (_ping: unknown, done: (error: Error | null, response: object) => void): void =>
+      done(this.#engine.state === 'running' ? null : refused(), {
+        headers: { 'api-version': apiVersion },
+        resume: () => undefined,
+      }),
   };
 
   async version(): Promise<object> {
@@ -120,12 +128,19 @@ export default class Docker {
   }
 
   async getEvents(query: Query): Promise<Readable> {
+    if (this.#engine.state !== 'running') throw refused();
     const stream = new PassThrough();
-    const listener = ({ id, name, options, exitCode }: Container, Action: string): void => {
-      if (!hasLabels(options.Labels, filtersOf(query))) return;
-      const Actor = { ID: id, Attributes: { ...options.Labels, name, exitCode: String(exitCode) } };
+    const filters = filtersOf(query);
+    const listener = (event: EngineEvent | null): void => {
+      if (event === null) {
+        this.#engine.listeners.delete(listener);
+        return void this.#process.after(callMs, () => stream.end());
+      }
+      const { type = [event.Type], event: actions = [event.Action] } = filters;
+      if (!type.includes(event.Type) || !actions.includes(event.Action)) return;
+      if (!hasLabels(event.Actor.Attributes, filters)) return;
       const timeNano = this.#process.kernel.wallMs * 1e6;
-      const line = `${JSON.stringify({ Type: 'container', Action, Actor, timeNano })}\n`;
+      const line = `${JSON.stringify({ ...event, timeNano })}\n`;
       this.#process.after(callMs, () => stream.destroyed || stream.write(line));
     };
     this.#engine.listeners.add(listener);
@@ -195,14 +210,12 @@ export default class Docker {
   }
 
   createNetwork(options: Named): Promise<object> {
-    const Id = digestOf(options.Name);
-    return this.#call(() => this.#engine.networks.set(Id, { ...options, Id }) && { id: Id });
+    return this.#call(() => ({ id: this.#engine.createNetwork(options) }));
   }
 
   getNetwork(nameOrId: string): object {
     const engine = this.#engine;
-    const id = engine.networks.has(nameOrId) ? nameOrId : digestOf(nameOrId);
-    const name = engine.networks.get(id)?.Name ?? '';
+    const { Id: id = nameOrId, Name: name = nameOrId } = engine.findNetwork(nameOrId) ?? {};
     return {
       ...this.#object(engine.networks, id),
       connect: (options: { readonly Container: string; readonly EndpointConfig?: object }) =>
@@ -210,7 +223,11 @@ export default class Docker {
           () => (engine.find(options.Container).networks[name] = options.EndpointConfig ?? {}),
         ),
       disconnect: (options: { readonly Container: string }) =>
-        this.#call(() => delete engine.find(options.Container).networks[name]),
+        this.#call(() => {
+          const { networks, networkIds } = engine.find(options.Container);
+          delete networks[name];
+          delete networkIds[name];
+        }),
     };
   }
 
@@ -257,6 +274,7 @@ export default class Docker {
   async #call<T>(work: () => T, delayMs = callMs): Promise<T> {
     this.#process.kernel.counts.engineCalls++;
     await new Promise<void>((resolve) => this.#process.after(delayMs, resolve));
+    if (this.#engine.state === 'stopped') throw refused();
     return work();
   }
 }
