@@ -76,7 +76,14 @@ export class Generator {
     const picked = random.pick(layouts);
     // A volume needs two pools.
     const layout = extra === 'iscsi' && picked === 'one' ? 'two' : picked;
-    this.setup = { layout, hasStaging, extras: extra === undefined ? [] : [extra], projects };
+    const method = random.fork('method').chance(0.25) ? 'rsync' : 'btrfs';
+    this.setup = {
+      layout,
+      hasStaging,
+      method,
+      extras: extra === undefined ? [] : [extra],
+      projects,
+    };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
     // The other seeds heal their faults while the cluster is still reacting to them.

@@ -2,7 +2,7 @@
 import type { Cluster, CommandResult } from './cluster.ts';
 import { preparationOf } from './extras.ts';
 import { composePath, filesOf } from './projects.ts';
-import { hostsOf, isAdopted, role } from './setup.ts';
+import { hostsOf, isAdopted, isOnVolume, role } from './setup.ts';
 import { Violation, type HostState, type State } from './state.ts';
 
 export const passphrasePath = '/root/passphrase';
@@ -92,7 +92,10 @@ export class Operator {
     const { setup } = this.#state;
     const { files, settings } = preparationOf(setup);
     const ofProjects = setup.projects.map((one) =>
-      filesOf(one, one.name === 'shop' ? settings : {}),
+      filesOf(one, {
+        ...(one.name === 'shop' && settings),
+        ...(setup.method === 'rsync' && !isOnVolume(setup, one) && { replication: 'rsync' }),
+      }),
     );
     const all = [...ofProjects, files, { [passphrasePath]: passphrase }];
     for (const [path, text] of all.flatMap((one) => Object.entries(one)))

@@ -30,10 +30,14 @@ export const realExtras = ['adopted'] as const;
 export const extras = [...simulatedExtras, ...commonExtras, ...realExtras] as const;
 export type Extra = (typeof extras)[number];
 
+/** How storage is replicated at first. With `rsync`, the Compose files ask for that. */
+export const methods = ['btrfs', 'rsync'] as const;
+
 export interface Setup {
   readonly layout: keyof typeof layouts;
   /** Whether there is a second environment with one host. It runs the project `blog`, if there is one. */
   readonly hasStaging: boolean;
+  readonly method: (typeof methods)[number];
   readonly extras: readonly Extra[];
   readonly projects: readonly Project[];
 }

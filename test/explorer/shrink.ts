@@ -37,5 +37,6 @@ const simplifications: readonly ((setup: Setup) => Partial<Setup>)[] = [
   ({ projects }) => ({ hasStaging: false, projects: projects.slice(0, 1) }),
   ({ projects }) => ({ projects: projects.map(({ name }) => ({ name, features: [] })) }),
   () => ({ extras: [] }),
+  () => ({ method: 'btrfs' }),
   ({ layout }) => (layouts[layout].data > 3 ? { layout: 'three' } : {}),
 ];

@@ -1,6 +1,6 @@
 /** The steps of a sequence, and their text form, which the explorer prints and `sequences.txt` stores. */
 import { features, type Feature, type Project } from './projects.ts';
-import { extras, layouts, type Setup } from './setup.ts';
+import { extras, layouts, methods, type Setup } from './setup.ts';
 import type { State } from './state.ts';
 
 export const hostActions = [
@@ -86,8 +86,9 @@ export function formatStep(step: Step): string {
 }
 
 export function formatSequence({ setup, steps }: Sequence): string {
+  const cluster = `cluster ${setup.layout}${setup.hasStaging ? ' staging' : ''}`;
   return [
-    [`cluster ${setup.layout}${setup.hasStaging ? ' staging' : ''}`, ...setup.extras].join(' '),
+    [cluster, ...(setup.method === 'btrfs' ? [] : [setup.method]), ...setup.extras].join(' '),
     ...setup.projects.map((project) => ['project', project.name, ...project.features].join(' ')),
     ...steps.map(formatStep),
   ].join('\n');
@@ -141,13 +142,15 @@ export function parseSequence(text: string): Sequence {
     /^cluster (\w+)( staging)?((?: \w+)*)$/.exec(first) ?? [];
   const words = rest.split(' ').slice(1);
   const chosen = extras.filter((one) => words.includes(one));
-  if (!Object.hasOwn(layouts, layout) || chosen.length < words.length)
+  const method = methods.find((one) => words.includes(one));
+  if (!Object.hasOwn(layouts, layout) || chosen.length + (method ? 1 : 0) < words.length)
     throw new Error(`invalid cluster: ${first}`);
   const isProject = (line: string): boolean => line.startsWith('project ');
   return {
     setup: {
       layout: layout as Setup['layout'],
       hasStaging: staging !== undefined,
+      method: method ?? 'btrfs',
       extras: chosen,
       projects: lines.filter(isProject).map(parseProject),
     },

@@ -1,8 +1,10 @@
 /** A simulated Linux machine with a disk, a container engine and a network address. */
 import { bootIdFile } from '../../../crdt/facts/boot-id.ts';
+import { defaultPoolDirectory } from '../../../plugins/storage-api.ts';
 import { ContainerEngine, volumesDir } from './container-engine.ts';
 import { FileSystem } from './file-system.ts';
 import type { Kernel, SimProcess } from './kernel.ts';
+import { Mounts } from './mounts.ts';
 import type { SimServer } from './socket.ts';
 
 export const cgroupRoot = '/sys/fs/cgroup';
@@ -17,6 +19,7 @@ export class Machine {
   readonly name: string;
   readonly address: string;
   readonly files: FileSystem;
+  readonly mounts: Mounts;
   readonly engine: ContainerEngine;
   readonly processes = new Map<number, SimProcess>();
   /** The listening sockets, by port or path. */
@@ -35,9 +38,11 @@ export class Machine {
     this.name = name ?? `h${this.index + 1}`;
     this.address = `10.0.0.${this.index + 1}`;
     this.files = new FileSystem(() => kernel.wallMs);
+    this.mounts = new Mounts(this.files);
     this.engine = new ContainerEngine(this);
     for (const path of ['/srv', '/root', '/var/lib/docker']) this.files.makeDirectories(path);
     this.files.put('/etc/hostname', `${this.name}\n`);
+    this.files.put('/dev/loop-control', '');
   }
 
   get uptimeMs(): number {
@@ -55,7 +60,9 @@ export class Machine {
       directory.entries.clear();
     }
     files.put(bootIdFile, `${this.bootId}\n`);
-    files.put('/proc/self/mountinfo', '1 0 8:1 / / rw - ext4 /dev/sda1 rw\n');
+    files.put('/proc/filesystems', '\text4\n\tbtrfs\n');
+    for (const pid of ['self', '1']) files.symlink(`/proc/${pid}/ns/mnt`, 'mnt:[1]');
+    this.mounts.boot();
     files.put('/proc/swaps', 'Filename\n');
     files.put('/proc/net/route', routes);
     for (const prepare of this.onBoot) prepare(this);
@@ -67,6 +74,7 @@ export class Machine {
   powerOff(): void {
     this.isOn = false;
     for (const process of this.processes.values()) process.exit();
+    this.mounts.clear();
   }
 
   /** Powers the machine off, and deletes its data, state and containers. */
@@ -74,7 +82,8 @@ export class Machine {
     const { files, engine } = this;
     this.powerOff();
     files.isFull = false;
-    for (const path of ['/var/lib/trellis', volumesDir]) files.remove(path);
+    for (const path of ['/var/lib/trellis', defaultPoolDirectory, '/etc/fstab', volumesDir])
+      files.remove(path);
     for (const all of [
       files.get('/srv').entries,
       engine.containers,

@@ -41,6 +41,8 @@ const partial: Readonly<Record<string, string>> = {
   'plugins/inventory/inventory.ts': 'inventory.ts',
   'plugins/shared/find-program.ts': 'find-program.ts',
   'plugins/shared/launcher.ts': 'launcher.ts',
+  'plugins/shared/one-at-a-time.ts': 'one-at-a-time.ts',
+  'plugins/storage/host/btrfs/pool.ts': 'btrfs-pool.ts',
 };
 
 const packages: Readonly<Record<string, string>> = {

@@ -2,7 +2,9 @@
 import type { Readable, Writable } from 'node:stream';
 import { iscsiadm, startTgtd, tgtadm } from './block/iscsi.ts';
 import { blockScript, mdadm, mount, umount } from './block/raid.ts';
+import { btrfs, btrfsScript, fallocate } from './btrfs/programs.ts';
 import { current } from './kernel.ts';
+import { mkfifo } from './named-pipe.ts';
 import { registryResponse } from './registry.ts';
 import { curl, tar } from './releases.ts';
 import { restic } from './restic.ts';
@@ -20,7 +22,7 @@ export interface Invocation {
 }
 
 /** Returns the exit code, or the output of a success. A system error makes the program fail with its message. */
-type Program = (invocation: Invocation) => number | string | Promise<number | string>;
+export type Program = (invocation: Invocation) => number | string | Promise<number | string>;
 
 const succeed: Program = () => 0;
 
@@ -45,12 +47,19 @@ export const programs: Readonly<Record<string, Program>> = {
   find: succeed,
   ping: () => (current().kernel.isolated.has(current().machine) ? 1 : 0),
   '/bin/sh': shell,
-  sh: blockScript,
+  sh: (invocation) => btrfsScript(invocation) ?? blockScript(invocation),
+  btrfs,
+  fallocate,
+  mkfifo,
+  du,
+  // Only a send takes a lock, and a simulated one reads its snapshot at once.
+  flock: (invocation) => btrfs({ ...invocation, args: invocation.args.slice(3) }),
   iscsiadm,
   tgtadm,
   mdadm,
-  mount,
-  umount,
+  mount: (invocation) => (current().machine.mounts.mount(invocation.args) ? 0 : mount(invocation)),
+  umount: (invocation) =>
+    current().machine.mounts.unmount(invocation.args.at(-1)!) ? 0 : umount(invocation),
   tgtd: startTgtd,
   modprobe: succeed,
   udevadm: succeed,
@@ -71,6 +80,12 @@ async function runCli(invocation: Invocation): Promise<number> {
   await parent.sleep(0);
   invocation.pipe(1).write(stdout);
   return code;
+}
+
+function du({ args }: Invocation): string {
+  const [{ files }, path] = [current().machine, args.at(-1)!];
+  const blocks = files.below(files.get(path)).map(([, { size }]) => Math.ceil(size / 4_096));
+  return `${4 * blocks.reduce((sum, count) => sum + count, 0)}\t${path}\n`;
 }
 
 function systemctl({ args }: Invocation): number | string {

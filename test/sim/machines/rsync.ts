@@ -14,7 +14,7 @@ const [relayIn, relayOut] = [3, 4];
 const remoteCommand = 'active rsync --server --sender -lHogDtpAXrSe.iLsfxC --numeric-ids . /';
 const [fileErrorExit, streamErrorExit, partialExit] = [11, 12, 23];
 
-export async function rsync(invocation: Invocation): Promise<number> {
+export async function rsync(invocation: Invocation): Promise<number | string> {
   const { args } = invocation;
   const [from = '', to = ''] = args.slice(-2);
   if (args.includes('--sender')) {
@@ -22,10 +22,21 @@ export async function rsync(invocation: Invocation): Promise<number> {
     invocation.pipe(1).write(JSON.stringify(entries ?? []));
     return entries === null ? partialExit : 0;
   }
+  if (args.includes('--dry-run')) return differences(from, to);
   if (!args.includes('-e')) return updateFiles(to, listFiles(from), args);
   invocation.pipe(relayOut).end(`${remoteCommand.replaceAll(' ', '\n')}\n\n`);
   const received = await text(invocation.pipe(relayIn)).catch(() => '');
   return received === '' ? streamErrorExit : updateFiles(to, JSON.parse(received) as Entry[], args);
+}
+
+/** Lists the files that a copy by checksum would change. */
+function differences(from: string, to: string): number | string {
+  const [wanted, found] = [listFiles(from), listFiles(to) ?? []];
+  if (wanted === null) return partialExit;
+  const missingIn = (others: readonly Entry[]) => (entry: Entry) =>
+    !others.some(({ path, data }) => path === entry.path && data === entry.data);
+  const differing = [...wanted.filter(missingIn(found)), ...found.filter(missingIn(wanted))];
+  return [...new Set(differing.map(({ path }) => `${path}\n`))].join('');
 }
 
 export function listFiles(root: string, { files } = current().machine): readonly Entry[] | null {

@@ -34,6 +34,7 @@ export function runDamage({ layout, host, damage }: DamageJob): Promise<DamageRe
   const setup: Setup = {
     layout,
     hasStaging: false,
+    method: 'rsync',
     extras: ['backups'],
     projects: [{ name: 'shop', features: ['secret'] }],
   };

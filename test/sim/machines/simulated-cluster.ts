@@ -1,6 +1,7 @@
 /** The explorer's view of simulated machines. */
 import { hash } from 'node:crypto';
 import { posix } from 'node:path';
+import { defaultPoolDirectory } from '../../../plugins/storage-api.ts';
 import {
   brokenPluginPath,
   commandMsMax,
@@ -14,6 +15,8 @@ import { dataPath, logName, type Project } from '../../explorer/projects.ts';
 import { rentedHost, type Extra } from '../../explorer/setup.ts';
 import type { HostAction } from '../../explorer/steps.ts';
 import { allowVolumes, contentOf, writeThrough } from './block/raid.ts';
+import { Btrfs } from './btrfs/subvolume.ts';
+import type { FileSystem, Inode } from './file-system.ts';
 import { Kernel } from './kernel.ts';
 import { Machine } from './machine.ts';
 import { programs } from './programs.ts';
@@ -170,8 +173,9 @@ export class SimulatedCluster implements Cluster {
   async readDisk(host: string): Promise<Disk> {
     const { files } = this.#machine(host);
     // The files of a mounted volume are volatile, because they are stored in the pools.
-    const own = [...files.below(files.get('/srv'))].flatMap(([path, { data, isVolatile }]) =>
-      isVolatile ? [] : { path, data },
+    const plain = [...files.below(files.get('/srv'))];
+    const own = [...plain, ...plain.flatMap(([, inode]) => linkedInPool(files, inode))].flatMap(
+      ([path, { data, isVolatile }]) => (isVolatile ? [] : { path, data }),
     );
     const copies = [...(files.find('/var/lib/trellis-pool/volumes')?.entries.values() ?? [])];
     const logs = [...own, ...copies.flatMap((one) => contentOf(one)?.entries ?? [])].filter(
@@ -193,4 +197,22 @@ export class SimulatedCluster implements Cluster {
     if (machine === undefined) throw new Error(`there is no host ${host}`);
     return machine;
   }
+}
+
+/**
+ * Returns the files that a link leads to in the btrfs pool, even while that is not mounted. Storage has links to its
+ * subvolumes and to its quarantined data. No command can reach a subvolume without one, so that counts as lost.
+ */
+function linkedInPool(files: FileSystem, link: Inode): readonly (readonly [string, Inode])[] {
+  const [target, mountPoint] = [
+    link.kind === 'link' ? link.data.toString() : '',
+    `${defaultPoolDirectory}/mnt/`,
+  ];
+  const image = target.startsWith(mountPoint)
+    ? files.find(`${defaultPoolDirectory}/pool.img`)
+    : null;
+  let directory = image === null ? undefined : Btrfs.in(image)?.top.root;
+  for (const name of target.slice(mountPoint.length).split('/'))
+    directory = directory?.entries.get(name);
+  return directory === undefined ? [] : [...files.below(directory, `${target}/`)];
 }

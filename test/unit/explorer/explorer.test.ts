@@ -81,7 +81,7 @@ describe('the Writes check', () => {
 });
 
 describe('a sequence', () => {
-  const text = `cluster five staging backups
+  const text = `cluster five staging rsync backups
 project shop replicas secret
 project blog
 h2: power off

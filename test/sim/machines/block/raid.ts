@@ -113,7 +113,7 @@ export function writeThrough(machine: Machine, directory: Inode, change: () => v
         mounted !== null &&
         files.below(files.get(mounted.path)).some(([, one]) => one === directory),
     );
-  if (array === undefined && !files.isFull) change();
+  if (array === undefined && !(files.isFull && directory.isOnDisk)) change();
   return array?.write(change) ?? true;
 }
 
@@ -191,5 +191,4 @@ export function allowVolumes({ files }: Machine): void {
   files.makeDirectories('/etc/systemd/system');
   files.put('/proc/self/status', 'CapEff: ffffffff\n');
   files.put(mountsFile, '');
-  for (const pid of ['self', '1']) files.symlink(`/proc/${pid}/ns/mnt`, 'mnt:[1]');
 }

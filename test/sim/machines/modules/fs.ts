@@ -23,7 +23,7 @@ const repositoryPath = fileURLToPath(repository);
 const descriptors = new WeakMap<SimProcess, Map<number, OpenFile>>();
 const typeBits = { file: 0o100000, directory: 0o040000, link: 0o120000 };
 const [blockBytes, diskBlocks] = [4_096, 10_000_000];
-const [tmpfsType, ext4Type] = [0x01021994, 0xef53];
+const [tmpfsType, ext4Type, btrfsType] = [0x01021994, 0xef53, 0x9123683e];
 let nextDescriptor = 3;
 
 function files(): FileSystem {
@@ -49,7 +49,7 @@ function opened(descriptor: number): OpenFile {
   return file;
 }
 
-function inodeOf(path: Path | number): Inode {
+export function inodeOf(path: Path | number): Inode {
   return typeof path === 'number' ? opened(path).inode : files().get(nameOf(path));
 }
 
@@ -82,16 +82,16 @@ class Entry {
 function statsOf(inode: Inode, options?: { readonly bigint?: boolean }): Entry {
   const number = options?.bigint === true ? BigInt : Number;
   const nanoseconds = (ms: number): bigint => BigInt(Math.floor(ms * 1_000)) * 1_000n;
-  const { ino, uid, gid, mtimeMs, ctimeMs, birthMs, data } = inode;
+  const { ino, uid, gid, mtimeMs, ctimeMs, birthMs, size } = inode;
   return Object.assign(new Entry(inode), {
-    dev: number(1),
+    dev: number(inode.subvolume?.device ?? 1),
     ino: number(ino),
     nlink: number(1),
     mode: number(typeBits[inode.kind] | inode.mode),
     uid: number(uid),
     gid: number(gid),
-    size: number(data.length),
-    blocks: number(Math.ceil(data.length / 512)),
+    size: number(size),
+    blocks: number(Math.ceil(size / 512)),
     mtimeMs,
     ctimeMs,
     birthtimeMs: birthMs,
@@ -117,7 +117,20 @@ export function lstatSync(path: Path, options?: StatOptions): object | undefined
 }
 
 export function statfsSync(path: Path): object {
-  const { isVolatile } = inodeOf(path);
+  const { isVolatile, subvolume } = inodeOf(path);
+  if (subvolume !== null) {
+    const { sizeBytes, freeBytes } = subvolume.btrfs;
+    const [blocks, bavail] = [sizeBytes, freeBytes].map((one) => Math.floor(one / blockBytes));
+    return {
+      type: btrfsType,
+      bsize: blockBytes,
+      blocks,
+      bfree: bavail,
+      bavail,
+      files: 0,
+      ffree: 0,
+    };
+  }
   const free = files().isFull && !isVolatile ? 0 : diskBlocks / 2;
   const inodes = { files: diskBlocks, ffree: diskBlocks };
   return {
@@ -222,7 +235,9 @@ export function writeSync(
   const before = file.inode.data;
   const start = file.isAppending ? before.length : (position ?? file.position);
   const size = Math.max(before.length, start + bytes.length);
-  files().write(file.inode, size === before.length ? before : Buffer.concat([before], size));
+  // Snapshots share the buffers of files.
+  const isInPlace = size === before.length && file.inode.subvolume === null;
+  files().write(file.inode, isInPlace ? before : Buffer.concat([before], size));
   file.inode.data.set(bytes, start);
   if (position === null) file.position = start + bytes.length;
   return bytes.length;
@@ -289,8 +304,8 @@ export function rmSync(path: Path, options?: { force?: boolean; recursive?: bool
   if (options?.force === true && files().find(name, false) === null) return;
   if (files().get(name, false).kind === 'directory' && options?.recursive !== true)
     throw systemError('ERR_FS_EISDIR', `is a directory, '${name}'`);
-  const { data, isVolatile } = files().get(name, false);
-  if (!isVolatile) files().freeBytes += data.length;
+  const { data, isOnDisk } = files().get(name, false);
+  if (isOnDisk) files().freeBytes += data.length;
   files().remove(name);
 }
 
@@ -300,6 +315,7 @@ export function unlinkSync(path: Path): void {
 
 export function rmdirSync(path: Path): void {
   const name = nameOf(path);
+  if (files().isMountPoint(name)) throw systemError('EBUSY', `resource busy or locked, '${name}'`);
   if (files().directory(name).entries.size > 0)
     throw systemError('ENOTEMPTY', `directory not empty, '${name}'`);
   files().remove(name);
@@ -331,13 +347,14 @@ export function realpathSync(path: Path): string {
 realpathSync.native = realpathSync;
 
 export function chmodSync(path: Path | number, mode: number): void {
-  inodeOf(path).mode = mode & 0o7777;
+  files().setAttributes(inodeOf(path), { mode: mode & 0o7777 });
 }
 
 export function chownSync(path: Path | number, uid: number, gid: number): void {
-  Object.assign(inodeOf(path), { uid, gid });
+  files().setAttributes(inodeOf(path), { uid, gid });
 }
 
 export function utimesSync(path: Path, _accessed: unknown, modified: number | Date): void {
-  inodeOf(path).mtimeMs = typeof modified === 'number' ? modified * 1_000 : modified.getTime();
+  const mtimeMs = typeof modified === 'number' ? modified * 1_000 : modified.getTime();
+  files().setAttributes(inodeOf(path), { mtimeMs });
 }
