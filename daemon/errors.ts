@@ -368,6 +368,11 @@ export const errorTable = {
     http: 500,
     text: '{item} did not start after its lease was acquired: {reason}; check `trellis logs`; Trellis will retry',
   },
+  MOVE_FAILED: {
+    exit: 1,
+    http: 409,
+    text: '{name} did not become ready on {host}: {reason}; {todo}',
+  },
   NO_QUORUM: {
     exit: 1,
     http: 503,

@@ -57,6 +57,12 @@ export const serviceTimeoutFlag = {
   default: undefined,
 } as const satisfies Flag;
 
+/** The flags of commands that move a lease, and then wait for its services. */
+export const moveWaitFlags = [
+  booleanFlag('no-wait', 'Return as soon as the lease has moved, before its services are ready'),
+  serviceTimeoutFlag,
+] as const;
+
 export const waitFlags = [waitFlag, timeoutFlag] as const;
 
 /** The `--watch` flag, which implies `--wait`. */

@@ -47,7 +47,8 @@ export const serviceCommands: Group = {
   'project stop': { weight: 2, args: ofProject },
   'project move': { weight: 2, args: ({ project, host }) => `${project} ${host}` },
   'service stop': { weight: 1, args: ofDatabase },
-  'lease switch': { weight: 1, args: ofProject },
+  // The next step then meets services that are still starting.
+  'lease switch': { weight: 1, args: ({ project }) => `${project} --no-wait` },
   'lease release': { weight: 2, args: ofProject },
   'lease yield': {
     weight: 2,

@@ -71,12 +71,12 @@ export async function smallWorld(): Promise<PageWorld> {
   world.pass(10_000);
   world.setWall(nowMs - 3 * dayMs);
   addQuarantinedData(world, nowMs - 4 * dayMs);
-  await world.call('lease/switch', { name: 'db', to: 'h1' });
+  await world.call('lease/switch', { name: 'db', to: 'h1', noWait: true });
   await apply(world, image('web', 'site', '7.1'), {}, ben);
   await apply(world, greeting(hostile), { source: hostile });
   await world.call('host/set', { host: 'h2', pairs: [`rack=${hostile}`] });
   world.setWall(nowMs - 20 * hourMs);
-  await world.call('lease/switch', { name: 'db', to: 'h2' });
+  await world.call('lease/switch', { name: 'db', to: 'h2', noWait: true });
   await world.call('service/stop', { service: 'wiki' }, ben);
   world.pass(5_000);
   world.setWall(nowMs - hourMs);

@@ -41,7 +41,7 @@ const budgets: readonly (readonly [step: string, linesMax: number, code?: number
   ['h1: project restart shop --wait', 8],
   ['h1: project stop shop --wait', 6],
   ['h1: project start shop --wait', 6],
-  ['h3: project move shop h2 --yes', 4],
+  ['h3: project move shop h2 --yes', 5],
   ['h1: project move blog h2 --yes', 1, 4],
   ['wait: 5s', 0],
   ['h1: host drain h2 --yes --wait', 6],

@@ -22,10 +22,12 @@ import {
   dryRunFlag,
   durationFlag,
   hostFlag,
+  moveWaitFlags,
   mutation,
   reads,
   stringFlag,
   edits,
+  waitMsMax,
 } from '../flags.ts';
 import {
   envReport,
@@ -41,7 +43,7 @@ import {
  * Timeout for moving a lease, which covers stopping the service, copying the remaining data and starting it elsewhere.
  * It allows for the longest possible stop grace period.
  */
-const moveTimeLimitMs = stopGraceMsMax + 900_000;
+const moveTimeLimitMs = stopGraceMsMax + 900_000 + waitMsMax;
 
 const leaseArg = { name: 'NAME', param: 'name', isMany: true, complete: 'lease' } as const;
 
@@ -105,13 +107,14 @@ export const leaseCommands = section('leases', {
     summary: 'Hand a lease over to another host gracefully',
     about:
       `${leaseNameHelp} The target host prepares first. The workload is then stopped gracefully on the current holder and started on the target. ` +
-      'If anything fails before the workload is stopped, it stays on the current holder.',
+      'If anything fails before the workload is stopped, it stays on the current holder. The command succeeds when the services are ready on the target.',
     ...mutation('operator'),
     timeLimitMs: moveTimeLimitMs,
     positionals: [leaseArg],
     flags: [
       { ...leaseHostFlag('Target host (default: the best candidate that is ready)'), name: 'to' },
       dryRunFlag,
+      ...moveWaitFlags,
       hereParam,
       {
         ...leaseHostFlag(

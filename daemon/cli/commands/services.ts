@@ -23,6 +23,7 @@ import {
   expectedPlanParam,
   historyFlag,
   hostFlag,
+  moveWaitFlags,
   labelFlags,
   maxFlag,
   nowFlag,
@@ -270,12 +271,13 @@ export const serviceCommands = section('services', {
     summary: 'Move a project and its data to another host',
     about:
       'The target host prepares first. The project is then stopped ' +
-      'gracefully and started on the target. Without HOST, the best candidate that is ready is used.',
+      'gracefully and started on the target. Without HOST, the best candidate that is ready is used. ' +
+      'The command succeeds when the services are ready on the target.',
     positionals: [
       { name: 'PROJECT', param: 'name', complete: 'project' },
       { name: 'HOST', param: 'to', isOptional: true, complete: 'host' },
     ],
-    flags: [dryRunFlag],
+    flags: [dryRunFlag, ...moveWaitFlags],
     examples: ['trellis project move shop', 'trellis project move shop h2 --yes'],
     view: projectMoved,
     describeError: describeMoveError,

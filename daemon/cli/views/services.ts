@@ -187,11 +187,13 @@ function portText(port: ServiceDetails['ports'][number]): string {
 }
 
 /** Describes the result of `project move` in terms of the project, although the operation moves a lease. */
-export function projectMoved({ from, to, tookMs }: MoveAnswer, { params }: ViewContext): string {
+export function projectMoved(move: MoveAnswer, { params }: ViewContext): string {
+  const { from, to, tookMs, isReady } = move;
   const project = String(params['name']);
   if (to === null) return `${project} was stopped; \`trellis project ls\` shows where it starts`;
   if (to === from) return `${project} is already on ${to}`;
-  return `moved ${project} to ${to} in ${(tookMs / 1_000).toFixed(1)} s; its services are starting`;
+  const moved = `moved ${project} to ${to} in ${(tookMs / 1_000).toFixed(1)} s`;
+  return `${moved}; its services are ${isReady === true ? 'ready' : 'starting'}`;
 }
 
 export function describeMoveError(
@@ -205,6 +207,7 @@ export function describeMoveError(
     NO_CANDIDATE: `no other host can run ${project} right now: ${reason}; see \`trellis host ls\``,
     LEASE_BUSY: `cannot move ${project} right now: ${reason}; try again later`,
     LEASE_NOT_HELD: `cannot move ${project}, because it is not running on ${host}; see \`trellis status\``,
+    MOVE_FAILED: `${project} did not become ready on ${host}: ${reason}; ${String(details['todo'])}`,
     HANDOVER_ABORTED: `${project} stays on its host: ${reason}; fix the problem and try again`,
   };
   return messages[code];

@@ -191,6 +191,8 @@ export interface MoveAnswer extends Pick<
   readonly from: string | null;
   readonly to: string | null;
   readonly tookMs: number;
+  /** Set if the command waited until the lease's services were ready on the new holder. `tookMs` then includes that. */
+  readonly isReady?: true;
   /** With `dryRun`, one line for each action that would be taken. */
   readonly plan?: readonly string[];
 }

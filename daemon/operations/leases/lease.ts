@@ -27,6 +27,7 @@ import {
   leaseParams,
   type LeaseParams,
 } from './lease-commands.ts';
+import { withArrival } from './lease-arrival.ts';
 import { maintenanceOperations } from './lease-maintenance.ts';
 import { candidateRows, leaseDetails, leaseRows, moveAnswer, isFrozen } from './lease-rows.ts';
 import {
@@ -51,7 +52,7 @@ import type { HostView } from '../../../crdt/model.ts';
 export const leaseOperations: readonly Operation[] = [
   handle(commands['lease ls'], (context, given) => list(leaseWorld(context, given))),
   handle(commands['lease show'], { params: leaseParams, run: show }),
-  handle(commands['lease switch'], { params: leaseParams, run: switchOver }),
+  handle(commands['lease switch'], { params: leaseParams, run: withArrival(switchOver) }),
   handle(commands['lease release'], { params: leaseParams, run: release }),
   ...(['freeze', 'unfreeze'] as const).map((action) =>
     handle(commands[`lease ${action}`], {

@@ -44,6 +44,9 @@ beforeEach(async () => {
   db = `service/prod/${node.envView().services.get('db')?.id ?? ''}`;
 });
 
+/** No containers start on the fake hosts. */
+const toH2 = { name: 'db', to: 'h2', noWait: true };
+
 function holdDb(epoch = 7) {
   return leases.hold(db, epoch, {
     title: 'service db',
@@ -306,7 +309,7 @@ describe('moving a lease', () => {
     setRollout({});
     leases.answer = () => ({ isOk: true, epoch: 8, holder: node.host('h2').id });
     const waiting = Promise.withResolvers<string>();
-    const moved = run('lease/switch', { name: 'db', to: 'h2' }, { onProgress: waiting.resolve });
+    const moved = run('lease/switch', toH2, { onProgress: waiting.resolve });
     expect(await Promise.race([waiting.promise, moved])).toContain('the rollout of db');
     expect(leases.commands).toEqual([]);
     setRollout({ isDone: true });
@@ -324,7 +327,7 @@ describe('moving a lease', () => {
       return { isOk: true, epoch: 8, holder: h2 };
     };
     const onProgress = (text: string) => reported.push(text);
-    const answer = await run<MoveAnswer>('lease/switch', { name: 'db', to: 'h2' }, { onProgress });
+    const answer = await run<MoveAnswer>('lease/switch', toH2, { onProgress });
     expect(answer).toMatchObject({
       name: db,
       title: 'service db',
@@ -363,8 +366,40 @@ describe('moving a lease', () => {
       return { isOk: true, epoch: 8 };
     };
     const onProgress = (text: string) => reported.push(text);
-    await run('lease/switch', { name: 'db', to: 'h2' }, { onProgress });
+    await run('lease/switch', toH2, { onProgress });
     expect(reported).toEqual(['service db: handing-over on h1']);
+  });
+
+  test.each([
+    [
+      'the lease leaves the target again',
+      () => {
+        const why = 'it did not start here: network shop not found';
+        leases.setFact('h2', { unfit: [{ name: db, why, code: 'start-failed' }] });
+        leases.setFact('h3', { held: [{ name: db, epoch: 6, state: 'active' }] });
+      },
+      /did not become ready on h2: .*network shop not found; it is now on h3/,
+    ],
+    [
+      'its service does not become ready in time',
+      () => leases.setFact('h2', { held: [{ name: db, epoch: 5, state: 'active' }] }),
+      /starting service db on h2/,
+    ],
+  ])('fails if %s', async (_words, afterMove, message) => {
+    leases.setFact('h3', { held: [{ name: db, epoch: 4, state: 'active' }] });
+    const clock = new ManualClock();
+    const remote = () => Promise.resolve({ name: db, from: 'h3', to: 'h2', epoch: 5 });
+    const moved = run(
+      'lease/switch',
+      { name: 'db', to: 'h2', timeoutMs: 5_000 },
+      { clock, remote },
+    );
+    const failed = expect(moved).rejects.toThrow(message);
+    await clock.advance(1_000);
+    leases.setFact('h3', { held: [] });
+    afterMove();
+    await clock.advance(5_000);
+    await failed;
   });
 
   test('is forwarded to the holder at most once', async () => {
@@ -374,7 +409,7 @@ describe('moving a lease', () => {
       calls.push({ host, ...call });
       return Promise.resolve({ to: 'h3' });
     };
-    await run('lease/switch', { name: 'db', to: 'h3' }, { remote });
+    await run('lease/switch', { name: 'db', to: 'h3', noWait: true }, { remote });
     expect(calls).toEqual([
       {
         host: node.host('h2').id,
@@ -442,7 +477,7 @@ describe('moving a lease', () => {
       run<MoveAnswer>(name, given, { clock, onProgress: (text) => reported.push(text) });
     leases.isConnected = false;
     leases.factList.clear();
-    const moving = ask('lease/switch', { name: 'db', to: 'h2' });
+    const moving = ask('lease/switch', toH2);
     await clock.advance(900);
     expect(reported).toEqual([]);
     await clock.advance(600);
@@ -473,7 +508,7 @@ describe('moving a lease', () => {
       isLost = false;
       throw new ClusterError('GUARD_UNREACHABLE', { host: 'h1', reason: 'ECONNRESET' });
     };
-    const moved = await run<MoveAnswer>('lease/switch', { name: 'db', to: 'h2' });
+    const moved = await run<MoveAnswer>('lease/switch', toH2);
     expect(moved).toMatchObject({ to: 'h2', epoch: 8 });
     expect(leases.commands.map(({ kind }) => kind)).toEqual(['switch', 'switch']);
     isLost = true;
@@ -529,7 +564,7 @@ describe('moving a lease', () => {
     const answer = Promise.withResolvers<GuardReply>();
     leases.command = () => answer.promise;
     const options = { clock, onProgress: (text: string) => reported.push(text) };
-    const moved = run<MoveAnswer>('lease/switch', { name: 'db', to: 'h2' }, options);
+    const moved = run<MoveAnswer>('lease/switch', toH2, options);
     await clock.advance(10);
     for (const step of ['preparing', 'stopping', 'settling'] as const) {
       lease.moving = { to: node.host('h2').id, step };

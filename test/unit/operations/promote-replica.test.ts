@@ -64,7 +64,7 @@ describe('lease switch for storage whose primary data is lost', () => {
   });
 
   test("stops the services on the primary only once the replica's host is ready to take over", async () => {
-    const answer = await run<MoveAnswer>('lease/switch', { name: 'shop' });
+    const answer = await run<MoveAnswer>('lease/switch', { name: 'shop', noWait: true });
     expect(answer).toMatchObject({ from: 'h2', to: 'h3' });
     const lost = node.host('h2').id;
     expect(calls).toEqual([
@@ -75,7 +75,7 @@ describe('lease switch for storage whose primary data is lost', () => {
   });
 
   test('uses an older replica if its host is named, and notes that a newer one exists', async () => {
-    const to = { name: 'shop', to: 'h1' };
+    const to = { name: 'shop', to: 'h1', noWait: true };
     const { plan } = await run<MoveAnswer>('lease/switch', { ...to, dryRun: true });
     expect(plan?.[0]).toContain('the replica, on h1, is 60 s behind');
     expect(plan?.[0]).toContain('the one on h3 is newer');
@@ -90,7 +90,7 @@ describe('lease switch for storage whose primary data is lost', () => {
 
   test('also works when the lease has no holder', async () => {
     leases.setFact('h2', { held: [] });
-    await run('lease/switch', { name: 'shop' });
+    await run('lease/switch', { name: 'shop', noWait: true });
     expect(calls).toMatchObject([
       ['h3', 'switch', { dryRun: true }],
       ['h3', 'switch', { dryRun: false }],
@@ -115,7 +115,7 @@ describe('lease switch for storage whose primary data is lost', () => {
 
   test('performs a normal handover if the replica is in sync', async () => {
     reportStorage('h3', { state: 'replica', isInSync: true });
-    await run('lease/switch', { name: 'shop' });
+    await run('lease/switch', { name: 'shop', noWait: true });
     expect(calls).toEqual([['h2', 'switch', { name: lease, here: true }]]);
   });
 });

@@ -1,0 +1,134 @@
+/** Waits until the services of a lease are ready on the host that it has moved to. */
+import { ClusterError } from '../../errors.ts';
+import { formatCauses, nextStep, serviceStates } from '../../health/services/service-states.ts';
+import { ongoingWork, type ServiceStatus } from '../../health/services/service-status.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { OperationContext } from '../operation.ts';
+import { reportStep } from '../progress.ts';
+import { until } from '../until.ts';
+import type { MoveAnswer } from './lease-answers.ts';
+import { findLease, leaseWorld, type LeaseParams } from './lease-commands.ts';
+import { candidateRows } from './lease-rows.ts';
+import { holderOf, hostName, type LeaseSubject, type LeaseWorld } from './lease-view.ts';
+
+/**
+ * How long the services must stay ready, or keep failing. A process may exit right after its start, and the host's
+ * report of an earlier failure may be outdated.
+ */
+const confirmMs = 2_000;
+
+type MoveParams = Omit<LeaseParams<'lease switch'>, 'to' | 'lost'>;
+
+interface Arrival {
+  /** The name of the host that has acquired the lease, and the epoch that it got. */
+  readonly host: string;
+  readonly epoch: number;
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Makes an operation that moves a lease wait for its services. A forwarded call leaves that to its caller. */
+export function withArrival<Given extends MoveParams>(
+  move: (context: OperationContext, given: Given) => Promise<MoveAnswer>,
+): typeof move {
+  return async (context, given) => {
+    const answer = await move(context, given);
+    const { from, to: host, epoch, name } = answer;
+    if (given.here || given.dryRun || given.noWait || host === null || host === from) return answer;
+    const movedMs = context.clock.monotonicMs();
+    const subject = findLease(leaseWorld(context, given), name);
+    if (subject.services.length === 0) return answer;
+    const { timeoutMs } = given;
+    const readyMs = await waitForArrival(context, subject, { host, epoch, timeoutMs });
+    return { ...answer, tookMs: Math.round(answer.tookMs + readyMs - movedMs), isReady: true };
+  };
+}
+
+/**
+ * Resolves with the monotonic time at which the services became ready. Rejects with MOVE_FAILED if one of them fails or
+ * the lease leaves the host again, and otherwise with TIMED_OUT.
+ */
+async function waitForArrival(
+  context: OperationContext,
+  subject: LeaseSubject,
+  arrival: Arrival,
+): Promise<number> {
+  const { host, timeoutMs } = arrival;
+  const { clock } = context;
+  let pending: readonly ServiceStatus[] = [];
+  let last = { outcome: '', sinceMs: 0 };
+  const check = (): number | null => {
+    const world = leaseWorld(context, {});
+    const own = serviceStates(world).filter(
+      ({ row }) => row.enabled && subject.services.includes(row.name),
+    );
+    assertStillHeld(world, subject, arrival, pending);
+    if (own.length === 0) return clock.monotonicMs();
+    pending = own.filter((status) => !isReadyOn(host, status));
+    const failed = pending.find((status) => hasFailedOn(host, status));
+    const outcome = pending.length === 0 ? 'ready' : failed === undefined ? 'starting' : 'failed';
+    if (last.outcome === '') reportStep(context, `waiting for ${namesOf(own)} on ${host}`);
+    if (outcome !== last.outcome) last = { outcome, sinceMs: clock.monotonicMs() };
+    if (outcome === 'starting' || clock.monotonicMs() - last.sinceMs < confirmMs) return null;
+    if (failed === undefined) return last.sinceMs;
+    throw new ClusterError('MOVE_FAILED', { name: subject.title, host, ...explain(failed) });
+  };
+  return await until(context, {
+    timeoutMs,
+    check,
+    isProgressing: () => pending.some((status) => ongoingWork(status).length > 0),
+    timedOut: () => {
+      const { reason, todo } = pending[0] === undefined ? unconfirmed : explain(pending[0]);
+      return { what: `starting ${subject.title} on ${host}`, todo: `${reason}; ${todo}` };
+    },
+  });
+}
+
+const unconfirmed = { reason: 'its services have only just started', todo: 'run `trellis status`' };
+
+function assertStillHeld(
+  world: LeaseWorld,
+  subject: LeaseSubject,
+  { host, epoch }: Arrival,
+  pending: readonly ServiceStatus[],
+): void {
+  const holder = holderOf(world, subject.name);
+  const next = holder === null || holder.epoch <= epoch ? host : hostName(world, holder.host);
+  if (next === host) return;
+  const [refusal] = candidateRows(world, subject).find((row) => row.host === host)?.reasons ?? [];
+  const failed = pending.find(({ judged }) => judged.host === host && judged.isLasting !== false);
+  const { reason, todo } =
+    failed === undefined
+      ? {
+          reason: refusal?.text ?? 'the lease moved again',
+          todo: `check \`trellis lease show ${subject.title}\``,
+        }
+      : explain(failed);
+  const details = { name: subject.title, host, holder: next, todo };
+  throw new ClusterError('MOVE_FAILED', { ...details, reason: `${reason}; it is now on ${next}` });
+}
+
+/** The instances on the previous holder may still be reported as running. */
+function isReadyOn(host: string, { row, slots }: ServiceStatus): boolean {
+  const instances = slots.flatMap((slot) => slot.instances);
+  return row.healthy >= row.desired && instances.every((one) => one.host === host);
+}
+
+/** A process that exits and is restarted may only be waiting for its database. */
+function hasFailedOn(host: string, { judged }: ServiceStatus): boolean {
+  const { isLasting, isTrying, cannotStart } = judged;
+  return (
+    judged.host === host && (cannotStart === true || (isLasting === true && isTrying !== true))
+  );
+}
+
+function explain(status: ServiceStatus): { readonly reason: string; readonly todo: string } {
+  const { row } = status;
+  return {
+    reason: formatCauses(row) || `${row.name} is not ready`,
+    todo: row.todo ?? nextStep(status),
+  };
+}
+
+function namesOf(statuses: readonly ServiceStatus[]): string {
+  return listed(statuses.map(({ row }) => row.name));
+}
