@@ -195,6 +195,9 @@ export class FileSystem {
         : source.subvolume === target.subvolume;
     if (this.isMountPoint(from) || this.isMountPoint(to)) throw busy(to);
     if (!isMovable) throw systemError('EXDEV', `cross-device link not permitted, '${to}'`);
+    // A directory that gets another parent must be writable.
+    if (source !== target && inode.subvolume?.isReadOnly === true)
+      throw systemError('EROFS', `read-only file system, rename '${from}'`);
     if (replaced !== null && replaced.entries.size > 0)
       throw systemError('ENOTEMPTY', `directory not empty, '${to}'`);
     if (replaced !== null && (replaced.kind === 'directory') !== (inode.kind === 'directory'))

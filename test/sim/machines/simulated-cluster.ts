@@ -179,7 +179,8 @@ export class SimulatedCluster implements Cluster {
     );
     const copies = [...(files.find('/var/lib/trellis-pool/volumes')?.entries.values() ?? [])];
     const logs = [...own, ...copies.flatMap((one) => contentOf(one)?.entries ?? [])].filter(
-      ({ path }) => path.endsWith(`/${logName}`),
+      // A snapshot that is still being received is not a copy yet.
+      ({ path }) => path.endsWith(`/${logName}`) && !path.includes('+partial/'),
     );
     return {
       isMember: files.find(membershipPath) !== null,

@@ -79,6 +79,13 @@ export class SimulatorThread {
     return result;
   }
 
+  /** Returns the failure of a case in `conformance/storage/btrfs-cases.ts`, or null. */
+  async runBtrfsCase(title: string): Promise<string | null> {
+    this.#worker.postMessage(title);
+    const [failure] = (await once(this.#worker, 'message')) as [string | null];
+    return failure;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#worker.terminate();
   }

@@ -15,12 +15,17 @@ replaceGlobals();
 const { runJob } = await import('./run-job.ts');
 const { runDamage } = await import('./run-damage.ts');
 const { runScript } = await import('./run-script.ts');
+const { runCase } = await import('./btrfs/run-case.ts');
 // `programs.ts` imports it on demand.
 await import('./provider.ts');
 await preloadModules();
 flushCompileCache();
 
-parentPort?.on('message', (job: Job | Script | DamageJob) => {
-  const running = 'steps' in job ? runScript(job) : 'layout' in job ? runDamage(job) : runJob(job);
-  void running.then((result) => parentPort?.postMessage(result));
+function start(job: Job | Script | DamageJob | string): Promise<unknown> {
+  if (typeof job === 'string') return runCase(job);
+  return 'steps' in job ? runScript(job) : 'layout' in job ? runDamage(job) : runJob(job);
+}
+
+parentPort?.on('message', (job: Parameters<typeof start>[0]) => {
+  void start(job).then((result) => parentPort?.postMessage(result));
 });

@@ -98,7 +98,6 @@ export class Subvolume {
       this.root.subvolume = this;
       return;
     }
-    source.generation = this.created;
     this.nextIno = source.nextIno;
     this.root = this.#copy(source.root, source);
   }
