@@ -7,7 +7,7 @@ import { deleteSubvolumes, syncFileSystem } from './btrfs/commands.ts';
 import { setFstabEntry } from '../../shared/fstab.ts';
 import { copyFirstPass, copyVerified, prepareImport } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { processUsing } from './disks.ts';
+import { processUsing } from '../../shared/disks.ts';
 import type { StorageParts } from './replicator.ts';
 import { assertFreeSpace } from './disk-space.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';

@@ -13,7 +13,7 @@ import { copyFirstPass, copyVerified } from './btrfs/import.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { assertUnused } from './conversion.ts';
 import { assertFreeSpace } from './disk-space.ts';
-import { Disks, type Disk } from './disks.ts';
+import { Disks, type Disk } from '../../shared/disks.ts';
 import { removeIfEmpty, workDirectory } from './files.ts';
 import { Layout } from './layout.ts';
 import type { MovedFiles, MoveOptions } from './running-storage.ts';

@@ -4,7 +4,7 @@
  * that may be the last one are kept until an operator deletes them, because a role or cluster may be removed while the
  * primary's host is gone.
  */
-import type { Disk } from './disks.ts';
+import type { Disk } from '../../shared/disks.ts';
 import { writeDurably } from '../../shared/atomic-file.ts';
 import { Layout } from './layout.ts';
 import { z } from 'zod';

@@ -7,7 +7,7 @@ import { basename, dirname } from 'node:path';
 import { deleteSubvolumes, run, syncFileSystem } from './btrfs/commands.ts';
 import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { assertFreeSpace, whileSpaceLasts } from './disk-space.ts';
-import { mountAt } from './disks.ts';
+import { mountAt } from '../../shared/disks.ts';
 import { hasEntries, removeIfEmpty } from './files.ts';
 import type { KeptData, Replicator, StorageParts } from './replicator.ts';
 import { rootsOf } from './roots.ts';

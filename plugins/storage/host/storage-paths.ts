@@ -25,7 +25,7 @@ import {
   missingDirectoryAdvice,
 } from '../../../crdt/storage-path.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { Disks, type Disk, type PathLocation } from './disks.ts';
+import { Disks, type Disk, type PathLocation } from '../../shared/disks.ts';
 import { reasonOf } from '../../shared/reason.ts';
 import { bytesIn } from '../../shared/disk-usage.ts';
 import { findLeftovers, isReplicaElsewhere, type Leftovers } from './path-registry.ts';

@@ -11,7 +11,7 @@ import { mkdir, readdir, rename, rm, stat, statfs } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { formatBytes } from '../../../shared/sizes.ts';
 import { defaultPoolDirectory } from '../../../storage-api.ts';
-import { Disks, mountAt } from '../disks.ts';
+import { Disks, mountAt } from '../../../shared/disks.ts';
 import { exists, removeIfEmpty } from '../files.ts';
 import { oneAtATime } from '../../../shared/one-at-a-time.ts';
 import { NoRoomError } from '../disk-space.ts';

@@ -18,7 +18,7 @@ import { mkdir, readdir, readlink, rename, rm, stat, symlink, writeFile } from '
 import { basename, join } from 'node:path';
 import { runTool } from '../../../shared/tools.ts';
 import { Quarantine } from '../quarantine.ts';
-import { mountAt } from '../disks.ts';
+import { mountAt } from '../../../shared/disks.ts';
 import { hasEntries, exists, removeIfEmpty, workDirectory } from '../files.ts';
 import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import type { PluginContext } from '../../../api.ts';
 import { btrfsProblem } from '../../../shared/btrfs-problem.ts';
 import { reasonOf } from '../../../shared/reason.ts';
-import { Disks } from '../disks.ts';
+import { Disks } from '../../../shared/disks.ts';
 import { Pool } from './pool.ts';
 
 /** A btrfs image file is not safe in memory, on the network, or on ZFS, where `fallocate` reserves nothing. */

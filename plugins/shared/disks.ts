@@ -2,10 +2,9 @@
  * Finds the file system that a path is on, and what is mounted below it. A disk that is mounted late or not at all
  * leaves an empty directory, and a service started on that would reinitialize its data.
  */
-import { readFile, readdir, readlink, realpath } from 'node:fs/promises';
+import { readFile, readdir, readlink, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, relative, resolve } from 'node:path';
-import { exists } from './files.ts';
-import { isCode } from '../../shared/system-calls.ts';
+import { isCode, orNull } from './system-calls.ts';
 
 /** Identifies a mounted file system. It stays the same across reboots as long as the disk does. */
 export interface Disk {
@@ -57,7 +56,7 @@ export class Disks {
     const below = this.#mounts.find(({ point }) => point.startsWith(slashed(real)));
     return {
       path: real,
-      isThere: isOwn || (await exists(real)),
+      isThere: isOwn || (await orNull(stat(real))) !== null,
       disk: mount === undefined ? { point: '/', id: '' } : diskOf(mount, this.#uuids),
       below: below?.point ?? null,
       diskProblem: this.#diskProblem(mount),
@@ -151,7 +150,7 @@ function isBelow(path: string, directory: string): boolean {
 }
 
 async function uuidsByDevice(): Promise<ReadonlyMap<string, string>> {
-  const names = (await exists(identifiers)) ? await readdir(identifiers) : [];
+  const names = (await orNull(readdir(identifiers))) ?? [];
   const found = names.map(async (name) => {
     const device = resolve(identifiers, await readlink(join(identifiers, name)));
     return [device, name] as const;
