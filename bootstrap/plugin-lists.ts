@@ -16,6 +16,13 @@ const parts = {
   ui: 'pluginPages',
 };
 
+/** The lists of plugin names, in the same order, for the parts whose errors are reported by plugin. */
+const owners: Readonly<Record<string, string>> = {
+  plan: 'planHookOwners',
+  hooks: 'operationHookOwners',
+  daemon: 'daemonPluginOwners',
+};
+
 /** Returns the text of each list, by its path in the repository. */
 export function pluginLists(): ReadonlyMap<string, string> {
   return new Map(
@@ -30,6 +37,9 @@ export function pluginLists(): ReadonlyMap<string, string> {
         `export const ${list} = [`,
         ...folders.map((name) => `  ${identifier(name)},`),
         '] as const;',
+        ...(part in owners
+          ? ['', `export const ${owners[part]} = [`, ...folders.map((name) => `  '${name}',`), '];']
+          : []),
       ];
       return [`plugins/generated/${part}.ts`, `${lines.join('\n')}\n`];
     }),

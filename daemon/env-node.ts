@@ -24,6 +24,7 @@ export interface NodeParts {
   readonly hostList: KnownHosts;
   readonly eventLog: EventLog;
   readonly level: number;
+  readonly pluginCalls: NodeApi['pluginCalls'];
   nowMs(): number;
 }
 
@@ -37,6 +38,10 @@ export abstract class EnvNode {
 
   get homeEnv(): string {
     return this.parts.replica.homeEnv();
+  }
+
+  get pluginCalls(): NodeApi['pluginCalls'] {
+    return this.parts.pluginCalls;
   }
 
   get clusterName(): string {

@@ -13,6 +13,7 @@ import type { Grants, Holder } from './plan/leases/leases.ts';
 import type { Damage } from './ports.ts';
 import type { ClusterError } from './errors.ts';
 import type { Problem } from './health/problem.ts';
+import type { PluginCalls } from './plugin-calls.ts';
 import type { ApprovalMark, ApprovalRequest } from '../crdt/approval.ts';
 import type { DataLoss } from '../crdt/records.ts';
 import type { Topic } from '../crdt/facts/topic.ts';
@@ -207,6 +208,7 @@ export interface RemovedHost {
 
 /** Covers one environment, `env`: its hosts, their facts and events, and its configuration, history and plan. */
 export interface NodeApi {
+  readonly pluginCalls: PluginCalls;
   readonly clusterId: ClusterId;
   readonly clusterName: string;
   readonly env: string;

@@ -30,6 +30,7 @@ import type { PlanningOptions } from './plan/planning-options.ts';
 import { idleScale } from './idle-scale.ts';
 import { rolloutStepsTopic } from '../crdt/facts/rollout-steps-fact.ts';
 import { heartbeatTopic } from './replication/facts.ts';
+import { directCalls, type PluginCalls } from './plugin-calls.ts';
 
 export interface NodeOptions extends Pick<
   ReplicaOptions,
@@ -49,6 +50,7 @@ export interface NodeOptions extends Pick<
   readonly leases?: PlanningLeases;
   /** The file that records which hosts have data for which instances. If omitted, this is not persisted. */
   readonly dataFile?: DataFile;
+  readonly pluginCalls?: PluginCalls;
   /** Called when a member is declared dead, so that its connections can be closed even if the sockets still look open. */
   onDead?(node: NodeId): void;
 }
@@ -134,7 +136,8 @@ export class TrellisNode extends EnvNode implements NodeApi {
         this.replica.sync.isLarge ? config.batchMsPerHost * this.replica.roster.members().size : 0,
       settle: (nowMs) => void this.planning.evaluate(nowMs),
     });
-    this.parts = { replica: this.replica, hostList, eventLog, level, nowMs };
+    const { pluginCalls = directCalls } = options;
+    this.parts = { replica: this.replica, hostList, eventLog, level, pluginCalls, nowMs };
     this.planning = new Planning(this.#planningOptions());
   }
 
@@ -148,6 +151,7 @@ export class TrellisNode extends EnvNode implements NodeApi {
       crypto: ports.crypto,
       self: self.host,
       level: this.parts.level,
+      pluginCalls: this.parts.pluginCalls,
       ...this.planningSources(),
       isMergePending: () => this.replica.plans.isMergePending(this.env),
       isRefusing: () => this.replica.plans.isRefusing(this.env),

@@ -28,11 +28,11 @@ import type { Random, Timer } from './ports.ts';
 import { reportedInstances } from './plan/reported.ts';
 import { writtenDirectories } from './plan/data/written-paths.ts';
 import { PluginHost, type Started } from './reconcile/plugin-host.ts';
-import { Reconciler } from './reconcile/reconciler.ts';
+import { Reconciler, withReconcile } from './reconcile/reconciler.ts';
 import { removeGates } from './exclusive/guard-process.ts';
 import { applyStorageReadiness, storageControl } from './exclusive/storage-readiness.ts';
 import { storageDriver, type StorageDriver, volumeDriver } from '../plugins/storage-api.ts';
-import { daemonPlugins } from '../plugins/generated/daemon.ts';
+import { daemonPluginOwners, daemonPlugins } from '../plugins/generated/daemon.ts';
 import type { HostPart, HostContext } from './plugin.ts';
 import type { InventoryFact } from '../crdt/facts/inventory-fact.ts';
 import { defaultConfig } from './config.ts';
@@ -78,6 +78,8 @@ export class Workload {
   #reconciler: Reconciler | null = null;
   /** The plugins of this host, in start order. */
   readonly #parts: readonly HostPart[];
+  /** For each part that a listed plugin has created, the name of that plugin and the timers of its `HostContext`. */
+  readonly #owners = new Map<string, { readonly name: string; readonly timers: Timers }>();
   /** The running plugins and the services of all plugins, by their keys. */
   readonly #services = new Map<string, object>();
   #stopListening: () => void = () => {};
@@ -103,7 +105,7 @@ export class Workload {
   constructor(options: WorkloadOptions) {
     const { member, store, clock, log, blobs, leases } = options;
     this.#options = options;
-    this.#timers = new Timers(clock, member.damaged.blockedTasks);
+    this.#timers = new Timers(clock);
     this.load = new LoadHistory({
       stateDir: store.stateDir,
       running: () =>
@@ -133,7 +135,7 @@ export class Workload {
       clock,
       log,
       blobs,
-      blockedTasks: member.damaged.blockedTasks,
+      timersOf: (plugin) => member.pluginErrors.timersOf(this.#ownerOf(plugin)),
       secrets: this.find(secretSource)!,
       allowedPaths: () => linkTargets(member.node.envView()),
       stateDir: (plugin) => store.pluginDir(plugin),
@@ -153,10 +155,9 @@ export class Workload {
   }
 
   #createParts(): readonly HostPart[] {
-    const context: HostContext = {
+    const context: Omit<HostContext, 'timers'> = {
       ...this.#options,
       load: this.load,
-      timers: this.#timers,
       statePlace: (plugin) => ({
         stateDir: this.#options.store.pluginDir(plugin),
         reportDamage: this.#options.member.damaged.report,
@@ -166,7 +167,13 @@ export class Workload {
       isSynced: () => this.#initialSync.isOver(),
       faults: () => this.faults(),
     };
-    const parts = daemonPlugins.flatMap((plugin) => plugin.host?.(context) ?? []);
+    const parts = daemonPlugins.flatMap((plugin, index) => {
+      const name = daemonPluginOwners[index]!;
+      const timers = context.member.pluginErrors.timersOf(name);
+      const part = plugin.host?.({ ...context, timers });
+      if (part !== undefined) this.#owners.set(part.plugin.name, { name, timers });
+      return part ?? [];
+    });
     for (const [key, service] of parts.flatMap(({ services = {} }) => Object.entries(services)))
       this.#services.set(key, service);
     const intervalScale = (): number => idleScale(context.member.node.allHosts().length);
@@ -184,6 +191,10 @@ export class Workload {
       },
       ...parts.filter(({ startsBeforeDocker }) => startsBeforeDocker !== true),
     ];
+  }
+
+  #ownerOf(part: string): string {
+    return this.#owners.get(part)?.name ?? part;
   }
 
   async start(): Promise<void> {
@@ -217,19 +228,36 @@ export class Workload {
     this.#attachLeases();
     this.#reconciler.request();
     keepBlobReplicas({ node: member.node, blobs, clock, log }, this.#timers);
-    collectBlobs(member.node, blobs, { timers: this.#timers, log }, () =>
-      daemonPlugins.flatMap((plugin) => plugin.neededBlobs?.(member.node, blobs) ?? []),
-    );
+    collectBlobs(member.node, blobs, { timers: this.#timers, log }, () => this.#neededBlobs());
     this.load.start();
-    for (const { background } of this.#parts) background?.start?.();
+    for (const { plugin, background } of this.#parts)
+      this.#owners.get(plugin.name)?.timers.run(() => background?.start?.());
+  }
+
+  /** Returns null if a plugin cannot tell. */
+  #neededBlobs(): readonly string[] | null {
+    const { member, blobs } = this.#options;
+    const results = daemonPlugins.map((plugin, index) =>
+      member.pluginErrors.call(daemonPluginOwners[index]!, 'listing the files that it needs', () =>
+        plugin.neededBlobs?.(member.node, blobs),
+      ),
+    );
+    return results.some(({ hasFailed }) => hasFailed)
+      ? null
+      : results.flatMap(({ value }) => value ?? []);
   }
 
   /** Applies every plugin's `wrap` hook. Later plugins wrap earlier ones, so their conditions are checked first. */
   #wrap({ name, running }: Started): Started {
     const own = this.#parts.find(({ plugin }) => plugin.name === name)!;
+    const rendered = withReconcile(running, (view, signal) =>
+      view.unrendered?.includes(this.#ownerOf(name)) === true
+        ? Promise.resolve({ changes: [], failures: [], pending: [name] })
+        : running.reconcile(view, signal),
+    );
     return {
       name,
-      running: this.#parts.reduce((inner, part) => part.wrap?.(inner, own) ?? inner, running),
+      running: this.#parts.reduce((inner, part) => part.wrap?.(inner, own) ?? inner, rendered),
     };
   }
 
@@ -333,6 +361,7 @@ export class Workload {
 
   async #stopBackgroundWork(): Promise<void> {
     this.#timers.stop();
+    for (const { timers } of this.#owners.values()) timers.stop();
     this.#stopListening();
     this.#changeTimer?.cancel();
     this.load.stop();
@@ -389,10 +418,20 @@ export class Workload {
 
   faults(): readonly Symptom[] {
     const failures = this.#reconciler?.failures() ?? [];
+    const { damaged, pluginErrors } = this.#options.member;
+    const reported = this.#parts.flatMap(({ plugin, background }) => {
+      if (background?.faults === undefined) return [];
+      const list = (): readonly Symptom[] | undefined => background.faults?.();
+      return (
+        pluginErrors.call(this.#ownerOf(plugin.name), 'listing its problems', list).value ?? []
+      );
+    });
     return [
       ...hostFaults({ failures, disabled: this.#host.disabled }),
-      ...this.#options.member.damaged.faults(),
-      ...this.#parts.flatMap(({ background }) => background?.faults?.() ?? []),
+      ...damaged.faults(),
+      ...pluginErrors.blockedFiles(),
+      ...reported,
+      ...pluginErrors.problems(),
     ];
   }
 

@@ -223,6 +223,8 @@ export interface DesiredView extends ViewFiles {
    * that look obsolete may be correct, so they are not stopped or replaced.
    */
   readonly isEarly?: boolean;
+  /** The plugins whose fields could not be computed. They are not reconciled meanwhile. */
+  readonly unrendered?: readonly string[];
   /** The storage assigned to this host's roles. Omitted if there is none. */
   readonly storage?: readonly DesiredStorage[];
   /** Every service in the environment, with its cluster-wide port numbers and current endpoints. */

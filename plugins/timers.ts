@@ -1,5 +1,4 @@
 /** Waiting, timeouts and periodic work on an injected clock, so that tests can run them in virtual time. */
-import { isCode } from './shared/system-calls.ts';
 
 interface Timer {
   cancel(): void;
@@ -30,20 +29,44 @@ export function backoff(failures: number, minMs: number, maxMs: number): number 
   return Math.min(maxMs, minMs * 2 ** Math.max(0, failures - 1));
 }
 
+/** Receives the errors of scheduled work. An error applies until its task is cleared. */
+interface TaskErrors {
+  report(task: object, error: unknown): void;
+  clear(task: object): void;
+}
+
+interface Task {
+  /** The next run, which is a retry after a failure. */
+  timer?: Timer;
+  failures: number;
+  isCanceled: boolean;
+  readonly firstRetryMs: number;
+}
+
+const firstRetryMsMax = 1_000;
+const retryMsMax = 30_000;
+
+function newTask(intervalMs = firstRetryMsMax): Task {
+  return { failures: 0, isCanceled: false, firstRetryMs: Math.min(intervalMs, firstRetryMsMax) };
+}
+
 /**
  * Scheduled work (`after`, `every` and `loop`) ends when its owner stops, and does not keep the process alive. Waits and
  * timeouts continue, because cleanup needs them; pass `stopped` to end one early.
  */
 export class Timers {
   readonly #clock: TimerClock;
-  readonly #scheduled = new Set<Timer>();
+  readonly #scheduled = new Set<Task>();
   readonly #stopping = new AbortController();
-  readonly #blocked: Map<object, unknown> | undefined;
+  readonly #errors: TaskErrors | undefined;
 
-  /** With `blocked`, a periodic task survives a refused state file. The map holds its error until a run succeeds. */
-  constructor(clock: TimerClock, blocked?: Map<object, unknown>) {
+  /**
+   * With `errors`, as in a plugin, work that throws or rejects is reported and retried with backoff. Without it, as in
+   * the core, the error ends the process.
+   */
+  constructor(clock: TimerClock, errors?: TaskErrors) {
     this.#clock = clock;
-    this.#blocked = blocked;
+    this.#errors = errors;
   }
 
   get stopped(): AbortSignal {
@@ -52,23 +75,41 @@ export class Timers {
 
   stop(): void {
     this.#stopping.abort();
-    for (const timer of this.#scheduled) timer.cancel();
-    this.#scheduled.clear();
+    for (const task of this.#scheduled) this.#cancel(task);
+  }
+
+  /** Calls `act` now. Use it to start work that nothing awaits. */
+  run(act: () => unknown): void {
+    const task = newTask();
+    const fire = (): void => this.#attempt(task, act, fire);
+    fire();
+  }
+
+  /** Like `run`, for work that must not be repeated. A failure is only reported. */
+  once(act: () => unknown): void {
+    this.#attempt({ ...newTask(), isCanceled: true }, act, () => {});
+  }
+
+  /** Wraps an event listener. After a failure, `catchUp` is retried until it or the listener succeeds. */
+  listener<Args extends unknown[]>(
+    act: (...args: Args) => unknown,
+    catchUp = act,
+  ): (...args: Args) => void {
+    const task = newTask();
+    return (...args) => {
+      const retry = (): void => {
+        if (task.failures > 0) this.#attempt(task, () => catchUp(...args), retry);
+      };
+      this.#attempt(task, () => act(...args), retry);
+    };
   }
 
   /** Calls `act` once, and returns a function that cancels the call. */
-  after(ms: number, act: () => void): () => void {
-    if (this.stopped.aborted) return () => {};
-    const timer = this.#clock.setTimer(ms, () => {
-      this.#scheduled.delete(timer);
-      act();
-    });
-    timer.unref?.();
-    this.#scheduled.add(timer);
-    return () => {
-      this.#scheduled.delete(timer);
-      timer.cancel();
-    };
+  after(ms: number, act: () => unknown): () => void {
+    const task = newTask();
+    const fire = (): void => this.#attempt(task, act, fire);
+    this.#schedule(task, ms, fire);
+    return () => this.#cancel(task);
   }
 
   /**
@@ -81,42 +122,70 @@ export class Timers {
   }
 
   /** Calls `act` at a fixed interval, and returns a function that stops the calls. */
-  every(ms: number, act: () => void, firstMs = ms): () => void {
+  every(ms: number, act: () => unknown, firstMs = ms): () => void {
+    const task = newTask(ms);
     const fire = (): void => {
-      cancel = this.after(this.aligned(ms), fire);
-      try {
-        act();
-        this.#blocked?.delete(act);
-      } catch (error) {
-        this.#block(act, error);
-      }
+      this.#schedule(task, this.aligned(ms), fire);
+      this.#attempt(task, act, fire);
     };
-    let cancel = this.after(firstMs, fire);
-    return () => cancel();
+    this.#schedule(task, firstMs, fire);
+    return () => this.#cancel(task);
   }
 
   /** Like `every`, but waits about `ms` after each step has ended, so that steps never overlap. */
   loop(ms: number, step: (stopped: AbortSignal) => Promise<unknown>, firstMs = ms): () => void {
-    let isCanceled = false;
-    const fire = (): void =>
-      void step(this.stopped)
-        .then(
-          () => this.#blocked?.delete(step),
-          (error: unknown) => this.#block(step, error),
-        )
-        .then(() => {
-          if (!isCanceled) cancel = this.after(this.aligned(ms), fire);
-        });
-    let cancel = this.after(firstMs, fire);
-    return () => {
-      isCanceled = true;
-      cancel();
+    const task = newTask(ms);
+    const act = async (): Promise<void> => {
+      await step(this.stopped);
+      this.#schedule(task, this.aligned(ms), fire);
     };
+    const fire = (): void => this.#attempt(task, act, fire);
+    this.#schedule(task, firstMs, fire);
+    return () => this.#cancel(task);
   }
 
-  #block(task: object, error: unknown): void {
-    if (this.#blocked === undefined || !isCode(error, 'STATE_DAMAGED')) throw error;
-    this.#blocked.set(task, error);
+  #schedule(task: Task, ms: number, fire: () => void): void {
+    if (task.isCanceled || this.stopped.aborted) return;
+    task.timer?.cancel();
+    task.timer = this.#clock.setTimer(ms, () => {
+      this.#scheduled.delete(task);
+      fire();
+    });
+    task.timer.unref?.();
+    this.#scheduled.add(task);
+  }
+
+  #cancel(task: Task): void {
+    task.isCanceled = true;
+    task.timer?.cancel();
+    this.#scheduled.delete(task);
+    this.#errors?.clear(task);
+  }
+
+  #attempt(task: Task, act: () => unknown, retry: () => void): void {
+    const succeed = (): void => {
+      if (task.failures > 0) this.#errors?.clear(task);
+      task.failures = 0;
+    };
+    try {
+      const result = act();
+      if (result instanceof Promise)
+        void result.then(succeed, (error: unknown) => this.#fail(task, error, retry));
+      else succeed();
+    } catch (error) {
+      this.#fail(task, error, retry);
+    }
+  }
+
+  #fail(task: Task, error: unknown, retry: () => void): void {
+    const errors = this.#errors;
+    if (errors === undefined) throw error;
+    // No success can clear the error of a task that is not retried, so it is reported for a while.
+    const failed = task.isCanceled ? newTask() : task;
+    errors.report(failed, error);
+    if (this.stopped.aborted) errors.clear(failed);
+    else if (task.isCanceled) this.#schedule(failed, retryMsMax, () => errors.clear(failed));
+    else this.#schedule(task, backoff(++task.failures, task.firstRetryMs, retryMsMax), retry);
   }
 
   /** Resolves after `ms`, or as soon as the signal is aborted. */

@@ -1,7 +1,7 @@
 /** Runs the checks that plugins declare in their `hooks.ts`. */
-import { operationHooks } from '../../plugins/generated/hooks.ts';
+import { operationHookOwners, operationHooks } from '../../plugins/generated/hooks.ts';
 import type { NodeApi } from '../node-api.ts';
-import type { BackgroundWork, Check } from '../operations/operation-hooks.ts';
+import type { BackgroundWork, Check, OperationHooks } from '../operations/operation-hooks.ts';
 import type { Problem } from './problem.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
@@ -14,6 +14,48 @@ export function alertChecks(): readonly Check[] {
   return pluginChecks().filter(({ severity }) => severity !== 'notice');
 }
 
+/**
+ * Calls a hook of every plugin that has it, for a view. A hook that fails is reported, and its last result stands in
+ * for it, so that the failure does not look like a recovery.
+ */
+export function collectFromHooks<Name extends keyof OperationHooks, T>(
+  node: NodeApi,
+  [name, task]: readonly [hook: Name, task: string],
+  run: (hook: NonNullable<OperationHooks[Name]>) => readonly T[],
+): readonly T[] {
+  return operationHooks.flatMap((hooks, index) => {
+    const hook = hooks[name];
+    return hook === undefined ? [] : callHook(node, index, task, () => run(hook));
+  });
+}
+
+function callHook<T>(
+  node: NodeApi,
+  index: number,
+  task: string,
+  run: () => readonly T[],
+): readonly T[] {
+  const named = node.env === node.homeEnv ? task : `${task} for ${node.env}`;
+  return node.pluginCalls.call(operationHookOwners[index]!, named, run).value ?? [];
+}
+
+/** Runs the chosen checks. One that fails keeps its last problems, as in `collectFromHooks`. */
+export function checkedProblems(
+  node: NodeApi,
+  nowMs: number,
+  isChosen: (check: Check) => boolean,
+): readonly Problem[] {
+  return operationHooks.flatMap(({ checks = [] }, index) =>
+    checks.flatMap((check, position) => {
+      if (!isChosen(check)) return [];
+      const isFirst = checks.findIndex(({ code }) => code === check.code) === position;
+      const task = `the check ${check.code}${isFirst ? '' : ` #${position + 1}`}`;
+      return callHook(node, index, task, () => problemsOf(check, node, nowMs));
+    }),
+  );
+}
+
+/** Throws if the check does. */
 export function problemsOf(check: Check, node: NodeApi, nowMs: number): readonly Problem[] {
   const { code, severity } = check;
   return check.find(node, nowMs).map((symptom) => ({ code, severity, objects: [], ...symptom }));
@@ -23,7 +65,12 @@ export function hostNotes(node: NodeApi, id: string, nowMs: number): Pick<HostRo
   const host = node.hosts().find((one) => one.id === id);
   if (host === undefined) return {};
   const notes = [
-    ...operationHooks.flatMap((hooks) => hooks.hostNotes?.(node, host, nowMs) ?? []),
+    ...collectFromHooks(node, ['hostNotes', `describing host ${host.name}`], (describe) =>
+      node
+        .hosts()
+        .filter((one) => one.id === id)
+        .flatMap((one) => describe(node, one, nowMs)),
+    ),
     ...stoppedNotes(host),
   ];
   return notes.length === 0 ? {} : { notes };
@@ -35,5 +82,5 @@ export function isAdvisory(kind: string): boolean {
 }
 
 export function backgroundWork(node: NodeApi): readonly BackgroundWork[] {
-  return operationHooks.flatMap((hooks) => hooks.backgroundWork?.(node) ?? []);
+  return collectFromHooks(node, ['backgroundWork', 'listing its work'], (list) => list(node));
 }

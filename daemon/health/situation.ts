@@ -11,6 +11,7 @@ import { servicesOnStorage } from '../plan/data/data-placements.ts';
 import { mayFailOver, isMassFailure } from '../plan/failover/failover.ts';
 import { leaseNameOfService } from '../plan/leases/leases.ts';
 import { alertsNow, type Acknowledgement, acknowledgementOf } from './alerts/alert-rows.ts';
+import { alertsOfAll } from './alerts/alert.ts';
 import type { ConflictRow } from '../operations/history/history-answers.ts';
 import type { EventRow, AlertRow } from '../operations/overview/overview-answers.ts';
 import type { HostRow, RoleRow } from '../operations/hosts/host-answers.ts';
@@ -41,7 +42,7 @@ import { problemsIn } from './alerts/service-problems.ts';
 import { silentSince } from '../operations/hosts/unreachable-since.ts';
 import { serviceStates, withServiceState } from './services/service-states.ts';
 import type { HostView } from '../../crdt/model.ts';
-import { backgroundWork, pluginChecks, problemsOf, hostNotes } from './checks.ts';
+import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
@@ -140,6 +141,8 @@ export function situationOf(
   const services = serviceStates(world, instances, memory);
   const down = new Set(services.flatMap(({ row }) => (row.state === 'down' ? row.name : [])));
   const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
+  // The plugins' hooks run first, so that the alerts include their errors.
+  const [checked, background] = [checkedIn(node, nowWallMs), backgroundWork(node)];
   const alerts = alertsNow(node, leases, { nowWallMs, services: problemsIn(services) });
   const time = { wallMs: nowWallMs, offsetOf: zoneOffset };
   const drained = drainedHosts(node, time);
@@ -151,8 +154,8 @@ export function situationOf(
     instances,
     everywhere: withServiceState(everywhere, services),
     bound: boundIn(node),
-    checked: checkedIn(node, alerts.rows, nowWallMs),
-    background: backgroundWork(node),
+    checked,
+    background,
     lostOriginals: lostPrimaries(node),
     risks: failoverRisks(
       world,
@@ -235,14 +238,11 @@ function boundIn(node: NodeApi): ReadonlySet<string> {
   );
 }
 
-function checkedIn(node: NodeApi, alerts: readonly AlertRow[], nowMs: number): readonly Problem[] {
-  const raised = new Set(alerts.map(({ kind }) => kind));
-  return pluginChecks()
-    .filter(({ isLocal }) => !isLocal || isHome(node))
-    .filter(
-      ({ code, severity, isLocal }) => severity === 'notice' || (raised.has(code) && !isLocal),
-    )
-    .flatMap((check) => problemsOf(check, node, nowMs));
+function checkedIn(node: NodeApi, nowMs: number): readonly Problem[] {
+  const raised = new Set(alertsOfAll(node).map(({ alert }) => alert.kind));
+  return checkedProblems(node, nowMs, ({ code, severity, isLocal }) =>
+    severity === 'notice' ? !isLocal || isHome(node) : raised.has(code) && !isLocal,
+  );
 }
 
 function alarmsIn(

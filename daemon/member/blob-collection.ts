@@ -26,10 +26,11 @@ export function collectBlobs(
   node: NodeApi,
   blobs: BlobTransfer,
   { timers, log }: { readonly timers: Timers; readonly log: Log },
-  neededByPlugins: () => readonly string[],
+  neededByPlugins: () => readonly string[] | null,
 ): void {
   const collect = (): void => {
-    const roots = neededByPlugins() as readonly Hash[];
+    const roots = neededByPlugins() as readonly Hash[] | null;
+    if (roots === null) return;
     const needed = new Set([
       ...blobsToKeep(node, blobs),
       ...roots,

@@ -45,6 +45,7 @@ import { bootIdPath } from '../../crdt/facts/boot-id.ts';
 import { scaledTimeouts } from './timeouts.ts';
 import type { Paths } from '../paths.ts';
 import type { Membership } from './membership-file.ts';
+import { PluginErrors } from '../health/plugin-errors.ts';
 import type { DamagedFiles } from '../health/alerts/damaged-files.ts';
 import { z } from 'zod';
 import { textAs } from '../../crdt/shapes.ts';
@@ -112,6 +113,7 @@ export class LocalMember {
   readonly addresses: PeerAddresses;
   readonly ownFact: LocalHostFact;
   readonly damaged: DamagedFiles;
+  readonly pluginErrors: PluginErrors;
   /** Changes on every boot. If it is empty, as outside Linux, reboots go undetected. */
   readonly bootId = readTextOrEmpty(bootIdPath(process.env)).trim();
   readonly caPem: string;
@@ -127,6 +129,7 @@ export class LocalMember {
     const { store, membership, paths, log, clock } = options;
     this.#options = options;
     this.damaged = options.damaged;
+    this.pluginErrors = new PluginErrors(clock, log);
     this.#timers = new Timers(clock);
     this.#gateway = new Gateway(log);
     this.addresses = new PeerAddresses(
@@ -217,6 +220,7 @@ export class LocalMember {
     this.#joinProgress.stop();
     this.sessionWatch.stop();
     this.#timers.stop();
+    this.pluginErrors.stop();
     this.#stopWatching();
     this.#gateway.stop();
     this.certificate.stop();
@@ -355,6 +359,7 @@ export class LocalMember {
         sign: (session, bytes) => this.sessions.sign(session, bytes),
         retire: (session) => this.logins.retire(session),
       },
+      pluginCalls: this.pluginErrors,
       hasGateway: () => this.#gateway.answers(),
       leases,
       dataFile: {

@@ -98,7 +98,7 @@ export class HostReports {
     inputs = this.#options.committed()?.inputs,
   ): Pick<PlanHost, 'withheld'> {
     const fact = <Fact>(topic: Topic<Fact>) => this.#options.factOf?.(topic, host.node)?.value;
-    const withheld = withheldReason(inputs, host, fact);
+    const withheld = withheldReason(inputs, host, fact, this.#options.pluginCalls);
     return withheld === undefined ? {} : { withheld };
   }
 

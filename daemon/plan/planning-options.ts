@@ -13,6 +13,7 @@ import type { DataFile, VolumeData } from './data/volume-data.ts';
 import type { PlanningLeases } from './leases/planning-leases.ts';
 import type { WallTime } from './schedule/windows.ts';
 import type { InstancesFact } from '../../crdt/facts/instances-fact.ts';
+import type { PluginCalls } from '../plugin-calls.ts';
 
 export interface PlanningOptions {
   readonly clusterId: ClusterId;
@@ -21,6 +22,7 @@ export interface PlanningOptions {
   readonly self: HostId;
   /** This host's feature level; see `crdt/levels.ts`. */
   readonly level: number;
+  readonly pluginCalls?: PluginCalls;
   env(): string;
   envView(): EnvView;
   hosts(): readonly HostView[];

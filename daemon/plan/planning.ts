@@ -34,8 +34,7 @@ import { jobsEndedElsewhere, instancesOn } from './reported.ts';
 import { Rollouts, type RolloutResults } from './rollout/rollouts.ts';
 import { isHostLocal } from './data/storage-files.ts';
 import { soleVoterOf } from './leases/sole-voter.ts';
-import { planHooks } from '../../plugins/generated/plan.ts';
-import { declaredListeners } from './listeners.ts';
+import { renderPlugins } from './render-plugins.ts';
 import { desiredTunnel, hostPaths } from './host-paths.ts';
 import { withHostAddresses } from './files/member-lists.ts';
 import { memoized } from '../../crdt/memoized.ts';
@@ -402,14 +401,13 @@ export class Planning {
   }
 
   #withPlugins(own: Pick<RenderContext, 'self' | 'view' | 'committed' | 'live'>): DesiredView {
-    const context: RenderContext = {
+    const context: Omit<RenderContext, 'listeners'> = {
       ...own,
       document: this.#options.envView(),
       hosts: this.#options.hosts(),
       pathTo: hostPaths(this.#options),
-      listeners: declaredListeners(own.committed.inputs, this.#options.envView()),
       facts: (topic) => this.#options.factsOf?.(topic) ?? [],
     };
-    return planHooks.reduce((view, hooks) => ({ ...view, ...hooks.render?.(context) }), own.view);
+    return renderPlugins(context, this.#options.pluginCalls);
   }
 }

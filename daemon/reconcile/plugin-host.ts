@@ -23,7 +23,7 @@ export interface PluginHostOptions extends Omit<
   'stateDir' | 'requestReconcile' | 'timers'
 > {
   readonly clock: Clock;
-  readonly blockedTasks?: Map<object, unknown>;
+  timersOf(plugin: string): Timers;
   stateDir(plugin: string): string;
   requestReconcile(plugin: string, reason: string): void;
   /** Called when a plugin finishes starting after `start` has already returned. */
@@ -135,8 +135,8 @@ export class PluginHost {
   }
 
   #context(plugin: string): PluginContext {
-    const { clock, log } = this.#options;
-    const timers = new Timers(clock, this.#options.blockedTasks);
+    const { log } = this.#options;
+    const timers = this.#options.timersOf(plugin);
     this.#pluginTimers.set(plugin, timers);
     const tagged =
       (level: 'debug' | 'info' | 'warn' | 'error') =>

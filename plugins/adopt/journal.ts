@@ -122,7 +122,7 @@ export class Journal {
   watch(delayMs = 500): void {
     this.#cancelCheck();
     if (this.file.now.entries.length > 0)
-      this.#cancelCheck = this.#context.timers.after(delayMs, () => void this.#check());
+      this.#cancelCheck = this.#context.timers.after(delayMs, () => this.#check());
   }
 
   async #check(): Promise<void> {

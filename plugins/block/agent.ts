@@ -33,6 +33,7 @@ import { readState } from '../shared/state.ts';
 import type { Symptom } from '../../daemon/health/problem.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
 import { storageLease } from '../../daemon/sdk/storage.ts';
+import { unlessBug } from '../shared/system-calls.ts';
 
 const [requestMs, flushMs] = [5_000, 120_000];
 /** The time that a takeover has after the lease has expired, before writes may go on without a lost copy. */
@@ -66,7 +67,7 @@ export class BlockAgent implements LeasedStorage {
       this.#answer(from, request as Parsed<typeof schema>),
     );
     const warn = (error: unknown) => own.log.warn('block.step-failed', { reason: reasonOf(error) });
-    own.timers.loop(1_000, () => this.#step().catch(warn));
+    own.timers.loop(1_000, () => this.#step().catch(unlessBug(warn)));
   }
 
   /** Leaves the volumes mounted, and the targets running. */

@@ -38,7 +38,7 @@ export default definePlugin({
           const isUsed = (): boolean =>
             node.envView().block !== undefined || volumeStorage(node).length > 0;
           if (isUsed()) await load();
-          const unsubscribe = node.onChange(() => void (isUsed() && load()));
+          const unsubscribe = node.onChange(own.timers.listener(() => isUsed() && load()));
           return {
             load,
             reconcile: () => Promise.resolve({ changes: [], failures: [] }),

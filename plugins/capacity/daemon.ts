@@ -5,6 +5,7 @@ import type { CapacityAgent } from './agent.ts';
 import { scaledServices, providerRoles } from './automation.ts';
 import { capacityOperations, contextKey } from './operations.ts';
 import { moveOperations } from './moves.ts';
+import { unlessBug } from '../shared/system-calls.ts';
 
 const stepMs = 5_000;
 
@@ -20,7 +21,7 @@ function runAgent(context: HostContext): void {
   };
   const warn = (error: unknown) =>
     context.log.warn('capacity.step-failed', { error: String(error) });
-  context.timers.loop(stepMs, () => step().catch(warn));
+  context.timers.loop(stepMs, () => step().catch(unlessBug(warn)));
 }
 
 export default definePlugin({

@@ -61,13 +61,13 @@ export function startReporting(context: QuarantineContext): () => void {
     // The hardware is read again, because cloud-init or a network driver may have been late.
     if (isConfirmed === true || !needsQuarantine(readMachine(store.stateDir)))
       return machine.resume();
-    timers.after(reportEveryMs, () => void round());
+    timers.after(reportEveryMs, round);
     if (isOriginalRunning !== true || clock.monotonicMs() - stoppedAtMs < stopEveryMs) return;
     stoppedAtMs = clock.monotonicMs();
     await stopContainers(log, host);
   }
 
-  timers.after(0, () => void round());
+  timers.after(0, round);
   // Withdraw, or a machine that starts as the host would briefly be reported as its own clone.
   return () => void send({ ...report, machine: withdrawn });
 }

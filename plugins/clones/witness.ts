@@ -41,8 +41,9 @@ export class Witness {
 
   start(): void {
     const { node, network } = this.#context.member;
+    const { timers } = this.#context;
     const duplicates = new Duplicates();
-    network.onSession((peer, run) => {
+    const onSession: Parameters<typeof network.onSession>[0] = (peer, run) => {
       const found = duplicates.note(peer, run);
       if (found === null || this.#isEnforced !== true) return;
       const { original, copy } = found;
@@ -51,9 +52,10 @@ export class Witness {
       this.#context.log.warn('clone.detected', { node: peer, run: copy });
       this.#duplicates = [...this.#duplicates, copy].slice(-sightingsMax);
       this.#publish();
-    });
+    };
+    network.onSession(timers.listener(onSession));
     this.#contacts.read();
-    this.#stopListening = node.onChange(() => this.#look());
+    this.#stopListening = node.onChange(timers.listener(() => this.#look()));
     this.#look();
   }
 

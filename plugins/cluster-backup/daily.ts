@@ -73,7 +73,7 @@ export class ClusterBackups {
       if (isDaily(member.node)) this.#stopTimer ??= timers.every(checkMs, () => this.#check());
       else this.#stopTimer = this.#stopTimer?.() ?? null;
     };
-    this.#stopListening = member.node.onChange(updateTimer);
+    this.#stopListening = member.node.onChange(timers.listener(updateTimer));
     updateTimer();
   }
 
@@ -93,14 +93,14 @@ export class ClusterBackups {
     return this.#fact;
   }
 
-  #check(): void {
+  async #check(): Promise<void> {
     const { node } = this.#context.member;
     const hosts = this.#context.isSynced() ? this.#context.find(vaultKey)!.hosts() : null;
     if (hosts === null || this.#running !== null || node.exclusion() !== null) return;
     const own = latestAttempt([this.#fact], ownCopies);
     if (!hosts.some(({ id }) => id === node.self.host)) {
       const attempts = this.#fact.attempts.filter(({ target }) => target !== ownCopies);
-      if (own !== undefined) void this.#save({ v: 1, attempts, files: [] });
+      if (own !== undefined) await this.#save({ v: 1, attempts, files: [] });
       return;
     }
     const nowMs = this.#context.clock.wallMs();
@@ -113,7 +113,7 @@ export class ClusterBackups {
     const targets = (
       deliverer?.id === node.self.host && !isNew ? externalTargets(node) : []
     ).filter((target) => isDue(latestAttempt(facts.values(), target), nowMs));
-    if (targets.length > 0 || isDue(own, nowMs)) void this.run(targets);
+    if (targets.length > 0 || isDue(own, nowMs)) await this.run(targets);
   }
 
   async #run(targets: readonly string[]): Promise<void> {

@@ -16,7 +16,7 @@ import {
 import type { ContainerRuntime, LogOptions } from '../container-runtime.ts';
 import { defaultDockerConfig, type DockerConfig } from './config.ts';
 import { Containers } from './containers/containers.ts';
-import { Engine, type EngineState } from './engine/engine.ts';
+import { type EngineEvent, Engine, type EngineState } from './engine/engine.ts';
 import { reasonOf, unreachable } from './engine/errors.ts';
 import type { ExclusiveControl } from './exclusive/exclusive.ts';
 import { PreviousIdentity } from './containers/previous-identity.ts';
@@ -118,12 +118,13 @@ async function start(
   let view: DesiredView | null = null;
   const parts = await open({ context, config, view: () => view, forwarding });
   const { engine, observer } = parts;
+  const onEvent = (event: EngineEvent): void => {
+    parts.containers.joined.onEvent(event);
+    parts.containers.drift.onEvent(event);
+    observer.onEvent(event);
+  };
   engine.listen({
-    onEvent: (event) => {
-      parts.containers.joined.onEvent(event);
-      parts.containers.drift.onEvent(event);
-      observer.onEvent(event);
-    },
+    onEvent: context.timers.listener(onEvent, () => observer.relist()),
     onRelist: () => {
       parts.network.doubt();
       parts.containers.drift.forget();

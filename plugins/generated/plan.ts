@@ -34,3 +34,22 @@ export const planHooks = [
   capacity,
   metal,
 ] as const;
+
+export const planHookOwners = [
+  'sites',
+  'block',
+  'files',
+  'firewall',
+  'network',
+  'address',
+  'servers',
+  'secrets',
+  'logs',
+  'accounts',
+  'sysctls',
+  'backups',
+  'notifications',
+  'checks',
+  'capacity',
+  'metal',
+];

@@ -52,7 +52,10 @@ export class Poller {
   }
 
   start(): void {
-    const unsubscribe = this.#node.onChange((isOnlyReports) => isOnlyReports || this.#schedule());
+    const schedule = this.#context.timers.listener(() => this.#schedule());
+    // Reports do not count as a successful run, which would clear an error.
+    const onChange = (isOnlyReports?: boolean): unknown => isOnlyReports || schedule();
+    const unsubscribe = this.#node.onChange(onChange);
     this.#context.timers.stopped.addEventListener('abort', unsubscribe);
     if (gitProjects(this.#node).length > 0) this.#publish();
     this.#schedule();
@@ -96,7 +99,7 @@ export class Poller {
       this.#turns.set(git.project, turn);
       if (turn.isRunning) continue;
       if (isSynced && (turn.trigger !== trigger || turn.dueMs <= nowMs))
-        void this.#run(git, Object.assign(turn, { trigger }));
+        timers.once(() => this.#run(git, Object.assign(turn, { trigger })));
       else nextMs = Math.min(nextMs, turn.dueMs);
     }
     this.#cancelTimer();
@@ -124,7 +127,7 @@ export class Poller {
     const delayMs =
       turn.failures === 0 ? source.intervalMs : backoff(turn.failures, retryMs, source.intervalMs);
     Object.assign(turn, { isRunning: false, dueMs: this.#context.clock.monotonicMs() + delayMs });
-    this.#schedule();
+    this.#context.timers.run(() => this.#schedule());
   }
 
   async #poll({ project, source, request }: GitProject): Promise<void> {

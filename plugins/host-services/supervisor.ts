@@ -40,7 +40,7 @@ export class Supervisor {
   #view: DesiredView | null = null;
   #facts: readonly InstanceFact[] = [];
   #isScheduled = false;
-  #polling: Promise<void> = Promise.resolve();
+  #polling: Promise<unknown> = Promise.resolve();
 
   constructor(context: PluginContext, onChange: () => void) {
     this.#context = context;
@@ -89,11 +89,12 @@ export class Supervisor {
   #schedule(delayMs: number): void {
     if (this.#isScheduled || this.#instances.size + this.#desired().length === 0) return;
     this.#isScheduled = true;
-    this.#context.timers.after(delayMs, () => {
-      this.#polling = this.#poll().finally(() => {
-        this.#isScheduled = false;
-        this.#schedule(pollMs);
-      });
+    this.#context.timers.after(delayMs, async () => {
+      const poll = this.#poll();
+      this.#polling = Promise.allSettled([poll]);
+      await poll;
+      this.#isScheduled = false;
+      this.#schedule(pollMs);
     });
   }
 

@@ -13,6 +13,7 @@ import { completeMirror, mirroredVersions, readPackages } from './systems/mirror
 import { listenHttp, sendFile } from './file-server.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { StateFile } from '../shared/state.ts';
+import { unlessBug } from '../shared/system-calls.ts';
 
 export class MetalAgent {
   readonly context: HostContext;
@@ -54,7 +55,7 @@ export class MetalAgent {
       if (reasonOf(error) !== last)
         log.warn('metal.step-failed', { reason: (last = reasonOf(error)) });
     };
-    this.#own.timers.loop(1_000, () => work().catch(warn));
+    this.#own.timers.loop(1_000, () => work().catch(unlessBug(warn)));
   }
 
   #publish(changes: MetalFact): void {

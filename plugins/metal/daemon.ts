@@ -38,7 +38,7 @@ export default definePlugin({
           const isUsed = (): boolean =>
             node.envView().netboot.size + node.envView().systems.size > 0;
           if (isInstalled || isUsed() || existsSync(`${own.stateDir}/start.sh`)) await load();
-          const unsubscribe = node.onChange(() => void (isUsed() && load()));
+          const unsubscribe = node.onChange(own.timers.listener(() => isUsed() && load()));
           const stop = async (): Promise<void> => {
             unsubscribe();
             await (await agent)?.stop();

@@ -1,7 +1,6 @@
 /** Samples usage and availability on this host, and answers queries for the history and the metrics. */
 import type { HostId } from '../../crdt/ids.ts';
 import { failedOver, type Metric, type MetricsService } from '../../daemon/sdk/usage.ts';
-import { reasonOf } from '../../daemon/errors.ts';
 import { situationOf } from '../../daemon/sdk/findings.ts';
 import { findHost } from '../../daemon/sdk/operations.ts';
 import type { UsageHistory } from '../../daemon/sdk/answers.ts';
@@ -42,7 +41,8 @@ export class MetricsAgent implements MetricsService {
   }
 
   start(): void {
-    this.#stopListening = this.#context.member.node.onChange(() => (this.#serviceStates = null));
+    const { member, timers } = this.#context;
+    this.#stopListening = member.node.onChange(timers.listener(() => (this.#serviceStates = null)));
     this.#schedule();
   }
 
@@ -84,19 +84,17 @@ export class MetricsAgent implements MetricsService {
   }
 
   #schedule(): void {
-    const { clock, log, timers } = this.#context;
+    const { clock, timers } = this.#context;
     const sinceMs = clock.monotonicMs();
     // Ticks are aligned with the steps of the records.
     timers.after(1.5 * tickMs - ((clock.wallMs() + tickMs / 2) % tickMs), () => {
       const ms = Math.round(clock.monotonicMs() - sinceMs);
       this.#schedule();
-      try {
+      timers.once(() => {
         if (ms <= pauseMsMax) this.#sample(ms);
         this.#recordFailovers();
         this.#publish();
-      } catch (error) {
-        log.error('metrics.not-recorded', { reason: reasonOf(error) });
-      }
+      });
     });
   }
 

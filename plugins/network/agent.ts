@@ -70,7 +70,7 @@ export class TunnelAgent {
   #fact: TunnelFact = noTunnel;
   #inputs: readonly unknown[] = [];
   #timer: { readonly cancel: () => void; readonly dueMs: number } | null = null;
-  #running: Promise<void> = Promise.resolve();
+  #running: Promise<unknown> = Promise.resolve();
   #unsubscribe: (() => void) | null = null;
   #startedMs: number | null = null;
   #restoredMs = -Infinity;
@@ -91,7 +91,8 @@ export class TunnelAgent {
 
   async start(): Promise<void> {
     this.#fact = { ...noTunnel, key: this.#device.publicKey, address: this.#state.now.address };
-    this.#unsubscribe = this.#context.member.node.onChange(() => this.#onChange());
+    const { member, timers } = this.#context;
+    this.#unsubscribe = member.node.onChange(timers.listener(() => this.#onChange()));
     // Forwarding rules depend on the published address, so it must be there before the first reconcile.
     await (this.#running = this.#poll());
   }
@@ -133,10 +134,12 @@ export class TunnelAgent {
     if (this.#unsubscribe === null || (this.#timer?.dueMs ?? Infinity) <= dueMs) return;
     this.#timer?.cancel();
     const cancel = timers.after(delayMs, () => {
-      this.#running = this.#running.then(() => {
+      const poll = this.#running.then(() => {
         this.#timer = null;
         return this.#poll();
       });
+      this.#running = Promise.allSettled([poll]);
+      return poll;
     });
     this.#timer = { cancel, dueMs };
   }
@@ -204,7 +207,7 @@ export class TunnelAgent {
       await this.#device.restore();
       this.#restoredMs = clock.monotonicMs();
     }
-    void this.#testMtu(next, mtu);
+    this.#context.timers.once(() => this.#testMtu(next, mtu));
     return 'up';
   }
 
@@ -280,7 +283,7 @@ export class TunnelAgent {
         ...found.toSorted(),
       ];
       const action = session.step(live.get(peer.key), endpoints, circumstances.join(), nowMs);
-      if (action === 'probe') void probe(timers, peer.address);
+      if (action === 'probe') timers.once(() => probe(timers, peer.address));
       else if (action !== 'wait') resets.set(peer.key, action.endpoint);
       this.#schedule(Math.min(pollMs, Math.max(debounceMs, session.dueMs - nowMs)));
       const endpoint = session.isDirect ? live.get(peer.key)!.endpoint : null;

@@ -98,14 +98,10 @@ export class Sender {
   }
 
   #schedule(delayMs: number): void {
-    const { clock, log, timers } = this.#ports;
+    const { clock, timers } = this.#ports;
     timers.after(timers.aligned(delayMs), () => {
       const startMs = clock.monotonicMs();
-      try {
-        this.#tick();
-      } catch (error) {
-        log.error('notifications.failed', { reason: reasonOf(error) });
-      }
+      this.#tick();
       // Findings take longer to compute in a large cluster.
       this.#schedule(Math.min(spacingMs, Math.max(tickMs, 50 * (clock.monotonicMs() - startMs))));
     });
@@ -125,7 +121,9 @@ export class Sender {
         continue;
       }
       if (position === 0 && news.length > 0 && channel.severity === 'warn')
-        void this.#sendOnce(channel, plainMessage(this.#origin(channel), news));
+        this.#ports.timers.once(() =>
+          this.#sendOnce(channel, plainMessage(this.#origin(channel), news)),
+        );
       findings ??= this.#ports.findings();
       if (findings !== null) this.#notify(channel, findings, position * turnMs, openMax);
     }
@@ -156,7 +154,7 @@ export class Sender {
     const isRecent = ({ deliveredMs }: Ledger): boolean =>
       Math.abs(clock.wallMs() - deliveredMs) < heartbeatMs - tickMs + delayMs;
     if (!publishedLedgers(node, channel.id).some(isRecent))
-      void this.#send(channel, state, [], false);
+      this.#ports.timers.once(() => this.#send(channel, state, [], false));
   }
 
   #notify(channel: Channel, findings: readonly Finding[], delayMs: number, openMax: number): void {
@@ -193,7 +191,8 @@ export class Sender {
     // When a limit ends, the senders take turns again.
     if (recent > hourlyMax || ages.some((ms) => ms < spacingMs))
       state.retryAtMs = Math.max(state.retryAtMs, clock.monotonicMs() + delayMs);
-    else if (items.length > 0) void this.#send(channel, state, items, recent === hourlyMax);
+    else if (items.length > 0)
+      this.#ports.timers.once(() => this.#send(channel, state, items, recent === hourlyMax));
   }
 
   async #send(

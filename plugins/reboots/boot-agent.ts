@@ -63,7 +63,7 @@ export class BootAgent implements Boots {
   readonly onReconcile = (): void => this.update();
 
   start(): void {
-    const update = (): void => this.update();
+    const update = this.#context.timers.listener(() => this.update());
     this.#stops = [this.#node.onChange(update), this.#context.leases.link.onChange(update)];
     update();
   }
@@ -128,7 +128,7 @@ export class BootAgent implements Boots {
     }
     for (const witness of [node.self.node, ...voters])
       if (!this.#asked.has(witness) && this.#isReachable(witness))
-        void this.#ask(witness, mode === 'enforced');
+        this.#context.timers.run(() => this.#ask(witness, mode === 'enforced'));
     // Until the other hosts have reported, this host cannot tell whether they are disabled too.
     const isDraining =
       status?.withheld === 'disabled' && this.#context.isSynced() && drainsDisabledHosts(node);

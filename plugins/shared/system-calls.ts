@@ -39,6 +39,16 @@ export function unlessFailing<T, U>(read: () => T, fallback: U): T | U {
   }
 }
 
+/** Wraps a handler of expected errors, such as those of programs and connections, so that it does not hide a bug. */
+export function unlessBug(handle: (error: unknown) => unknown): (error: unknown) => void {
+  return (error) => {
+    const isBug = [TypeError, RangeError, ReferenceError].some((kind) => error instanceof kind);
+    // `fetch` reports a network error as a TypeError with a cause.
+    if (isBug && (error as Error).cause === undefined) throw error;
+    handle(error);
+  };
+}
+
 export function isWritable(path: string): boolean {
   return unlessFailing(() => accessSync(path, constants.W_OK), false) !== false;
 }

@@ -3,6 +3,7 @@
  * replans after one host has changed. Arguments: the number of hosts, services and rounds. Prints CPU times in
  * milliseconds as JSON.
  */
+import { directCalls } from '../../daemon/plugin-calls.ts';
 import { createHash } from 'node:crypto';
 import { compareText } from '../../crdt/codec.ts';
 import { hash32 } from '../../crdt/hash32.ts';
@@ -131,6 +132,7 @@ function nodeWith(committed: CommittedPlan | null, inputs: PlanInputs): NodeApi 
   const known: Partial<NodeApi> = {
     clusterId: 'c'.repeat(32) as NodeApi['clusterId'],
     env: 'prod',
+    pluginCalls: directCalls,
     envView: () => view,
     committedPlan: () => committed,
     leaseHolders: () => new Map(),

@@ -234,7 +234,14 @@ export class RealCluster implements Cluster {
   }
 
   crashes(): readonly string[] {
+    for (const host of this.#daemons.keys()) this.#notePluginError(host);
     return this.#crashes;
+  }
+
+  /** The daemon survives the bug of a plugin, but a test must not. */
+  #notePluginError(host: LocalHost): void {
+    const [entry] = /^.*\bplugin\.error\b.*$/m.exec(this.#daemons.get(host)?.log() ?? '') ?? [];
+    if (entry !== undefined && !this.#full.has(host)) this.#crashes.push(`${host.name}: ${entry}`);
   }
 
   async #powerOn(host: LocalHost): Promise<void> {

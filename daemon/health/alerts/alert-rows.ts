@@ -1,7 +1,7 @@
 /** Merges the alerts of all hosts into the rows of API responses. */
 import { compareText } from '../../../crdt/codec.ts';
 import { pointerOf } from '../../../crdt/document/leaves.ts';
-import { resolvedAlertIds } from './find-alerts.ts';
+import { onHost, resolvedAlertIds } from './find-alerts.ts';
 import type { LeaseApi } from '../../exclusive/api.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { envDoc } from '../../operations/operation.ts';
@@ -10,6 +10,7 @@ import { selfHost } from '../../operations/find-host.ts';
 import { watchedServices, type ServiceProblem } from './service-problems.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import {
+  alertOf,
   alertsOfAll,
   objectsOf,
   serviceAlertKind,
@@ -47,11 +48,15 @@ export function alertsNow(
       (host.id === node.self.host || !over.has(alert.id)),
   );
   const reported = new Set(reports.map(({ alert }) => alert.id));
-  const fresh = [...problems]
-    .filter(([id, { isLasting }]) => isLasting && !reported.has(id))
-    .map(([, problem]): AlertReport => ({
-      host: selfHost(node.at(node.homeEnv)),
-      alert: { ...serviceAlert(problem), sinceWallMs: Math.round(nowWallMs) },
+  const self = (): AlertReport['host'] => selfHost(node.at(node.homeEnv));
+  const fresh = [
+    ...[...problems.values()].filter(({ isLasting }) => isLasting).map(serviceAlert),
+    ...node.pluginCalls.problems().map((problem) => alertOf(onHost(self().name, problem))),
+  ]
+    .filter(({ id }) => !reported.has(id))
+    .map((alert): AlertReport => ({
+      host: self(),
+      alert: { ...alert, sinceWallMs: Math.round(nowWallMs) },
     }));
   const groups = Map.groupBy([...reports, ...fresh], ({ alert }) => alert.id);
   const rows = [...groups]

@@ -31,6 +31,7 @@ const coreRules: Readonly<Record<string, AlertRules>> = {
   // A daemon that has just started has not received the versions of the other hosts yet.
   'old-release': { holdMs: 10_000 },
   'no-failover': { holdMs: 600_000, isLocal: true },
+  'plugin-error': { isLocal: true },
   stalled: { isLocal: true },
   // A rollout counts as stalled only after a delay that is longer than replacing one instance or rebooting a host
   // takes.

@@ -111,6 +111,7 @@ function objectsInSubject({ kind, subject }: Alert): readonly ObjectRef[] {
   const places = objectRefs('host', host === undefined ? [] : [host]);
   const [, object = 'service', name = what] = /^(service|storage|site) (.+)$/.exec(what) ?? [];
   // The host in a site's alert only reports it.
+  if (kind === 'plugin-error') return places;
   if (kind === 'host-fault') return object === 'site' ? objectRefs(object, [name]) : places;
   return ofWorkloads.test(kind) ? [{ kind: object, name }, ...places] : [];
 }

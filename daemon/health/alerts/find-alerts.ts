@@ -49,8 +49,11 @@ function alert(code: string, subject: string, words: Omit<Symptom, 'subject'>): 
 }
 
 /** Adds this host's name to one of its problems, so that it differs from the same problem on another host. */
-function onThisHost(seen: AlertSnapshot, { subject, text, ...more }: Problem): Problem {
-  const name = nameOf(seen, seen.self);
+function onThisHost(seen: AlertSnapshot, problem: Problem): Problem {
+  return onHost(nameOf(seen, seen.self), problem);
+}
+
+export function onHost(name: string, { subject, text, ...more }: Problem): Problem {
   const isNamed = more.objects[0]?.kind === 'site' || text.startsWith(`${name} `);
   const named = isNamed ? text : `${name}: ${text}`;
   return { ...more, subject: `${subject} on ${name}`, text: named };

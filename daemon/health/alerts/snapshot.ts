@@ -9,7 +9,7 @@ import type { ServiceProblem } from './service-problems.ts';
 import { leaseSubjects } from '../../plan/leases/leases.ts';
 import type { Symptom, Problem } from '../problem.ts';
 import { isGone } from './alert.ts';
-import { alertChecks, problemsOf } from '../checks.ts';
+import { checkedProblems } from '../checks.ts';
 import type { InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import type { LeaseFact } from '../../exclusive/facts.ts';
 import { aliveHosts } from '../../operations/find-host.ts';
@@ -110,7 +110,7 @@ export function alertSnapshot(
     status,
     hosts,
     work,
-    checked: alertChecks().flatMap((check) => problemsOf(check, node, now.wallMs)),
+    checked: checkedProblems(node, now.wallMs, ({ severity }) => severity !== 'notice'),
     needs: node.envView().needs ?? firstLevel,
     returned: node.returned(),
     access: node.accessProblems(),

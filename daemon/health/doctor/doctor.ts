@@ -35,8 +35,7 @@ import { watchedBy } from '../../member/audit-heads.ts';
 import type { SeenHead } from '../../operations/audit/audit-line.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { count } from '../../../crdt/listed.ts';
-import { alertChecks, problemsOf } from '../checks.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { alertChecks, collectFromHooks, problemsOf } from '../checks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 import { callOf } from '../../operations/call.ts';
@@ -106,7 +105,9 @@ async function runChecks(
       ['services', () => servicesCheck(context, node)],
       ...leaseChecks(context, node, tools),
       ...conditionalChecks(node, tools),
-      ...operationHooks.flatMap((hooks) => hooks.doctorChecks?.(node, context.timers) ?? []),
+      ...collectFromHooks(node, ['doctorChecks', 'listing its checks'], (list) =>
+        list(node, context.timers),
+      ),
       ...alertChecks()
         .filter(({ skipsDoctor }) => skipsDoctor !== true)
         .map((check): NamedCheck => [

@@ -15,6 +15,7 @@ const urgencies: Readonly<Record<string, Pick<Draft, 'rank' | 'severity'>>> = {
   'service-down': { rank: ranks.down, severity: 'alarm' },
   'daemon-down': { rank: ranks.hosts },
   'host-fault': { rank: ranks.hosts },
+  'plugin-error': { rank: ranks.hosts },
   'gate-fault': { rank: ranks.hosts },
   'voter-forgot': { rank: ranks.hosts },
 };

@@ -32,7 +32,7 @@ import {
   type LeaseWorld,
 } from '../leases/lease-view.ts';
 import { displayedServiceRows } from '../../health/services/service-states.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { collectFromHooks } from '../../health/checks.ts';
 import { notFound } from '../only-match.ts';
 
 /** The maximum number of hosts, services and storage volumes that are drawn individually. */
@@ -110,9 +110,9 @@ function knownBy(node: NodeApi, leases: LeaseApi | null, wallMs: number): MapInp
       const lease = held.get(`service ${row.name}`) ?? null;
       return [knownService(row, service, { lease, instances: instances.get(row.name) ?? [] })];
     }),
-    storage: operationHooks
-      .flatMap((hooks) => hooks.storageOnMap?.(world) ?? [])
-      .map((one) => ({ ...one, lease: held.get(`storage ${one.name}`) ?? null })),
+    storage: collectFromHooks(node, ['storageOnMap', 'drawing the map'], (list) => list(world)).map(
+      (one) => ({ ...one, lease: held.get(`storage ${one.name}`) ?? null }),
+    ),
   };
 }
 

@@ -77,7 +77,7 @@ export class BackupAgent implements Backups {
       if (tasksOf(this.#node).length > 0)
         this.#stopTicks ??= this.#context.timers.every(tickMs, () => this.#tick());
     };
-    this.#unsubscribe = this.#node.onChange(wake);
+    this.#unsubscribe = this.#node.onChange(this.#context.timers.listener(wake));
     wake();
   }
 

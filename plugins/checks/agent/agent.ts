@@ -60,6 +60,8 @@ export class CheckAgent {
   readonly #updates: UpdateCounter;
   readonly #limits: Limits;
   readonly #watch = new LogWatch();
+  /** The checks whose scheduled run is in progress, or has thrown and awaits its retry. */
+  readonly #scheduled = new Set<string>();
   readonly #running = new Map<string, Promise<Ran>>();
   readonly #startedMs: number;
   #logChecks: readonly HostCheck[] = [];
@@ -111,7 +113,9 @@ export class CheckAgent {
       runnersOf(check, hosts).some(({ id }) => id === node.self.host),
     );
     this.#logChecks = own.filter(({ form }) => form === 'log');
-    this.#stopWatching ??= this.#context.find(logsKey)?.onLine((line) => this.#onLine(line));
+    this.#stopWatching ??= this.#context
+      .find(logsKey)
+      ?.onLine(this.#context.timers.listener((line) => this.#onLine(line)));
     // The accepted listing stays for as long as its check exists, even if the check is disabled.
     for (const [id, { accepted }] of node.committedPlan() === null ? [] : this.#results)
       if (!(accepted === '' ? own : all).some((check) => check.id === id)) {
@@ -122,15 +126,24 @@ export class CheckAgent {
     const nowMs = clock.wallMs();
     const daemon = { boot, startedMs: nowMs - (clock.monotonicMs() - this.#startedMs) - 10 };
     const waiting = own
-      .filter(({ id }) => !this.#running.has(id))
+      .filter(({ id }) => !this.#running.has(id) && !this.#scheduled.has(id))
       .map((check) => {
         const result = this.#resultOf(check);
         // A run in the future means that the clock was set back.
         return { check, atMs: result.ranMs > nowMs + tickMs ? 0 : dueMs(check, result, daemon) };
       });
     for (const { check, atMs } of waiting.toSorted((a, b) => a.atMs - b.atMs))
-      if (atMs <= nowMs && this.#running.size < runningMax) void this.#begin(check);
+      if (atMs <= nowMs && this.#running.size < runningMax) this.#runScheduled(check.id);
     if (clock.monotonicMs() >= this.#publishAtMs) this.#publish();
+  }
+
+  #runScheduled(id: HostCheck['id']): void {
+    this.#scheduled.add(id);
+    this.#context.timers.run(async () => {
+      const check = checksOf(this.#context.member.node).find((one) => one.id === id);
+      if (check !== undefined) await this.#begin(check);
+      this.#scheduled.delete(id);
+    });
   }
 
   async idle(): Promise<void> {
@@ -286,7 +299,7 @@ export class CheckAgent {
     const delayMs = isNews ? tickMs : routinePublishMs(member.node.allHosts().length);
     this.#publishAtMs = Math.min(this.#publishAtMs, clock.monotonicMs() + (isUrgent ? 0 : delayMs));
     if (isNews) this.#writeLog(check, next, outcome);
-    if (reacts) void this.#react(check);
+    if (reacts) this.#context.timers.once(() => this.#react(check));
   }
 
   #writeLog({ name }: HostCheck, { state, reason }: Result, { output = '' }: Outcome): void {

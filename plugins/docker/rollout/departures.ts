@@ -64,7 +64,7 @@ export class Departures {
       const name = containerNameOf(this.#parts.context.self, instance);
       const container = containerNamed(containers, name);
       if (container !== null && !this.#leaving.has(instance))
-        void this.#leave(instance, container, drainMs);
+        this.#parts.context.timers.once(() => this.#leave(instance, container, drainMs));
     }
   }
 

@@ -119,7 +119,9 @@ export class InPlaceReplacement {
       if (own?.labels[label.spec] !== instance.spec) continue;
       if (own.state === 'created' || !this.#parts.gates.allows(instance)) continue;
       this.#watched.add(instance.instance);
-      void this.#runTrial(instance, own).finally(() => this.#watched.delete(instance.instance));
+      this.#parts.context.timers.once(() =>
+        this.#runTrial(instance, own).finally(() => this.#watched.delete(instance.instance)),
+      );
     }
   }
 

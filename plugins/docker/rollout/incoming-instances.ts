@@ -34,11 +34,13 @@ export class IncomingInstances {
     if (instance.isComing !== true || this.#starting.has(instance.instance)) return;
     const arrival = new AbortController();
     this.#starting.set(instance.instance, arrival);
-    void this.#watch(instance, address, arrival.signal).finally(() => {
-      if (this.#starting.get(instance.instance) !== arrival) return;
-      this.#starting.delete(instance.instance);
-      this.#parts.onChange();
-    });
+    this.#parts.context.timers.once(() =>
+      this.#watch(instance, address, arrival.signal).finally(() => {
+        if (this.#starting.get(instance.instance) !== arrival) return;
+        this.#starting.delete(instance.instance);
+        this.#parts.onChange();
+      }),
+    );
   }
 
   /** Stops monitoring instances that are no longer desired here, or whose traffic no longer goes to their previous host. */

@@ -135,7 +135,7 @@ export class Prober {
       const answer = await this.#limiter.run(() => runProbe(probe.target, this.#timers));
       if (this.#probes.get(instance) === probe) this.#recordResult(instance, probe, answer);
     };
-    probe.cancel = this.#timers.after(delayMs, () => void run());
+    probe.cancel = this.#timers.after(delayMs, run);
   }
 
   /**

@@ -120,11 +120,10 @@ export class Listeners {
     const isWaiting = [...this.#watched.values()].some(({ nextMs }) => nextMs < Infinity);
     if (this.#isScheduled || !isWaiting) return;
     this.#isScheduled = true;
-    this.#options.timers.after(pollMs, () => {
-      void this.look().finally(() => {
-        this.#isScheduled = false;
-        this.#schedule();
-      });
+    this.#options.timers.after(pollMs, async () => {
+      await this.look();
+      this.#isScheduled = false;
+      this.#schedule();
     });
   }
 

@@ -18,6 +18,7 @@ import { SeenContainers } from '../containers/seen-containers.ts';
 import { HealthTargets } from './health-targets.ts';
 import { queryContainers } from '../engine/calls.ts';
 import type { BaseParts } from '../parts.ts';
+import { unlessBug } from '../../shared/system-calls.ts';
 import { StatusPublisher } from './publisher.ts';
 
 /** The delay before the status is rebuilt after a change, multiplied by the number of containers being worked on. */
@@ -152,10 +153,11 @@ export class Observer {
     if (replacementRoleOf(event.labels['name'] ?? '') === null) this.#parts.history.onEvent(event);
     const isListed = event.labels[label.lease] !== undefined;
     const isRunning = outcomeOf[event.action];
-    void this.#seen
-      .inspect(event.id, { listed: '', isListed, isRunning })
-      .then(() => (event.action === unhealthy && isListed ? this.#seen.askWhy(event) : undefined))
-      .then(() => this.#afterEvent(event.id));
+    this.#parts.context.timers.once(async () => {
+      await this.#seen.inspect(event.id, { listed: '', isListed, isRunning });
+      if (event.action === unhealthy && isListed) await this.#seen.askWhy(event);
+      this.#afterEvent(event.id);
+    });
   }
 
   /** Discards cached state and rescans, because events may have been lost. */
@@ -170,10 +172,10 @@ export class Observer {
       this.#shouldRescan = true;
       return this.#scanning;
     }
+    const { log, timers } = this.#parts.context;
+    const note = unlessBug((error) => log.debug('docker.look-failed', { reason: reasonOf(error) }));
     this.#scanning = this.#scanOnce()
-      .catch((error: unknown) =>
-        this.#parts.context.log.debug('docker.look-failed', { reason: reasonOf(error) }),
-      )
+      .catch((error: unknown) => timers.once(() => note(error)))
       .finally(() => {
         this.#scanning = null;
         if (!this.#shouldRescan || this.#parts.context.timers.stopped.aborted) return;

@@ -106,7 +106,7 @@ export class Reloads {
     const nowMs = this.#parts.context.clock.monotonicMs();
     if (failed !== undefined && nowMs - failed.atMs < retryMs) throw failed.error;
     this.#running.add(name);
-    void this.#reload(instance, container);
+    this.#parts.context.timers.once(() => this.#reload(instance, container));
   }
 
   /** Runs one reload in the background. Never rejects. */

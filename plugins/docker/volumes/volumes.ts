@@ -100,7 +100,7 @@ export class Volumes {
       const tookMs = clock.monotonicMs() - startedMs;
       this.watchData(onChange, Math.max(dataScanMsMin, tookMs * dataScanFactor));
     };
-    timers.after(timers.aligned(pauseMs), () => void scan());
+    timers.after(timers.aligned(pauseMs), scan);
   }
 
   async #hasNewData(): Promise<boolean> {

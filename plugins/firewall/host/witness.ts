@@ -58,7 +58,7 @@ export class Witness {
       const { id } = fact.trial;
       if (asking.add(host).size > answeredMax) break;
       if (this.#reached.get(host) !== id && !this.#trying.has(host))
-        void this.#testConnection(host, id);
+        this.#context.timers.once(() => this.#testConnection(host, id));
     }
     const over = [...this.#reached.keys()].filter((host) => !asking.has(host));
     for (const host of over) this.#reached.delete(host);

@@ -278,10 +278,10 @@ function watchHost(context: PluginContext, iptables: string, fixed: FixedPorts):
     lastResolver = resolver;
     const restMs = Math.max(pollMs, (clock.monotonicMs() - startMs) / shareMax);
     const delayMs = timers.aligned(Math.min(pollMsMax, restMs));
-    timers.after(delayMs, () => void poll(table === 'nat' ? 'filter' : 'nat'));
+    timers.after(delayMs, () => poll(table === 'nat' ? 'filter' : 'nat'));
   }
 
-  timers.after(pollMs, () => void poll('nat'));
+  timers.after(pollMs, () => poll('nat'));
   timers.loop(portsEveryMs, async () => {
     if (await fixed.isAnyFreed()) context.requestReconcile('a port became free');
   });

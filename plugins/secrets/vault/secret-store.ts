@@ -88,10 +88,10 @@ export class SecretStore implements Vault {
 
   /** Restores this host's persistent secrets, and starts fetching. */
   async start(): Promise<void> {
-    const { member, log } = this.#context;
+    const { member, log, timers } = this.#context;
     for (const reason of await this.#copies.restore()) log.warn('secrets.not-restored', { reason });
     this.#stops = [
-      this.#node.onChange(() => this.#onChange()),
+      this.#node.onChange(timers.listener(() => this.#onChange())),
       this.#context.find(bootsKey)!.onAccepted(() => this.#request()),
       member.logins.onUnlock((seed) => this.#open(seed)),
     ];
@@ -241,10 +241,7 @@ export class SecretStore implements Vault {
   #schedule(delayMs: number): void {
     this.#cancelRun();
     if (this.#stops.length > 0)
-      this.#cancelRun = this.#context.timers.after(
-        delayMs,
-        () => void (this.#running = this.#run()),
-      );
+      this.#cancelRun = this.#context.timers.after(delayMs, () => (this.#running = this.#run()));
   }
 
   async #run(): Promise<void> {

@@ -66,7 +66,9 @@ export class Certificates {
     const { node, network } = this.#host.member;
     serveKeys(network, node, this.store, this.#host.timers);
     this.#hasPublished = node.fact(certificatesTopic, node.self.node) !== null;
-    this.#stopListening = node.onChange(() => this.#scheduleCheck(soonMs));
+    this.#stopListening = node.onChange(
+      this.#host.timers.listener(() => this.#scheduleCheck(soonMs)),
+    );
     this.#publish();
     this.#scheduleCheck(soonMs);
   }

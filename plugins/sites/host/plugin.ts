@@ -3,6 +3,7 @@
  *
  * On a host without sites, the plugin runs no haproxy and publishes no status.
  */
+import { unlessBug } from '../../shared/system-calls.ts';
 import { existsSync } from 'node:fs';
 import { mkdir, readFile, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -302,15 +303,13 @@ export class RunningBalancer implements RunningPlugin {
   #watchIn(delayMs: number): void {
     this.#cancelWatch();
     if (this.#wanted === null) return;
-    this.#cancelWatch = this.#context.timers.after(delayMs, () => {
-      void this.#watch()
-        .catch((error: unknown) => {
-          this.#context.log.debug('balancer.not-watched', { reason: reasonOf(error) });
-        })
-        .finally(() => {
-          const isEager = this.#fact.empty.length > 0 && this.#eagerPolls-- > 0;
-          this.#watchIn(isEager ? eagerMs : watchMs);
-        });
+    this.#cancelWatch = this.#context.timers.after(delayMs, async () => {
+      const { log } = this.#context;
+      await this.#watch().catch(
+        unlessBug((error) => log.debug('balancer.not-watched', { reason: reasonOf(error) })),
+      );
+      const isEager = this.#fact.empty.length > 0 && this.#eagerPolls-- > 0;
+      this.#watchIn(isEager ? eagerMs : watchMs);
     });
   }
 

@@ -529,7 +529,8 @@ class Storage implements RunningStorage {
 
   /** Starts a poll of every storage, and checks the paths. */
   async #round(): Promise<void> {
-    for (const [id, managed] of this.#managed) void this.#poll(id, managed);
+    for (const [id, managed] of this.#managed)
+      this.#context.timers.once(() => this.#poll(id, managed));
     try {
       if (!this.#isReconciling && this.#paths.isLeftoverScanDue())
         await this.#serialized(() => this.#paths.scanLeftovers());

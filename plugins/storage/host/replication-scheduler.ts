@@ -41,8 +41,8 @@ export class ReplicationScheduler {
     const mustWait = retry !== undefined && nowMs < retry.atMs && !isBack;
     if (this.#following.has(id) || mustWait) return;
     this.#following.add(id);
-    void managed.follow(isEager).then((hasCopied) => {
-      this.#following.delete(id);
+    this.#parts.context.timers.once(async () => {
+      const hasCopied = await managed.follow(isEager).finally(() => this.#following.delete(id));
       const hasFailed = managed.row().reason !== null;
       const failures = (retry?.failures ?? 0) + 1;
       const atMs = nowMs + backoff(failures, failureWaitMsMin, failureWaitMsMax);

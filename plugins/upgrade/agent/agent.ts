@@ -54,10 +54,12 @@ export class UpgradeAgent {
     this.#step = this.#file.now.step;
     const { member, leases } = context;
     this.#unsubscribe = [
-      member.node.onChange(() => this.wake()),
-      leases.link.onChange(() => {
-        if (leases.link.status()?.pid !== this.#guardPid) this.#publish();
-      }),
+      member.node.onChange(own.timers.listener(() => this.wake())),
+      leases.link.onChange(
+        own.timers.listener(() => {
+          if (leases.link.status()?.pid !== this.#guardPid) this.#publish();
+        }),
+      ),
     ];
     this.#publish();
   }
@@ -87,7 +89,7 @@ export class UpgradeAgent {
         .catch((error: unknown) => log.warn('upgrade.step-failed', { reason: reasonOf(error) }))
         .finally(() => {
           this.#isScheduled = false;
-          this.wake();
+          this.#timers.run(() => this.wake());
         });
     });
   }

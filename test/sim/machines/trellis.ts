@@ -206,5 +206,11 @@ function logOf({ kernel, machine, name }: SimProcess): Log {
     value instanceof Error ? value.stack : value;
   const write = (event: string, values: object = {}): void =>
     kernel.print?.(`${machine.name} ${name} ${event} ${JSON.stringify(values, withErrors)}`);
-  return { debug: () => undefined, info: write, warn: write, error: write };
+  const error = (event: string, values: object = {}): void => {
+    write(event, values);
+    // The daemon survives the bug of a plugin, but a test must not.
+    if (event === 'plugin.error')
+      kernel.crashes.push(`${name} on ${machine.name}: ${event} ${JSON.stringify(values)}`);
+  };
+  return { debug: () => undefined, info: write, warn: write, error };
 }

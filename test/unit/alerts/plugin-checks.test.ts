@@ -7,7 +7,10 @@ import { statusOf } from '../../../daemon/health/status.ts';
 import type { Check, OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
 import { alertOperations, findingsOf } from '../../../daemon/operations/overview/alert.ts';
 import type { HostTools } from '../../../daemon/operations/tools.ts';
-import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { operationHookOwners, operationHooks } from '../../../plugins/generated/hooks.ts';
+import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { silentLog } from '../../../daemon/logger.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
 import { FakeLeases } from '../operations/fake-leases.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
@@ -16,23 +19,27 @@ const text = 'h2 has not come back after its reboot';
 const todo = 'check its console';
 const objects = [{ kind: 'host', name: 'h2' }];
 
-function watched(check: Check) {
+function watched(check: Check, more: OperationHooks = {}) {
   const hooks = operationHooks as unknown as OperationHooks[];
-  hooks.push({ checks: [check] });
-  onTestFinished(() => void hooks.pop());
+  hooks.push({ ...more, checks: [check, ...(more.checks ?? [])] });
+  operationHookOwners.push('teams');
+  onTestFinished(() => void [hooks.pop(), operationHookOwners.pop()]);
   const node = new FakeNode(['h1', 'h2', 'h3']);
   const leases = new FakeLeases(node, ['h1', 'h2', 'h3']);
   node.publishFact = (topic?: string, value?: unknown) => node.setFact(topic ?? '', 'h1', value);
   let nowMs = 0;
   const now = (): number => nowMs;
   const clock = { monotonicMs: now, wallMs: now, setTimer: () => ({ cancel: () => undefined }) };
-  const watch = new AlertWatch({ node, leases, clock, version: '0.1.0', faults: () => [] });
+  const retries = new ManualClock();
+  node.pluginCalls = new PluginErrors(retries, silentLog);
+  const faults = () => node.pluginCalls.problems();
+  const watch = new AlertWatch({ node, leases, clock, version: '0.1.0', faults });
   const alertsAt = (atMs: number): Promise<unknown> => {
     nowMs = atMs;
     watch.look();
     return runOperation(alertOperations, 'alert/ls', {}, { node, leases });
   };
-  return { node, leases, alertsAt };
+  return { node, leases, alertsAt, retries };
 }
 
 test("a plugin's problem appears in doctor at once, and in the other commands after its delay", async () => {
@@ -110,3 +117,51 @@ test.each([
     ]);
   },
 );
+
+function bug(): never {
+  throw new TypeError('no team');
+}
+
+const errorId = 'plugin-error:teams on h1';
+
+test('a check that throws is a finding until it works again, keeps its alerts, and spares the other checks', async () => {
+  let find: Check['find'] = () => [{ subject: 'h2', objects, text, todo }];
+  let others: ReturnType<Check['find']> = [];
+  const { node, leases, alertsAt, retries } = watched(
+    { code: 'no-team', severity: 'warn', find: (...args) => find(...args) },
+    { checks: [{ code: 'other', severity: 'warn', find: () => others }] },
+  );
+  const idsAt = async (atMs: number) =>
+    ((await alertsAt(atMs)) as { id: string }[]).map(({ id }) => id).toSorted();
+  expect(await idsAt(0)).toEqual(['no-team:h2']);
+  [find, others] = [bug, [{ subject: 'h3', text, todo }]];
+  expect(await idsAt(1_000)).toEqual(['no-team:h2', 'other:h3', errorId]);
+  expect(findingsOf(node, 0, leases)[0]).toMatchObject({
+    id: errorId,
+    subject: 'h1',
+    text: expect.stringMatching(/^plugin teams failed in the check no-team, .*: no team$/),
+  });
+  const tools = { tryProgram: () => Promise.resolve(null) } as Partial<HostTools> as HostTools;
+  const doctor = await runOperation(
+    doctorOperations(tools),
+    'cluster/doctor',
+    {},
+    { node, isLoggedOut: true },
+  );
+  expect((doctor as DoctorAnswer).checks.find(({ name }) => name === 'no-team')?.result).toBe(
+    'fail',
+  );
+  [find, others] = [() => [], []];
+  await retries.advance(1_000);
+  expect(await idsAt(2_000)).toEqual([]);
+  expect(statusOf(node, 0, leases).ok).toBe(true);
+});
+
+test.each<[string, OperationHooks]>([
+  ['a notice', { checks: [{ code: 'team-due', severity: 'notice', find: bug }] }],
+  ['hostNotes', { hostNotes: bug }],
+  ['backgroundWork', { backgroundWork: bug }],
+])('the first status in which %s throws names the plugin and fails', (_, hooks) => {
+  const { node, leases } = watched({ code: 'fine', severity: 'warn', find: () => [] }, hooks);
+  expect(statusOf(node, 0, leases)).toMatchObject({ ok: false, findings: [{ id: errorId }] });
+});

@@ -163,6 +163,7 @@ test.each([
     member: { node, network: { onSession }, addresses: { apiOf: () => null } },
     store: { stateDir: dir, pluginDir: () => dir, identity: { incarnation: 1 } },
     log: silentLog,
+    timers: new Timers(new ManualClock()),
   } as unknown as HostContext).start();
   for (const one of 'bababa') connect?.(node.host('h3').node, one);
   expect(node.fact(clonesTopic, node.host('h2').node)?.value).toMatchObject({
@@ -179,6 +180,7 @@ test('a member that is named as a duplicate quarantines itself only once it has 
     member: { node, network: { run: 'r', onSession() {} }, addresses: { apiOf: () => null } },
     store: { stateDir: dir, pluginDir: () => dir, identity: { incarnation: 1 } },
     machine: { quarantine: () => calls.push('quarantine') },
+    timers: new Timers(new ManualClock()),
   } as unknown as HostContext);
   const own = `host ${node.self.node}`;
   const withIncarnation = (incarnation: number): void => {

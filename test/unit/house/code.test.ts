@@ -32,6 +32,12 @@ test('no test sleeps: await a condition with `eventually`', () => {
   );
 });
 
+test('a plugin listens to the core only through `timers.listener`, which contains its errors', () => {
+  const unwrapped = /\b(node|link)\.onChange\(\s*(async )?\(/;
+  const plugins = sources.filter((file) => file.startsWith('plugins/'));
+  expect(plugins.filter((file) => unwrapped.test(texts.get(file) ?? ''))).toEqual([]);
+});
+
 test('no test is switched off or narrowed', () => {
   const files = tests.filter((file) => !file.startsWith('test/unit/house/'));
   expect(places(files, /\b(?:it|test|describe)\.(?:skip|only|todo|fails|skipIf|runIf)\b/)).toEqual(

@@ -2,6 +2,7 @@
  * An in-memory NodeApi for testing operations. The document, views, plans and diffs are real, while hosts, facts and
  * replication state are set by the test. It uses no network, disk or signatures.
  */
+import { directCalls } from '../../../daemon/plugin-calls.ts';
 import { TrellisDocument } from '../../../crdt/document/document.ts';
 import { hex } from '../../../crdt/ids.ts';
 import type { ClusterId, Hash, HostId, NodeId, ObjectId, SessionId } from '../../../crdt/ids.ts';
@@ -60,6 +61,7 @@ export const session: EditSession = {
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 export class FakeNode implements NodeApi {
+  pluginCalls = directCalls;
   readonly clusterId = 'c1'.repeat(16) as ClusterId;
   readonly clusterName = 'shop';
   readonly env = 'prod';

@@ -6,8 +6,17 @@ import { expect, test } from 'vitest';
 import { backoff, Timers } from '../../../plugins/timers.ts';
 import { ManualClock } from '../reconcile/manual-clock.ts';
 import { defineState, StateFile } from '../../../plugins/shared/state.ts';
-import { DamagedFiles } from '../../../daemon/health/alerts/damaged-files.ts';
+import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
 import { getEventListeners } from 'node:events';
+
+function setUpPlugin() {
+  const { clock, calls } = setUp();
+  const logged: unknown[] = [];
+  const errors = new PluginErrors(clock, {
+    error: (event, values) => logged.push([event, values]),
+  });
+  return { clock, calls, logged, errors, timers: errors.timersOf('teams') };
+}
 
 function setUp() {
   const clock = new ManualClock();
@@ -92,18 +101,74 @@ test.each(['every', 'loop'] as const)(
     });
     const file = new StateFile(state, { stateDir: dir.path });
     writeFileSync(file.path, '');
-    const { clock, calls } = setUp();
-    const damaged = new DamagedFiles();
-    const timers = new Timers(clock, damaged.blockedTasks);
+    const { clock, calls, errors, timers } = setUpPlugin();
     if (kind === 'every') timers.every(10, () => calls.push(file.now));
     else timers.loop(10, async () => calls.push(file.now));
     await clock.advance(10);
-    expect(damaged.faults()).toMatchObject([{ subject: file.path, todo: 'restore it' }]);
+    expect(errors.blockedFiles()).toMatchObject([{ subject: file.path, todo: 'restore it' }]);
+    expect(errors.problems()).toEqual([]);
     writeFileSync(file.path, '7');
     await clock.advance(10);
-    expect([calls, damaged.faults()]).toEqual([[7], []]);
+    expect([calls, errors.blockedFiles()]).toEqual([[7], []]);
   },
 );
+
+const starts: Readonly<Record<string, (timers: Timers, act: () => unknown) => unknown>> = {
+  after: (timers, act) => timers.after(0, act),
+  every: (timers, act) => timers.every(1_000, act, 0),
+  loop: (timers, act) => timers.loop(1_000, async () => await act(), 0),
+  run: (timers, act) => timers.run(act),
+  listener: (timers, act) => timers.listener(act)(),
+};
+
+test.each(Object.keys(starts).flatMap((kind) => ['throws', 'rejects'].map((how) => [kind, how])))(
+  "a plugin's task of `%s` that %s is logged once, retried with backoff, and reported until it works",
+  async (kind, how) => {
+    const { clock, calls, logged, errors, timers } = setUpPlugin();
+    let isBroken = true;
+    const act = (): void => {
+      calls.push(clock.nowMs);
+      if (isBroken) throw new TypeError('no team');
+    };
+    starts[kind]!(timers, how === 'throws' ? act : async () => act());
+    await clock.advance(100_000);
+    expect(calls).toEqual([0, 1_000, 3_000, 7_000, 15_000, 31_000, 61_000, 91_000]);
+    expect(logged).toMatchObject([['plugin.error', { plugin: 'teams', reason: 'no team' }]]);
+    expect(errors.problems()).toMatchObject([{ code: 'plugin-error', subject: 'teams' }]);
+    isBroken = false;
+    await clock.advance(23_000);
+    expect(errors.problems()).toEqual([]);
+    expect(calls.slice(8)).toEqual(
+      kind === 'every' || kind === 'loop' ? [121_000, 122_000, 123_000] : [121_000],
+    );
+  },
+);
+
+function bug(): never {
+  throw new TypeError('no team');
+}
+
+test("the error of a core's task is not contained", () => {
+  const { timers } = setUp();
+  expect(() => timers.run(bug)).toThrow('no team');
+  expect(timers.listener(bug)).toThrow('no team');
+});
+
+test('an error ends with its task, and that of work that is not repeated ends after a while', async () => {
+  const { clock, calls, errors, timers } = setUpPlugin();
+  const cancel = timers.every(1_000, bug);
+  await clock.advance(1_000);
+  cancel();
+  expect(errors.problems()).toEqual([]);
+  timers.once(() => calls.push(clock.nowMs) && bug());
+  await clock.advance(29_000);
+  expect(errors.problems()).toHaveLength(1);
+  await clock.advance(1_000);
+  expect([calls, errors.problems()]).toEqual([[1_000], []]);
+  timers.run(bug);
+  timers.stop();
+  expect([errors.problems(), clock.pending()]).toEqual([[], []]);
+});
 
 test('periodic tasks that start at different times become due together', async () => {
   const { clock, timers, calls } = setUp();

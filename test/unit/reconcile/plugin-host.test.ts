@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { Blobs, Plugin, RunningPlugin } from '../../../plugins/api.ts';
 import type { ClusterId, HostId } from '../../../crdt/ids.ts';
 import { PluginHost } from '../../../daemon/reconcile/plugin-host.ts';
+import { Timers } from '../../../plugins/timers.ts';
 import { ManualClock, settled } from './manual-clock.ts';
 import type { Topic } from '../../../crdt/facts/topic.ts';
 
@@ -19,6 +20,7 @@ function world() {
     self: { clusterId: '' as ClusterId, hostId: '' as HostId, env: 'prod' },
     clock,
     log: silent,
+    timersOf: () => new Timers(clock),
     blobs: {} as Blobs,
     stateDir: (plugin) => `/state/${plugin}`,
     requestReconcile: (plugin, reason) => calls.push(`${plugin} asks: ${reason}`),

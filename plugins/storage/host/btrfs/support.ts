@@ -38,7 +38,7 @@ export class SnapshotSupport {
   #schedule(): void {
     const { timers } = this.#context;
     const delayMs = timers.aligned(Pool.known().length > 0 ? growIntervalMs : 1_000);
-    timers.after(delayMs, () => void this.#tick().then(() => this.#schedule()));
+    timers.after(delayMs, () => this.#tick().then(() => this.#schedule()));
   }
 
   async check(): Promise<void> {

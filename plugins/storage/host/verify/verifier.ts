@@ -100,7 +100,9 @@ export class Verifier {
     if ((waitMs > 0 && waitMs <= intervalMs) || typeof this.#primary() === 'string') return;
     this.#scheduled = new AbortController();
     const signal = AbortSignal.any([this.#scheduled.signal, stopped]);
-    void this.#serialized(() => this.#runScheduled(signal)).finally(() => (this.#scheduled = null));
+    this.#parts.context.timers.once(() =>
+      this.#serialized(() => this.#runScheduled(signal)).finally(() => (this.#scheduled = null)),
+    );
   }
 
   /** Verifies the replica now, and waits for its repair if it differs. Rejects if it cannot be compared. */

@@ -1,8 +1,13 @@
 /** All plugins keep their operations, but only those that hold data run on simulated hosts. */
 import type { DaemonPlugin } from '../../../../daemon/plugin.ts';
-import { daemonPlugins as all } from '../../../../plugins/generated/daemon.ts';
+import {
+  daemonPluginOwners as owners,
+  daemonPlugins as all,
+} from '../../../../plugins/generated/daemon.ts';
 import { plugins as names } from '../../../../plugins/list.ts';
 import { currentOrNull } from '../kernel.ts';
+
+export const daemonPluginOwners = owners;
 
 const running = new Set([
   'storage',
