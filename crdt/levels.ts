@@ -17,7 +17,7 @@ import { memoized } from './memoized.ts';
 export const firstLevel: number = 1;
 
 /** The feature level of this release. Raise it once per release, when the first new field is added. */
-export const knownLevel: number = 8;
+export const knownLevel: number = 9;
 
 /** The first feature level at which every host can require a joining host to prove that it has the invite code. */
 export const provenInvitesLevel = 3;

@@ -95,6 +95,8 @@ export interface Service extends Named, ContainerSettings, Partial<ServiceFields
   readonly stopGraceMs: number;
   /** The time between `exec` health checks during the start period. If omitted, the container engine decides. */
   readonly healthStartIntervalMs?: number;
+  /** The memory that a standby must have left for the service. If omitted, `resources.memoryBytes` counts. */
+  readonly memoryReservationBytes?: number;
   /** False after `service stop`: the containers are stopped but stay assigned to their hosts. */
   readonly isEnabled: boolean;
   /**

@@ -1,5 +1,6 @@
 /** Reads resource limits: `deploy.resources`, `mem_limit`, `cpus` and related fields. */
 import { formatSize } from '../durations.ts';
+import { memoryBytesMin } from '../resource-minimums.ts';
 import { entryOf, textIn } from './nodes.ts';
 import { unlessEmpty, type DesiredFields, type ServiceReading } from './reading.ts';
 import { parseDockerSize } from './docker-size.ts';
@@ -32,9 +33,19 @@ export function limitsOf(service: ServiceReading): DesiredFields {
   };
   return {
     resources: unlessEmpty(declared),
+    memoryReservation: memoryReservationOf(service),
     pidsMax: pids > 0 ? pids : undefined,
     cpuSet: service.text('cpuset') || undefined,
   };
+}
+
+function memoryReservationOf(service: ServiceReading): string | undefined {
+  const reserved = service.deploy('resources', 'reservations');
+  const text = textIn(reserved, 'memory') ?? service.text('mem_reservation');
+  const bytes = text === undefined || text === '' ? 0 : parseDockerSize(text);
+  if (bytes === null)
+    service.fieldWarning('mem_reservation', "is ignored: it must be a size such as '512m'");
+  return bytes === null || bytes < memoryBytesMin ? undefined : formatSize(bytes);
 }
 
 /** Validates the fields of `deploy.resources`. Device reservations are read together with the other host privileges. */
@@ -47,14 +58,15 @@ function checkFields(service: ServiceReading): void {
   check(['resources', 'limits'], ['cpus', 'memory', 'pids']);
   check(['resources', 'reservations'], ['cpus', 'memory', 'devices', 'generic_resources']);
   const reserved = service.deploy('resources', 'reservations');
-  const isReserved = ['cpus', 'memory', 'generic_resources'].some(
+  const isIgnored = ['cpus', 'generic_resources'].some(
     (key) => entryOf(reserved, key) !== undefined,
   );
-  const ignored = 'is ignored: Trellis does not reserve resources';
-  if (reserved !== undefined && isReserved)
-    service.warn(reserved, 'deploy.resources.reservations', ignored);
-  if (service.node('mem_reservation') !== undefined)
-    service.fieldWarning('mem_reservation', ignored);
+  if (reserved !== undefined && isIgnored)
+    service.warn(
+      reserved,
+      'deploy.resources.reservations',
+      'is ignored, except for `memory` and `devices`',
+    );
 }
 
 /**

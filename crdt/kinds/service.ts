@@ -522,6 +522,18 @@ export const serviceKind: Kind<Omit<Service, keyof ServiceFields>, ServiceSpec, 
       level: 8,
       privilege: 'none',
     },
+    memoryReservationBytes: {
+      title: 'memory reservation',
+      promotion: 'initial',
+      inFile: 'memoryReservation',
+      about:
+        'The memory that another host must have left for the service to count as protected. The default is `resources.memory`.',
+      example: '512Mi',
+      form: size,
+      change: 'nothing',
+      level: 9,
+      privilege: 'none',
+    },
     isEnabled: {
       title: 'stopped or started',
       promotion: 'stays',

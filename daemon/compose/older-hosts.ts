@@ -13,6 +13,7 @@ const levels = {
   healthStartInterval: serviceKind.fields.healthStartIntervalMs?.level ?? firstLevel,
   internal: containerSettings.internal.level,
   keeps: containerSettings.keeps.level,
+  memoryReservation: serviceKind.fields.memoryReservationBytes?.level ?? firstLevel,
   pidsMax: containerSettings.pidsMax.level,
   platform: containerSettings.platform.level,
   restartWith: containerSettings.restartWith.level,

@@ -44,6 +44,7 @@ export function composeService(
     ...settingsIn(service, context),
     cpus: resources.cpu,
     mem_limit: resources.memoryBytes,
+    mem_reservation: service.memoryReservationBytes,
     stop_grace_period: stopGraceMs === 10_000 ? undefined : seconds(stopGraceMs),
     ...deployFieldsOf(service, context, copies),
   });

@@ -138,6 +138,7 @@ const fileFieldNames: Readonly<
   healthStartIntervalMs: ['healthStartInterval', formatDuration],
   stopGraceMs: ['stopGrace', formatDuration],
   intervalMs: ['interval', formatDuration],
+  memoryReservationBytes: ['memoryReservation', formatSize],
   shmSize: ['shmSize', formatSize],
   logSize: ['logSize', formatSize],
   logSource: ['source'],

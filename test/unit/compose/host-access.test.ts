@@ -214,5 +214,10 @@ test('accepts all kinds of resource limits', () => {
   expect(
     of('deploy: { resources: { limits: { pids: 7, cpus: "1.5", memory: 64M } } }'),
   ).toMatchObject({ pidsMax: 7, resources: { cpu: 1.5, memory: '64Mi' } });
-  expect(service('mem_reservation: 1g').warnings[0]).toContain('does not reserve resources');
+  expect(of('mem_reservation: 1g')).toMatchObject({ memoryReservation: '1Gi' });
+  expect(of('deploy: { resources: { reservations: { memory: 64M } } }')).toMatchObject({
+    memoryReservation: '64Mi',
+  });
+  expect(of('mem_reservation: 0')).not.toHaveProperty('memoryReservation');
+  expect(service('mem_reservation: lots').warnings[0]).toContain('must be a size');
 });

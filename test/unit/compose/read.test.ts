@@ -435,7 +435,7 @@ test('warns with a line number about a setting that behaves differently than wri
   ]);
 });
 
-test.each([['deploy: { resources: { reservations: { memory: 1g } } }', /reservations is ignored/]])(
+test.each([['deploy: { resources: { reservations: { cpus: 1 } } }', /reservations is ignored/]])(
   'warns about the ignored fields in `%s`',
   (field, words) => {
     expect(service(field).warnings).toEqual([expect.stringMatching(words)]);

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { isSamePlacements } from '../../../crdt/decided.ts';
 import { unhex } from '../../../crdt/ids.ts';
+import { knownLevel } from '../../../crdt/levels.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost } from '../../../crdt/plan.ts';
 import { decodePlan, decodePlanInputs } from '../../../crdt/plan-shape.ts';
@@ -46,9 +47,13 @@ test('encodes plan inputs as the first release did and reads its plans', () => {
 test('neither recreates nor removes a container that needs a later release', () => {
   const inputs = sampleInputs();
   const services = inputs.services.map((service) =>
-    service.name === 'plain' ? { ...service, needs: 9 } : service,
+    service.name === 'plain' ? { ...service, needs: knownLevel + 1 } : service,
   );
-  const view = sampleView({ ...inputs, services, hosts: inputs.hosts.map(ofLevel(9)) });
+  const view = sampleView({
+    ...inputs,
+    services,
+    hosts: inputs.hosts.map(ofLevel(knownLevel + 1)),
+  });
   expect(view.instances.map(({ instance }) => instance)).not.toContain('plain-0');
   expect(view.keep).toEqual(['plain-0']);
   expect(sampleView(inputs).keep).toEqual([]);
