@@ -5,6 +5,7 @@
 import type { Difference } from '../../crdt/compose/differences.ts';
 import type { ComposeMount, ComposeService } from '../../crdt/compose/reading.ts';
 import { count, firstOf, listed } from '../../crdt/listed.ts';
+import type { Protection } from '../health/protection/verdict.ts';
 import type { ApplyNotes, Survival } from '../operations/desired/apply-answers.ts';
 import type { PlanAnswer } from '../operations/edit-answers.ts';
 import type { PlanRows } from '../operations/wire.ts';
@@ -13,6 +14,7 @@ import type { PlanRows } from '../operations/wire.ts';
 export interface ProjectReport {
   readonly data: readonly DataRow[];
   readonly survival: Survival;
+  readonly protection?: Protection;
   readonly differences: readonly Difference[];
 }
 
@@ -65,7 +67,9 @@ export function projectReport(project: Converted, answer: Partial<ApplyNotes>): 
       { code: 'unchecked', message: 'The daemon is too old to check this.', remedy: 'Upgrade it.' },
     ],
   };
-  return { data: dataRows(project, survival), survival, differences: project.differences };
+  const { protection } = answer;
+  const data = dataRows(project, survival);
+  return { data, survival, ...(protection && { protection }), differences: project.differences };
 }
 
 function dataRows({ services, mounts }: Converted, { isReplicated }: Survival): readonly DataRow[] {
@@ -103,7 +107,7 @@ export function describeHandling({ handling, isReplicated }: DataRow): string {
   return `${text}, then ${handlingTexts[isReplicated ? 'replicated' : 'one-host']}`;
 }
 
-export function describeSurvival({ survival, data }: ProjectReport): string {
+export function describeSurvival({ survival, protection, data }: ProjectReport): string {
   if (!survival.survives) return 'The project is not protected against the loss of a host:';
   const written = (handling: DataRow['handling']): readonly string[] =>
     data.flatMap((row) =>
@@ -111,7 +115,7 @@ export function describeSurvival({ survival, data }: ProjectReport): string {
     );
   const [local, shared] = [written('each-host'), written('shared')];
   return [
-    'The project survives the loss of any one host once `trellis storage ls` shows its replicas in sync; the latest writes and files outside volumes can be lost.',
+    `The project survives the loss of any one host${protection?.state === 'protected' ? '' : ' once `trellis status` shows it as protected'}; the latest writes and files outside volumes can be lost.`,
     ...(local.length === 0 ? [] : [`Files in ${listed(local)} stay behind on the lost host.`]),
     ...(shared.length === 0 ? [] : [`The server of ${listed(shared)} must stay available.`]),
   ].join(' ');

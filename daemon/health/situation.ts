@@ -46,7 +46,8 @@ import { backgroundWork, checkedProblems, hostNotes } from './checks.ts';
 import type { ObjectRef, Problem } from './problem.ts';
 import type { BackgroundWork } from '../operations/operation-hooks.ts';
 import { isHome } from '../operations/environments/access.ts';
-import { failoverRisks, type FailoverRisk } from './failover-risks.ts';
+import { protectionOf } from './protection/protection.ts';
+import type { Protection } from './protection/verdict.ts';
 import { memoized } from '../../crdt/memoized.ts';
 
 /**
@@ -78,7 +79,7 @@ export interface Situation {
   readonly checked: readonly Problem[];
   readonly background: readonly BackgroundWork[];
   readonly lostOriginals: readonly LostPrimary[];
-  readonly risks: readonly FailoverRisk[];
+  readonly protection: readonly Protection[];
   /** The instances on all hosts, including unreachable ones. */
   readonly everywhere: readonly InstanceRow[];
   /** Instances that are running on a host where they should not be. */
@@ -139,7 +140,7 @@ export function situationOf(
   const everywhere = instanceRows(node, { guarded, memory, all: true });
   const instances = everywhere.filter(hasKnownState(node, guarded));
   const services = serviceStates(world, instances, memory);
-  const down = new Set(services.flatMap(({ row }) => (row.state === 'down' ? row.name : [])));
+  const protection = protectionOf(world);
   const hosts = hostRows(node).map((row) => ({ ...row, ...hostNotes(node, row.id, nowWallMs) }));
   // The plugins' hooks run first, so that the alerts include their errors.
   const [checked, background] = [checkedIn(node, nowWallMs), backgroundWork(node)];
@@ -157,10 +158,7 @@ export function situationOf(
     checked,
     background,
     lostOriginals: lostPrimaries(node),
-    risks: failoverRisks(
-      world,
-      world.subjects.filter((one) => one.services.some((name) => !down.has(name))),
-    ),
+    protection,
     extra: unwanted(node, guarded.size === 0 ? instances : instanceRows(node, {})),
     hosts,
     silentSince: silentSince(node, { hosts, events, alerts: alerts.rows, wallMs: nowWallMs }),
@@ -169,7 +167,7 @@ export function situationOf(
     alerts: alerts.rows,
     alertObjects: alerts.objects,
     unraised: alerts.unraised,
-    exclusive: exclusiveRows(world),
+    exclusive: limitedByProtection(exclusiveRows(world), protection, world),
     unheldStorage: unheldStorage(node),
     problems: node.envView().problems.map((problem) => problem.detail),
     unplaceable: committed?.plan.unplaceable ?? [],
@@ -194,7 +192,7 @@ const nothing: Omit<
   checked: [],
   background: [],
   lostOriginals: [],
-  risks: [],
+  protection: [],
   extra: [],
   hosts: [],
   silentSince: new Map(),
@@ -222,6 +220,22 @@ const overbookedIn = memoized(overcommittedHosts);
 /** Returns the instances that should not be running. Draining instances are left out, because they stop without help. */
 function unwanted(node: NodeApi, instances: readonly InstanceRow[]): readonly InstanceRow[] {
   return extraInstances(node, instances).filter(({ isLeaving }) => isLeaving !== true);
+}
+
+/** A service tolerates no failure while its project is not protected, however many hosts could take its lease. */
+function limitedByProtection(
+  rows: readonly ExclusiveRow[],
+  all: readonly Protection[],
+  { view }: LeaseWorld,
+): readonly ExclusiveRow[] {
+  const reasons = new Map(all.map(({ project, reasons: [first] }) => [project, first]));
+  return rows.map((row) => {
+    const { source = '', follows = row.service } = view.services.get(row.service) ?? {};
+    const reason = reasons.get(reasons.has(source) ? source : follows);
+    return reason === undefined || row.survives < 1
+      ? row
+      : { ...row, survives: 0, limit: `${reason.subject} ${reason.text}` };
+  });
 }
 
 function boundIn(node: NodeApi): ReadonlySet<string> {

@@ -10,12 +10,13 @@ import { situationOf, type Situation } from './situation.ts';
 import { runText, isServiceHealthy } from './services/health-classes.ts';
 import { monitoringCommands as commands } from '../cli/commands/monitoring.ts';
 import { handle } from '../operations/handle.ts';
-import { keyOf, problemId, type Problem } from './problem.ts';
+import { keyOf, type Problem } from './problem.ts';
 import { isAdvisory } from './checks.ts';
 import { awaitsApproval } from '../operations/planning/planning.ts';
 import { firstLevel, networkLevel } from '../../crdt/levels.ts';
 import { sendsThroughTunnel } from '../../crdt/facts/tunnel-fact.ts';
-import { isSuspended } from './failover-risks.ts';
+import { formatReason } from './protection/verdict.ts';
+import { suspendedFailovers } from './findings/environment.ts';
 import { findingsIn } from './findings/findings.ts';
 import { formatYield } from '../operations/leases/yielded-hosts.ts';
 
@@ -64,6 +65,7 @@ export function statusIn(seen: Situation): StatusAnswer {
     alerts: seen.alerts,
     exclusive: seen.exclusive,
     quorum: seen.quorum,
+    protection: seen.protection,
     unplaceable: seen.unplaceable.map(({ service, slot }) => `${service}-${slot}`),
     planIsStale: seen.planIsStale,
     differences: differences.map(({ text }) => text),
@@ -77,12 +79,15 @@ export function statusIn(seen: Situation): StatusAnswer {
   };
 }
 
-function failoverNotes({ risks, world }: Situation): NonNullable<StatusAnswer['failover']> {
-  const notes = risks.map(({ subject, obstacle, text, todo }) => ({
-    summary: `${subject} ${obstacle === 'parked' ? 'is parked' : 'cannot fail over'}`,
-    text: obstacle === 'preparing' ? text : `${text}; ${todo}`,
-    subject,
-  }));
+function failoverNotes({ protection, world }: Situation): NonNullable<StatusAnswer['failover']> {
+  const notes = protection.flatMap(({ reasons }) => {
+    const reason = reasons.find(({ kind }) => kind !== 'configured');
+    if (reason === undefined) return [];
+    const { subject, code, kind } = reason;
+    const state =
+      code === 'parked' ? 'is parked' : kind === 'preparing' ? 'is preparing' : 'cannot fail over';
+    return { summary: `${subject} ${state}`, text: formatReason(reason), subject };
+  });
   const yields = [...world.hosts.values()].flatMap((host) => {
     const text = formatYield(world.node, host);
     return text === null ? [] : { subject: host.name, summary: `${host.name} has yielded`, text };
@@ -171,9 +176,10 @@ export function differencesIn(seen: Situation): readonly Difference[] {
       .filter(({ kind }) => !kind.startsWith('alert.'))
       .map(({ host, seq, text }) => about('event', `${host}/${seq}`, `alarm on ${host}: ${text}`)),
     ...holderDifferences(seen, services),
-    ...seen.risks
-      .filter((risk) => isSuspended(risk) && seen.alerts.every(({ id }) => id !== problemId(risk)))
-      .map(({ text, todo, objects }) => ({ text: `${text}; ${todo}`, objects })),
+    ...suspendedFailovers(seen).map(({ text, todo, objects }) => ({
+      text: `${text}; ${todo}`,
+      objects,
+    })),
     ...(lacksQuorum ? [about('voters', env, `voters: ${quorum.ifOneMoreGoes}`)] : []),
     // Skip alerts about failing services. Those services are already listed above, whether or not their alerts are
     // acknowledged.

@@ -4,6 +4,7 @@ import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
 import type { PlanInputs } from '../../crdt/plan.ts';
 import type { ObjectRef, Problem, Symptom } from '../health/problem.ts';
+import type { ProtectionReason } from '../health/protection/verdict.ts';
 import type { KnownStorage } from '../map/input.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { EditAnswer } from './edit-answers.ts';
@@ -24,6 +25,11 @@ export interface OperationHooks {
   readonly roles?: readonly string[];
   /** Finds the plugin's problems, which appear in `status`, `findings`, `alert ls` and `doctor`. */
   readonly checks?: readonly Check[];
+  /** Returns the plugin's reasons why services would not be usable after the loss of a host. Must be fast and do no I/O. */
+  protection?(
+    node: NodeApi,
+    inputs: PlanInputs,
+  ): readonly (Omit<ProtectionReason, 'subject'> & { readonly service: string })[];
   /** Returns checks of this host that only `doctor` runs. Unlike `checks`, they may do I/O. */
   doctorChecks?(node: NodeApi, timers: OperationContext['timers']): readonly NamedCheck[];
   /** Opens a backup for `init --restore`, and returns the request that creates its cluster. It changes nothing. */

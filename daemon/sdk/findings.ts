@@ -3,4 +3,5 @@ export { ranks } from '../health/findings/draft.ts';
 export { sentenceOf, type Finding } from '../health/findings/finding.ts';
 export { findingsIn } from '../health/findings/findings.ts';
 export { isInformational } from '../health/findings/kinds.ts';
+export { protectionStates } from '../health/protection/verdict.ts';
 export { situationOf, type Situation } from '../health/situation.ts';

@@ -1,7 +1,12 @@
 /** The Prometheus metrics of all hosts and services. Hosts publish their usage only while one of them is scraped. */
 import { z } from 'zod';
 import type { Metric, MetricSample } from '../../daemon/sdk/usage.ts';
-import { findingsIn, isInformational, type Situation } from '../../daemon/sdk/findings.ts';
+import {
+  findingsIn,
+  isInformational,
+  protectionStates,
+  type Situation,
+} from '../../daemon/sdk/findings.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { isJoining, serviceAvailability } from './availability.ts';
 import type { UsageName } from '../../daemon/sdk/answers.ts';
@@ -115,6 +120,13 @@ function gaugesOf(seen: Situation, nowMs: number): readonly Metric[] {
       ),
     ),
     ...usage('service', 'that the service uses on a host', ofServices),
+    gauge(
+      'project_protection',
+      'Whether the project survives the loss of a host: 1 for its current state, and 0 for the others.',
+      seen.protection.flatMap(({ project, state: current }) =>
+        protectionStates.map((state) => [{ project, state }, Number(state === current)] as const),
+      ),
+    ),
     gauge(
       'findings',
       'Number of unacknowledged findings.',

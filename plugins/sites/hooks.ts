@@ -4,6 +4,7 @@ import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-
 import { withoutTakenPorts } from './operations/port-takeover.ts';
 import { waitForBalancers } from './operations/balancer.ts';
 import { refuseUnintendedApiSite, validateSites } from './operations/site-validation.ts';
+import { siteProtection } from './operations/site-protection.ts';
 import { waitForSites } from './operations/wait-for-sites.ts';
 import { balancerRole } from './schema/resolve.ts';
 import type { LeafPut } from '../../crdt/document/leaves.ts';
@@ -26,6 +27,7 @@ export default defineHooks({
   checks: [
     { code: 'host-fault', severity: 'alarm', isLocal: true, skipsDoctor: true, find: siteProblems },
   ],
+  protection: siteProtection,
   adjustFile: withoutTakenPorts,
   beforeEdit: refuseUnintendedApiSite,
   validate: validateSites,

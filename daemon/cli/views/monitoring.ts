@@ -6,10 +6,18 @@ import { serviceTotals, hasWarning } from '../../health/services/health-classes.
 import { ago, pairs, state, table, when, listView, value } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { serviceTable } from './services.ts';
-import { count, firstOf, withMore } from '../../../crdt/listed.ts';
+import { count, firstOf, listed, withMore } from '../../../crdt/listed.ts';
 import { isInformational, isOpen } from '../../health/findings/kinds.ts';
 import type { DoctorAnswer } from '../../health/doctor/doctor-answers.ts';
+import {
+  fitsSeveral,
+  noFailoverCode,
+  formatProtectionTotals,
+  formatReason,
+} from '../../health/protection/verdict.ts';
 import { shellQuote } from '../../../crdt/text.ts';
+
+const projectsShownMax = 20;
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = params['all'] === true ? data.services : [];
@@ -20,7 +28,7 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     lines.push('', table(['HOST', 'STATE'], rows, style).trimEnd());
   }
   if (params['redundancy'] === true) lines.push('', redundancyTable(data, style));
-  const { findings = [], differences, failover = [] } = data;
+  const { findings = [], differences } = data;
   // Older daemons do not group the differences by cause.
   const problems =
     params['all'] === true || findings.length === 0
@@ -30,8 +38,13 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
   const named = new Set(findings.flatMap(({ objects }) => objects.map(({ name }) => name)));
   const remarks = [
     ...withMore(
-      failover.flatMap(({ subject, text }) => (named.has(subject) ? [] : text)),
-      params['all'] === true ? Infinity : 3,
+      [
+        ...protectionLines(data, params['all'] === true),
+        ...otherFailoverNotes(data).flatMap(({ subject, text }) =>
+          named.has(subject) ? [] : text,
+        ),
+      ],
+      params['all'] === true ? Infinity : projectsShownMax,
     ),
     ...data.services.filter(hasWarning).map(({ cause }) => cause ?? ''),
     ...(data.replication ?? []),
@@ -45,6 +58,50 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
   ].map((line) => style.warn(line));
   if (remarks.length > 0) lines.push('', ...remarks);
   return lines.join('\n');
+}
+
+/** Gives each project that is not protected one line, unless a finding says that it is down or gives the same reason. */
+function protectionLines(
+  { protection = [], findings = [] }: StatusAnswer,
+  isComplete: boolean,
+): readonly string[] {
+  const explained = new Set(
+    findings
+      .filter(({ id, down = [] }) => down.length > 0 || id.startsWith(`${noFailoverCode}:`))
+      .flatMap(({ objects }) => objects.map(({ name }) => name)),
+  );
+  const rows = protection.flatMap(({ project, reasons: [reason] }) =>
+    reason === undefined || (reason.kind !== 'configured' && explained.has(reason.subject))
+      ? []
+      : { project, reason },
+  );
+  const groups = Map.groupBy(rows, (row) =>
+    row.reason.subject === row.project && fitsSeveral(row.reason)
+      ? formatReason({ ...row.reason, subject: '' })
+      : row,
+  );
+  return [...groups.values()].map((group) => {
+    const { project, reason } = group[0]!;
+    const subject =
+      reason.subject === project
+        ? listed(
+            group.map((one) => one.project),
+            isComplete ? Infinity : projectsShownMax,
+          )
+        : `${project}: ${reason.subject}`;
+    return formatReason({ ...reason, subject });
+  });
+}
+
+/** Returns the hosts that have yielded, and everything from an older daemon, which reports no verdicts. */
+function otherFailoverNotes({
+  failover = [],
+  protection = [],
+}: StatusAnswer): NonNullable<StatusAnswer['failover']> {
+  const explained = new Set(
+    protection.flatMap(({ reasons }) => reasons.map(({ subject }) => subject)),
+  );
+  return failover.filter(({ subject }) => !explained.has(subject));
 }
 
 export function findingsTable(rows: readonly Finding[], { style }: ViewContext): string {
@@ -137,10 +194,11 @@ function headline(data: StatusAnswer, style: Style): string {
   const live = data.hosts.filter((host) => host.state !== 'dead' && host.state !== 'left').length;
   const parts = [
     `${live}/${count(data.hosts.length, 'host')} online`,
+    formatProtectionTotals(data.protection ?? []) ?? '',
     servicesText(data),
     data.conflicts === 0 ? 'no conflicts' : count(data.conflicts, 'conflict'),
-    ...(data.failover === undefined ? [] : [firstOf(data.failover.map(({ summary }) => summary))]),
-  ];
+    firstOf(otherFailoverNotes(data).map(({ summary }) => summary)),
+  ].filter(Boolean);
   const verdict = data.ok ? style.good('OK') : style.bad('needs attention');
   // Omit the host and service counts if no hosts are known, which happens after this host has been removed from the
   // cluster.

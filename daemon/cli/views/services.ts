@@ -38,10 +38,18 @@ export const projectLs = listView<ProjectRow>('no projects', (row, style) => ({
   HOST: row.hosts.join(', '),
   SERVICES: String(row.services.length),
   STATE: conditionsText(row.services, style),
+  PROTECTION: row.protection?.state ?? '',
 }));
 
 export function projectShow({ obstacles, ...row }: ProjectDetails, { style }: ViewContext): string {
-  const failover = obstacles?.length === 0 ? 'ready' : 'not protected against the loss of a host';
+  // Older daemons report only the obstacles.
+  const { state: verdict = obstacles?.length === 0 ? 'protected' : 'unprotected', standbys = [] } =
+    row.protection ?? {};
+  const failover = {
+    protected: `protected${standbys.length === 0 ? '' : `; ready on ${firstOf(standbys)}`}`,
+    preparing: 'preparing',
+    unprotected: 'not protected against the loss of a host',
+  }[verdict];
   const lines = [
     ['project', row.name],
     ['services', conditionsText(row.services, style)],

@@ -27,7 +27,8 @@ import { ServiceAlerts } from './service-alerts.ts';
 import { hostState, instanceRows } from '../../operations/hosts/host-rows.ts';
 import { extraInstances } from '../services/service-rows.ts';
 import { backgroundWork } from '../checks.ts';
-import { failoverRisks } from '../failover-risks.ts';
+import { failoverProblems } from '../protection/problems.ts';
+import { protectionOf } from '../protection/protection.ts';
 import { slowDeadlineMs } from './service-progress.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { aliveHosts } from '../../operations/find-host.ts';
@@ -236,7 +237,11 @@ function slowProblems(world: LeaseWorld): readonly Problem[] {
     stage: text,
   });
   return [
-    ...failoverRisks(world, held).filter(({ obstacle }) => obstacle !== 'known'),
+    ...failoverProblems(world.view, protectionOf(world, { isLocal: true }), [
+      'suspended',
+      'lost',
+      'preparing',
+    ]),
     ...backgroundWork(node)
       .filter(({ name }) => held.some(({ storage }) => storage === name))
       .map(({ kind, name, summary, details }) =>

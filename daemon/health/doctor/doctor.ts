@@ -38,6 +38,9 @@ import { count } from '../../../crdt/listed.ts';
 import { alertChecks, collectFromHooks, problemsOf } from '../checks.ts';
 import { natAddresses } from '../../member/peer-addresses.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
+import { protectionCheck } from '../protection/problems.ts';
+import { protectionOf } from '../protection/protection.ts';
+import { worldOf } from '../../operations/leases/lease-view.ts';
 import { callOf } from '../../operations/call.ts';
 
 const checkLogAdvice = `check the daemon log: ${logLocation}`;
@@ -103,6 +106,7 @@ async function runChecks(
       ['surroundings', () => resultOf(tools.faults())],
       ['snapshots', () => snapshotsCheck(node, tools)],
       ['services', () => servicesCheck(context, node)],
+      ['protection', () => protectionCheck(protectionOf(worldOf(node, context.leases)))],
       ...leaseChecks(context, node, tools),
       ...conditionalChecks(node, tools),
       ...collectFromHooks(node, ['doctorChecks', 'listing its checks'], (list) =>

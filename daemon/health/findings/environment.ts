@@ -8,13 +8,13 @@ import type { Situation } from '../situation.ts';
 import type { Causes } from './causes.ts';
 import { alertRefs, line, ranks, unknownStatusText, type Draft } from './draft.ts';
 import { isShortByDeath } from './hosts.ts';
-import { keyOf, objectRefs, problemId } from '../problem.ts';
+import { keyOf, objectRefs, problemId, type Problem } from '../problem.ts';
 import { votersOf, quorumAdvice } from '../../operations/environments/quorum.ts';
 import { holderOf } from '../../operations/leases/lease-view.ts';
 import { noteKind } from './kinds.ts';
 import { isoOf } from '../../operations/format-time.ts';
 import { awaitsApproval } from '../../operations/planning/planning.ts';
-import { isSuspended } from '../failover-risks.ts';
+import { failoverProblems } from '../protection/problems.ts';
 import { isWitness } from '../../../crdt/witness-hosts.ts';
 
 export function voterFindings(seen: Situation, causes: Causes): Draft[] {
@@ -131,11 +131,15 @@ export function problemFindings({ problems }: Situation): Draft[] {
   }));
 }
 
-/** Findings for services whose failover an operator has suspended, until an alert reports them. */
-export function suspendedFailoverFindings({ risks, alerts }: Situation): Draft[] {
-  return risks
-    .filter((risk) => isSuspended(risk) && alerts.every(({ id }) => id !== problemId(risk)))
-    .map((risk) => ({ ...risk, id: problemId(risk), kind: risk.code }));
+/** Returns the problems of services whose failover an operator has suspended, until an alert reports them. */
+export function suspendedFailovers({ protection, alerts, world }: Situation): readonly Problem[] {
+  return failoverProblems(world.view, protection, ['suspended']).filter((one) =>
+    alerts.every(({ id }) => id !== problemId(one)),
+  );
+}
+
+export function suspendedFailoverFindings(seen: Situation): Draft[] {
+  return suspendedFailovers(seen).map((one) => ({ ...one, id: problemId(one), kind: one.code }));
 }
 
 /** Findings for the plugins' notices. They are only warnings, because the operator has time to decide what to do. */

@@ -2,15 +2,11 @@
 import type { ServiceRow } from '../../operations/services/service-answers.ts';
 import { serviceAlertKind } from '../alerts/alert.ts';
 import type { Situation } from '../situation.ts';
-import { missingHostResource } from '../services/conditions.ts';
 import type { Causes, UnhealthyService } from './causes.ts';
 import { alertRefs, line, ranks, statement, type Draft } from './draft.ts';
 import { objectRefs } from '../problem.ts';
-import { isHostSpecific } from '../../../crdt/compose/host-paths.ts';
-import {
-  singleHostWarning,
-  requiredHostPaths,
-} from '../../operations/desired/host-path-warnings.ts';
+import { hostSpecificPaths } from '../../../crdt/compose/pinning.ts';
+import { holderOf } from '../../operations/leases/lease-view.ts';
 import { formatReplicaAge, type LostPrimary } from '../../operations/data/storage-copies.ts';
 import type { AlertRow } from '../../operations/overview/overview-answers.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
@@ -166,46 +162,27 @@ function leaseFinding(
   };
 }
 
-/**
- * Findings for running services that cannot fail over, because only their current host has a directory or device that
- * they use.
- */
-export function boundFindings(seen: Situation): Draft[] {
-  const { subjects, view } = seen.world;
-  const holders = new Map(seen.exclusive.map(({ lease, holder }) => [lease, holder]));
-  return subjects.flatMap(({ title, role, services: names, storage }) => {
-    const holder = holders.get(title) ?? null;
-    const services = names.flatMap((name) => view.services.get(name) ?? []);
-    const parts = requiredHostPaths(services);
-    if (holder === null || parts.length === 0) return [];
-    const others = seen.hosts.filter(
-      ({ name, roles, state }) =>
-        name !== holder && state !== 'dead' && (role === null || roles.includes(role)),
+/** Findings for running services that are pinned to their host because they use its directories or devices. */
+export function boundFindings({ protection, world }: Situation): Draft[] {
+  const pinned = protection.flatMap(({ reasons }) =>
+    reasons.filter(({ code }) => code === 'pinned'),
+  );
+  return [...Map.groupBy(pinned, ({ subject }) => subject)].flatMap(([subject, [reason]]) => {
+    const lease = world.subjects.find(
+      ({ storage, services }) => (storage ?? services[0]) === subject,
     );
-    const { policy, hosts = [] } =
-      view.storage.get(storage ?? '')?.placement ?? services[0]?.placement ?? {};
-    const isPinned = policy === 'pinned' && hosts.length === 1 && hosts[0] === holder;
-    const own = seen.everywhere.filter(({ service }) => names.includes(service));
-    const lacked = others.map(({ name }) =>
-      own.flatMap((row) => (row.host === name ? (missingHostResource(row) ?? []) : [])),
-    );
-    const missing = isPinned ? parts.filter(isHostSpecific) : [...new Set(lacked.flat())];
-    const isBound = isPinned || lacked.every(({ length }) => length > 0);
-    if (others.length === 0 || missing.length === 0 || !isBound) return [];
-    const [, subject = title] = title.split(' ');
-    const text = isPinned
-      ? `is pinned to ${holder} and uses its ${missing.join(' and ')}: it cannot fail over if that host goes down`
-      : singleHostWarning('it', holder, missing);
-    return [
-      {
-        id: `bound:${title}`,
-        kind: 'service',
-        subject,
-        objects: objectRefs('service', names),
-        text,
-        todo: `provide the same directories or devices on another host, or accept the risk with \`trellis alert ack 'bound:${title}'\``,
-      },
-    ];
+    const services = (lease?.services ?? []).flatMap((name) => world.view.services.get(name) ?? []);
+    if (lease === undefined || holderOf(world, lease.name) === null) return [];
+    if (services.flatMap(hostSpecificPaths).length === 0) return [];
+    const id = `bound:${lease.title}`;
+    return {
+      id,
+      kind: 'service',
+      subject,
+      objects: objectRefs('service', lease.services),
+      text: reason!.text,
+      todo: `${reason!.remedy}; or accept the risk with \`trellis alert ack '${id}'\``,
+    };
   });
 }
 

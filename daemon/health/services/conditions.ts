@@ -268,11 +268,6 @@ function isTrying({ lastEnd, isOnce }: SeenInstance): boolean {
   return lastEnd !== null && !neverRan.includes(lastEnd.why ?? '') && isOnce !== true;
 }
 
-/** Returns the host directory or device that an instance lacks, or null if that is not why it cannot start. */
-export function missingHostResource(reported: Reported): string | null {
-  return instanceReason(reported)?.details?.['resource'] ?? null;
-}
-
 /** Returns the reported reason without its error code, or '' if there is none. */
 function plain(seen: Reported): string {
   return instanceReason(seen)?.text ?? '';

@@ -2,6 +2,7 @@
  * Types for the notes that `apply` and `plan` return about a file. These are a stable API: add fields, but never change
  * or remove one.
  */
+import type { Obstacle, Protection } from '../../health/protection/verdict.ts';
 
 /** Side effects that applying a file has on existing services and storage, and that the plan's steps do not show. */
 export interface ApplyNotes {
@@ -37,6 +38,8 @@ export interface ApplyNotes {
   readonly replication?: readonly ReplicationNote[];
   /** Set for a Compose project, unless the daemon is too old to report it. */
   readonly survival?: Survival;
+  /** The verdict from which `survival` is derived. Older releases omit it. */
+  readonly protection?: Protection;
 }
 
 export interface Survival {
@@ -45,13 +48,6 @@ export interface Survival {
   /** Whether more than one host stores the project's storage. */
   readonly isReplicated: boolean;
   readonly obstacles: readonly Obstacle[];
-}
-
-/** A reason why a project may not survive the loss of a host. Codes are a stable API; the sentences are not. */
-export interface Obstacle {
-  readonly code: string;
-  readonly message: string;
-  readonly remedy: string;
 }
 
 export interface ReplicationNote {

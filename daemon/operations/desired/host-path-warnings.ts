@@ -65,6 +65,6 @@ export async function hostPathWarnings(
  * Formats the warning for a workload that can run on only one host. `parts` lists the paths that the other hosts are
  * missing.
  */
-export function singleHostWarning(title: string, host: string, parts: readonly string[]): string {
+function singleHostWarning(title: string, host: string, parts: readonly string[]): string {
   return `${title} can only run on ${host}, the only host that has ${parts.join(' and ')}: it cannot fail over if that host goes down`;
 }

@@ -34,6 +34,7 @@ import {
 import { formatYield } from './yielded-hosts.ts';
 import { quorumOf } from '../environments/quorum.ts';
 import { whyNowhere } from '../../health/services/service-slots.ts';
+import { replicaLagMsMax } from '../../../plugins/storage-api.ts';
 import { olderUnfitCode, noHolder } from '../../../crdt/older-reasons.ts';
 
 export function leaseRows(world: LeaseWorld): LeaseRow[] {
@@ -193,7 +194,13 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
       unfit?.code === 'storage' || unfit?.code === 'passed-over'
         ? unfit.why
         : 'its replica is not in sync';
-    reasons.push({ code: 'not-in-sync', text: stale, summary });
+    const isComing = unfit?.code !== 'storage' && isCatchingUp(world, subject.storage!, host);
+    reasons.push({
+      code: 'not-in-sync',
+      text: stale,
+      summary,
+      ...(isComing && { isPreparing: true }),
+    });
   }
   // A host that is trying to take over as the last resort reports what else keeps it from doing so.
   const yielded = (unfit?.code ?? 'yielded') === 'yielded' ? formatYield(world.node, host) : null;
@@ -223,6 +230,14 @@ function replicaProblem(world: LeaseWorld, storage: string, host: HostView): str
   const detail = lag === null ? missing : `it is ${Math.round(lag / 1_000)} s behind`;
   if (lag === 0) return `the voters have not recorded that its replica of ${storage} has caught up`;
   return `its replica of ${storage} is not in sync: ${detail}`;
+}
+
+/** Whether a replica is receiving its first copy, or only waits to be confirmed after a restart or a move. */
+function isCatchingUp({ node, view }: LeaseWorld, name: string, host: HostView): boolean {
+  const copy = storageFactOf(node, host)?.storage.find((one) => one.name === name);
+  if (copy === undefined || copy.progress !== undefined) return true;
+  const isRecent = (copy.lagMs ?? 0) < replicaLagMsMax(view.storage.get(name) ?? {});
+  return copy.state !== 'failed' && copy.reason === null && isRecent;
 }
 
 /**

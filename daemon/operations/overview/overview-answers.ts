@@ -9,6 +9,7 @@ import type { UnheardHost } from '../unreachable-host.ts';
 import type { ServiceRow } from '../services/service-answers.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import type { Finding } from '../../health/findings/finding.ts';
+import type { Protection } from '../../health/protection/verdict.ts';
 
 export interface AlertAckAnswer extends EditAnswer {
   /** The IDs of the acknowledged alerts and findings. */
@@ -35,6 +36,8 @@ export interface StatusAnswer {
   /** The exclusive services that should be running. */
   readonly exclusive: readonly ExclusiveRow[];
   readonly quorum: QuorumAnswer;
+  /** Whether each project survives the loss of a host. Older releases omit it. */
+  readonly protection?: readonly Protection[];
   readonly unplaceable: readonly string[];
   /** Whether the configuration or the hosts have changed since the plan was committed. */
   readonly planIsStale: boolean;

@@ -1,6 +1,7 @@
 /** Response types for projects, shared by the daemon and its clients. */
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
-import type { FormerProject, Obstacle } from '../desired/apply-answers.ts';
+import type { Obstacle, Protection } from '../../health/protection/verdict.ts';
+import type { FormerProject } from '../desired/apply-answers.ts';
 import type { ServiceState, WorkState } from '../services/service-answers.ts';
 
 /** The cluster details that a client needs to turn a Compose project of a given name into desired state. */
@@ -115,9 +116,11 @@ export interface ProjectRow {
   /** The host where the project's storage is active, followed by all other hosts that run its instances. */
   readonly hosts: readonly string[];
   readonly services: readonly { readonly name: string; readonly condition: WorkState }[];
+  /** Omitted until the project has been planned, and by older releases. */
+  readonly protection?: Protection;
 }
 
 export interface ProjectDetails extends ProjectRow {
-  /** What would stop the project if one host failed now. Null unless it is a deployed Compose project. */
+  /** The reasons of `protection` as sentences. Null until the project has been planned. */
   readonly obstacles: readonly Obstacle[] | null;
 }

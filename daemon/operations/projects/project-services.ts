@@ -5,7 +5,7 @@ import { compareText } from '../../../crdt/codec.ts';
 import { commandSource } from '../../../crdt/kinds/object.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { handle } from '../handle.ts';
-import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
+import { memberOf, nodeOf, type Operation } from '../operation.ts';
 import { instanceRows } from '../hosts/host-rows.ts';
 import {
   guardedServices,
@@ -13,7 +13,6 @@ import {
   worldOf,
   holderOfStorage,
   type LeaseWorld,
-  passedOverOf,
 } from '../leases/lease-view.ts';
 import { projectState } from '../../health/services/health-classes.ts';
 import { serviceStates } from '../../health/services/service-states.ts';
@@ -22,22 +21,22 @@ import { serviceCommands } from '../../cli/commands/services.ts';
 import { changeServices, workPuts } from '../services/service-change.ts';
 import { servicesOfProject } from '../services/named-service.ts';
 import { notFound } from '../only-match.ts';
-import type { Obstacle } from '../desired/apply-answers.ts';
-import { survivalNotes } from '../desired/survival.ts';
-import { leaseRows } from '../leases/lease-rows.ts';
+import { protectionOf } from '../../health/protection/protection.ts';
+import { toObstacles } from '../../health/protection/verdict.ts';
 
 export const projectServiceOperations: readonly Operation[] = [
   handle(serviceCommands['project ls'], (context, given) => {
     const node = memberOf(context, given);
     return projectRows(node, worldOf(node, context.leases));
   }),
-  handle(serviceCommands['project show'], async (context, given) => {
+  handle(serviceCommands['project show'], (context, given) => {
     const node = memberOf(context, given);
     const source = servicesOfProject(node, given.project)[0]?.source;
-    const world = worldOf(node, context.leases);
-    const row = projectRows(node, world).find(({ name }) => name === source);
+    const row = projectRows(node, worldOf(node, context.leases)).find(
+      ({ name }) => name === source,
+    );
     if (row === undefined) throw notFound('project', given.project, 'trellis project ls');
-    return { ...row, obstacles: await currentObstacles(context, world, row.name) };
+    return { ...row, obstacles: row.protection ? toObstacles(row.protection.reasons) : null };
   }),
   // Each of these changes all services of the project in one edit and one plan.
   ...(['start', 'stop', 'restart'] as const).map((command) =>
@@ -51,36 +50,6 @@ export const projectServiceOperations: readonly Operation[] = [
   ),
 ];
 
-/** Adds what a plan cannot know to its obstacles: whether another host is ready to take over now. */
-async function currentObstacles(
-  context: OperationContext,
-  world: LeaseWorld,
-  project: string,
-): Promise<readonly Obstacle[] | null> {
-  const plan = world.node.committedPlan()?.plan;
-  if (plan === undefined) return null;
-  const { survival } = await survivalNotes(
-    context,
-    { inputs: world.node.planInputs(), plan },
-    project,
-  );
-  if (survival?.survives !== true) return survival?.obstacles ?? null;
-  const subjects = world.subjects.filter(({ storage }) => storage === project);
-  const { holder = null, candidates = [] } = leaseRows({ ...world, subjects })[0] ?? {};
-  const notReady = subjects
-    .flatMap((one) => passedOverOf(world, one))
-    .map(({ host }) => hostName(world, host));
-  if (holder !== null && candidates.some((host) => host !== holder && !notReady.includes(host)))
-    return [];
-  return [
-    {
-      code: 'no-standby',
-      message: 'No other host is ready to take over yet.',
-      remedy: `\`trellis lease show ${project}\` gives the reason for each host.`,
-    },
-  ];
-}
-
 function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
   const guarded = guardedServices(world);
   const instances = instanceRows(node, { guarded });
@@ -89,6 +58,9 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
     ({ service }) => service,
   );
   const rows = new Map(serviceStates(world, instances).map(({ row }) => [row.name, row]));
+  const verdicts = new Map(
+    protectionOf(world).flatMap((one) => (one.isStandalone ? [] : [[one.project, one]])),
+  );
   // Services created by individual commands have no file, so they belong to no project.
   const services = [...node.envView().services.values()].filter(
     ({ source }) => source !== '' && source !== commandSource,
@@ -110,6 +82,7 @@ function projectRows(node: NodeApi, world: LeaseWorld): ProjectRow[] {
           name: service,
           condition: rows.get(service)?.condition ?? 'unknown',
         })),
+        ...(verdicts.has(name) && { protection: verdicts.get(name)! }),
       };
     })
     .toSorted((a, b) => compareText(a.name, b.name));

@@ -5,6 +5,8 @@ import { Card, DataTable } from '../parts/page.tsx';
 import { findingColumns, FindingRow } from '../views/finding-row.tsx';
 import { usePolled } from '../data/requests.ts';
 import { cluster } from '../data/store.ts';
+import { listed } from '../../../crdt/listed.ts';
+import type { Protection } from '../../health/protection/verdict.ts';
 import { Problem, Badge, Paragraphs } from '../parts/status.tsx';
 
 export function ProjectOverview(summary: Summary) {
@@ -32,33 +34,37 @@ export function ProjectOverview(summary: Summary) {
   );
 }
 
-export function Failover({ name, sites, findings }: Summary) {
+const verdicts = {
+  protected: { tone: 'ok', label: 'Protected' },
+  preparing: { tone: 'busy', label: 'Preparing' },
+  unprotected: { tone: 'warn', label: 'Not protected' },
+} as const;
+
+export function ProtectionBadge({ protection }: { readonly protection: Protection | undefined }) {
+  return protection === undefined ? null : <Badge {...verdicts[protection.state]} />;
+}
+
+export function Failover({ name, findings }: Summary) {
   const { data, problem } = usePolled(
     'project/show',
     { project: name },
-    10_000,
+    5_000,
     `${cluster()?.hostsSeen} ${findings.length}`,
   );
-  if (problem !== null || !data?.obstacles || sites === null) return <Problem text={problem} />;
-  const obstacles = [
-    ...data.obstacles.map(({ message, remedy }) => `${message} ${remedy}`),
-    ...sites
-      .filter(({ balancers }) => balancers.length < 2)
-      .map((site) => `${site.name} has no second load balancer.`),
-  ];
-  const badge =
-    obstacles.length === 0 ? (
-      <Badge tone="ok" label="Survives the loss of a host" />
-    ) : (
-      <Badge tone="warn" label="Not protected" />
-    );
+  if (problem !== null || !data?.protection) return <Problem text={problem} />;
+  const { protection, obstacles } = data;
+  const { state, standbys } = protection;
   return (
-    <Card title="Failover" class="about" beside={badge}>
-      <Paragraphs texts={obstacles} hasCode />
-      {obstacles.length === 0 && (
+    <Card title="Failover" class="about" beside={<ProtectionBadge protection={protection} />}>
+      <Paragraphs
+        texts={(obstacles ?? []).map(({ message, remedy }) => `${message} ${remedy}`)}
+        hasCode
+      />
+      {state === 'protected' && (
         <p class="muted">
-          Another host has the data and is ready to take over. The latest writes, and files outside
-          volumes, can be lost.
+          Survives the loss of a host
+          {standbys.length > 0 && `, with a standby on ${listed(standbys)}`}. The latest writes, and
+          files outside volumes, can be lost.
         </p>
       )}
     </Card>

@@ -1,6 +1,8 @@
 /** The list of projects, and the ways to add one. */
 import { ProjectPage } from '../projects/project-page.tsx';
 import { Address, hostsOf, ProjectBadge, summaryOf, useSites } from '../projects/summary.tsx';
+import { ProtectionBadge } from '../projects/overview.tsx';
+import { usePolled } from '../data/requests.ts';
 import { Filter, filtered } from '../parts/filters.tsx';
 import { route, at } from '../route.ts';
 import { store } from '../data/store.ts';
@@ -17,6 +19,8 @@ export default function Projects() {
 
 function List() {
   const sites = useSites();
+  const { data: rows } = usePolled('project/ls', {}, 5_000);
+  const verdicts = new Map(rows?.map(({ name, protection }) => [name, protection]));
   const sources = new Set([...store.services.all().map(projectOf), ...ownProjects()]);
   const all = [...sources]
     .filter(Boolean)
@@ -47,6 +51,7 @@ function List() {
         {(one) => ({
           Project: <NameLink href={at(['projects', one.name])}>{projectName(one.name)}</NameLink>,
           Status: <ProjectBadge {...one} />,
+          Failover: <ProtectionBadge protection={verdicts.get(one.name)} />,
           Address: <Address {...one} />,
           Services: serviceTotals(one.services),
           Hosts: hostsOf(one),

@@ -81,7 +81,7 @@ export function balancerReports(node: NodeApi): ReadonlyMap<string, BalancerRepo
   );
 }
 
-function onHost(
+export function onHost(
   one: ResolvedSite,
   { host, fact, isOfNow }: BalancerReport,
 ): Omit<SiteHostStatus, 'host'> {

@@ -211,7 +211,7 @@ volumes: { data: }`,
       'compose.yaml': service('volumes: ["/mnt/meet:/config", "./logs:/logs", /cache]'),
     });
     const { output } = await runLine(world, `plan -f ${directory} --verbose`);
-    expect(output).toContain('pinned to h1, because it uses /mnt/meet there');
+    expect(output).toContain('meet stays on h1 because it mounts /mnt/meet');
     expect(output).toMatch(/meet-db +starts on h1/);
     expect(output).not.toContain('replicated');
     const [declaration] = /x-trellis: \{ paths: [^`]*/.exec(output) ?? [];
@@ -251,7 +251,7 @@ describe('a project does not survive the loss of a host', () => {
     expect((await survivalOf(text)).survives).toBe(true);
     world.host(1).missing = gpuDevices;
     const { output } = await runLine(world, `plan -f ${project('ml', { 'compose.yaml': text })}`);
-    expect(output).toContain('Only h3 can run the project: h1 has no GPU, h2 has no GPU');
+    expect(output).toContain('ml can run only on h3 (h1 has no GPU, h2 has no GPU)');
     expect(output).toContain('the project starts on h3');
     expect(output).toContain('does not fail over to a host without a GPU');
   });

@@ -374,29 +374,9 @@ services: { home: { role: web, image: x, follows: home, hostPaths: { /run/dbus: 
 storage: { home: { role: web, driver: sync, exclusive: true, path: /srv/home${more} } }
 `;
 
-  test('is reported while all other hosts lack a path that it needs, but not once a standby has the path', async () => {
-    world = await FakeCluster.make(text(''));
-    const home = world.homeOf('home-0');
-    const others = ['h2', 'h3', 'h4', 'h5'].filter((name) => name !== home);
-    const say = (name: string, reason?: string): void =>
-      world.node.setInstances(name, [
-        { instance: 'home-0', state: 'failed', ...(reason === undefined ? {} : { reason }) },
-      ]);
-    for (const name of others) say(name, `CONFLICT: ${name} has no /run/dbus`);
-    expect(finding('bound:storage home')).toMatchObject({
-      subject: 'home',
-      severity: 'warn',
-      text: `it can only run on ${home}, the only host that has /run/dbus: it cannot fail over if that host goes down`,
-    });
-    say(others[0] ?? '');
-    expect(finding('bound:storage home')).toBeUndefined();
-  });
-
-  test('is also reported if it is pinned to a host whose paths it uses', async () => {
+  test('is reported if it is pinned to a host whose paths it uses', async () => {
     world = await FakeCluster.make(text(', placement: { policy: pinned, hosts: [h3] }'));
-    expect(finding('bound:storage home')?.text).toBe(
-      'is pinned to h3 and uses its /mnt/photos: it cannot fail over if that host goes down',
-    );
+    expect(finding('bound:storage home')?.text).toBe('stays on h3 because it mounts /mnt/photos');
   });
 });
 

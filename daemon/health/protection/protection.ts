@@ -1,0 +1,179 @@
+/**
+ * Decides for each project whether it runs again without an operator after the loss of any one host. Every command,
+ * alert, metric and page shows this result, and none has rules of its own. It uses only local data. See ADR 52.
+ */
+import { compareText } from '../../../crdt/codec.ts';
+import { commandSource } from '../../../crdt/kinds/object.ts';
+import { memoized } from '../../../crdt/memoized.ts';
+import type { Service } from '../../../crdt/objects.ts';
+import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
+import { leaseNameOfService, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
+import { leaseRefusals, serviceReasons, tieOf, tooFewHosts } from './configuration.ts';
+import { MemoryCheck } from './memory.ts';
+import { regularServiceReason } from './regular-services.ts';
+import { hostOfLease, nameOfLease, type Found, type Scope } from './scope.ts';
+import { preparing, quorumReason, standbysOf, type Standbys } from './standbys.ts';
+import { reasonKinds, type Protection, type ProtectionReason } from './verdict.ts';
+
+export interface ProtectionOptions {
+  readonly project?: string;
+  /** Selects the projects that run on this host. */
+  readonly isLocal?: true;
+  /** A plan to judge instead of the committed one. */
+  readonly proposal?: { readonly inputs: PlanInputs; readonly plan: Plan } & Pick<
+    Scope,
+    'forecast'
+  >;
+}
+
+/** Returns the verdicts, sorted by project. */
+export function protectionOf(
+  world: LeaseWorld,
+  { project, isLocal, proposal }: ProtectionOptions = {},
+): readonly Protection[] {
+  const planned = proposal ?? committed(world);
+  if (planned === null) return [];
+  const scope: Scope = {
+    ...planned,
+    world,
+    placements: Map.groupBy(planned.plan.placements, ({ service }) => service),
+    unplaceable: new Set(planned.plan.unplaceable.map(({ service }) => service)),
+  };
+  const judge = judgeOf(scope);
+  return groupsIn(planned.inputs)
+    .filter((group) => project === undefined || (group.name === project && !group.isStandalone))
+    .filter((group) => isLocal !== true || runsHere(scope, group))
+    .map((group) => verdictOf(group, judge(group)));
+}
+
+function committed({ node }: LeaseWorld): NonNullable<ProtectionOptions['proposal']> | null {
+  const [planned, now] = [node.committedPlan(), node.leaseInputs()];
+  if (planned === null || now === null) return null;
+  return { plan: planned.plan, inputs: withAllServices(now)(planned.inputs) };
+}
+
+/** The inputs of the leases omit the services that could not be placed. */
+const withAllServices = memoized((now: PlanInputs) =>
+  memoized(({ services }: PlanInputs): PlanInputs =>
+    services.length === now.services.length ? now : { ...now, services },
+  ),
+);
+
+/** A project, or a lease that belongs to none. */
+interface Group {
+  readonly name: string;
+  readonly isStandalone: boolean;
+  readonly leases: LeaseSubject[];
+  /** The enabled services, with and without a lease. */
+  readonly services: Service[];
+}
+
+const groupsIn = memoized((inputs: PlanInputs): readonly Group[] => {
+  const projects = new Map<string, Group>();
+  for (const service of inputs.services) {
+    const { source: name } = service;
+    if (name === '' || name === commandSource) continue;
+    if (!projects.has(name))
+      projects.set(name, { name, isStandalone: false, leases: [], services: [] });
+    if (service.isEnabled) projects.get(name)!.services.push(service);
+  }
+  const standalone: Group[] = [];
+  for (const subject of leaseSubjects(inputs).values()) {
+    const services = subject.services.filter(({ isEnabled }) => isEnabled);
+    if (subject.storage === null && services.length === 0) continue;
+    const owners = new Set(subject.services.flatMap(({ source }) => projects.get(source) ?? []));
+    for (const owner of owners) owner.leases.push(subject);
+    if (owners.size === 0 && services.length > 0)
+      standalone.push({
+        name: nameOfLease(subject),
+        isStandalone: true,
+        leases: [subject],
+        services,
+      });
+  }
+  return [...projects.values(), ...standalone].toSorted((a, b) => compareText(a.name, b.name));
+});
+
+function runsHere(scope: Scope, { leases, services }: Group): boolean {
+  const self = scope.world.node.self.host;
+  return leases.length > 0
+    ? leases.some((subject) => hostOfLease(scope, subject) === self)
+    : services.some(({ id }) => scope.placements.get(id)?.[0]?.host === self);
+}
+
+interface Judgment {
+  readonly found: readonly (Found | null)[];
+  readonly standbys: readonly string[];
+}
+
+function judgeOf(scope: Scope): (group: Group) => Judgment {
+  const { world, inputs } = scope;
+  if (inputs.hosts.length < 2) return () => ({ found: [singleHost], standbys: [] });
+  const known = new Map(world.subjects.map((subject) => [subject.name, subject]));
+  const standbys = memoized((subject: LeaseSubject): Standbys => {
+    const refusal = leaseRefusals(scope, subject);
+    const reason = tieOf(scope, subject) ?? tooFewHosts(inputs.hosts, refusal);
+    if (reason !== null) return { ready: [], reason };
+    const able = inputs.hosts.flatMap((host) => (refusal(host) === null ? host.name : []));
+    const live = known.get(subject.lease);
+    const now = live === undefined ? null : standbysOf(world, live, new Set(able));
+    if (scope.forecast === undefined && now !== null) return now;
+    // The containers of a new version have not been tried yet, but what suspends or stops a failover now will remain.
+    const remains = ['suspended', 'known'].includes(now?.reason?.kind ?? '');
+    return remains && holderOf(world, subject.lease) !== null
+      ? now!
+      : { ready: able, reason: preparing('gets its standbys after the deployment') };
+  });
+  const memory = new MemoryCheck(scope, (subject, { name }) =>
+    standbys(subject).ready.includes(name),
+  );
+  const quorum = quorumReason(world);
+  const ofPlugins = operationHooks.flatMap((hooks) => hooks.protection?.(world.node, inputs) ?? []);
+  const about = (subject: string, found: Found | null): Found | null =>
+    found === null ? null : { subject, ...found };
+  return ({ leases, services }) => ({
+    found: [
+      ...leases.flatMap((subject) =>
+        [standbys(subject).reason, memory.reasonOf(subject)].map((found) =>
+          about(nameOfLease(subject), found),
+        ),
+      ),
+      ...services
+        .filter(({ id }) => leaseNameOfService(id, inputs) === null)
+        .map((one) => about(one.name, regularServiceReason(scope, one) ?? memory.reasonOf(one))),
+      ...serviceReasons(scope, services),
+      ...ofPlugins.flatMap(({ service, ...found }) =>
+        services.some(({ name }) => name === service) ? found : [],
+      ),
+      leases.length > 0 ? quorum : null,
+    ],
+    standbys:
+      scope.forecast === undefined ? leases.flatMap((subject) => standbys(subject).ready) : [],
+  });
+}
+
+const singleHost: Found = {
+  code: 'single-host',
+  text: 'cannot fail over because the environment has only one host',
+  remedy: 'add two more with `trellis invite`',
+};
+
+function verdictOf({ name, isStandalone }: Group, { found, standbys }: Judgment): Protection {
+  const all = found.flatMap((one): readonly ProtectionReason[] =>
+    one === null ? [] : [{ kind: 'configured', subject: name, ...one }],
+  );
+  const reasons = [
+    ...new Map(all.map((one) => [`${one.subject} ${one.text}`, one])).values(),
+  ].toSorted((a, b) => reasonKinds.indexOf(a.kind) - reasonKinds.indexOf(b.kind));
+  const [first] = reasons;
+  return {
+    project: name,
+    ...(isStandalone && { isStandalone }),
+    state:
+      first === undefined ? 'protected' : first.kind === 'preparing' ? 'preparing' : 'unprotected',
+    standbys: [...new Set(standbys)],
+    reasons,
+  };
+}

@@ -1,0 +1,46 @@
+/** Finds the sites that the loss of one host would leave without a working load balancer. */
+import type { PlanInputs } from '../../../crdt/plan.ts';
+import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
+import { balancersOf, resolveSites } from '../schema/resolve.ts';
+import { balancerReports, onHost } from './site-rows.ts';
+
+type Reasons = ReturnType<NonNullable<OperationHooks['protection']>>;
+
+export function siteProtection(node: NodeApi, inputs: PlanInputs): Reasons {
+  if (inputs.sites === undefined) return [];
+  const reports = balancerReports(node);
+  return resolveSites(inputs).flatMap((one): Reasons => {
+    const { service, name } = one.site;
+    const about = { service, code: 'no-balancer' };
+    const balancers = balancersOf(one, inputs.hosts).flatMap(({ id }) => reports.get(id) ?? []);
+    const text = `has no second load balancer for ${name}`;
+    if (balancers.length < 2) {
+      const remedy = `run \`trellis role add ${one.role} --host HOST\``;
+      return [{ ...about, kind: 'configured', text, remedy }];
+    }
+    // A fault of the site itself is the same on every host.
+    if (one.fault !== null) return [];
+    const states = balancers.map((report) => ({ ...onHost(one, report), ...report }));
+    const broken = states.filter(({ cause }) => cause === 'balancer' || cause === 'daemon');
+    const [first] = broken;
+    if (first !== undefined && balancers.length - broken.length < 2) {
+      const isOffline = first.cause === 'daemon';
+      const remedy = isOffline ? `bring ${first.host.name} back online` : (first.todo ?? '');
+      return [
+        { ...about, kind: isOffline ? 'known' : 'lost', text: `${text} (${first.reason})`, remedy },
+      ];
+    }
+    const missing = states.filter(({ fact }) => fact === null || fact.state === 'installing');
+    return balancers.length - broken.length - missing.length >= 2
+      ? []
+      : [
+          {
+            ...about,
+            kind: 'preparing',
+            text: `is preparing the load balancers of ${name}`,
+            remedy: 'no action is needed',
+          },
+        ];
+  });
+}
