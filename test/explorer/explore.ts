@@ -2,8 +2,9 @@
 import type { StorageRow } from '../../plugins/storage/operations/storage-answers.ts';
 import { adopt } from './adoption.ts';
 import type { Cluster, CommandResult } from './cluster.ts';
-import { act, isolate, powerOff } from './faults.ts';
+import { act, healAll, isolate, powerOff } from './faults.ts';
 import { outputOf } from './operator.ts';
+import { checkProtection } from './protection.ts';
 import { checkRecovery } from './recovery.ts';
 import { mayRun, runCommand } from './run-command.ts';
 import { Run } from './run.ts';
@@ -136,6 +137,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
     return true;
   }
   if (step.kind === 'check status') return await checkStatus(run).then(() => true);
+  if (step.kind === 'check protection') return await checkProtection(run).then(() => true);
   if (step.kind === 'publish image') {
     const hasRegistry = state.setup.extras.includes('registry');
     if (hasRegistry) await cluster.publishImage();
@@ -150,7 +152,8 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
   try {
     return await change();
   } finally {
-    run.unsettledUntilMs = cluster.nowMs() + faultEffectMs;
+    run.changedMs = cluster.nowMs();
+    run.unsettledUntilMs = run.changedMs + faultEffectMs;
   }
 
   async function change(): Promise<boolean> {
@@ -164,6 +167,7 @@ async function runStep(run: Run, step: Step): Promise<boolean> {
         run,
         step.hosts.filter((name) => state.host(name)),
       );
+    else if (step.kind === 'heal all') await healAll(run);
     else if (step.kind === 'jump') cluster.jump(step.hours * 3_600_000);
     else if (step.kind === 'power off all')
       await powerOff(

@@ -51,7 +51,8 @@ export class Generator {
   readonly #round: Kind[] = [];
   readonly #queue: Step[] = [];
   readonly #down = new Set<Project>();
-  readonly #checksStatus: boolean;
+  /** The checks after the last generated step. */
+  readonly #ending: readonly Step[];
   #left: number;
   #previous: HostState | null = null;
 
@@ -86,8 +87,10 @@ export class Generator {
     };
     // Slow seeds widen the races between hosts, and take a third less time.
     if (seed % 5 !== 0) this.#queue.push({ kind: 'slow down' });
-    // The other seeds heal their faults while the cluster is still reacting to them.
-    this.#checksStatus = seed % 2 === 0;
+    // Odd seeds heal their faults while the cluster is still reacting to them.
+    const settle: Step = { kind: seed % 2 === 0 ? 'check status' : 'heal all' };
+    const fixedEnding = seed % 2 === 0 ? [settle] : [];
+    this.#ending = seed > lastFixedSeed ? [settle, { kind: 'check protection' }] : fixedEnding;
     this.#left = stepsMin + random.index(stepsMax - stepsMin + 1);
     const [faults, hosts] = [this.#faults(), this.#commands(hostCommands)];
     const always = [faults, hosts, this.#commands(serviceCommands)];
@@ -121,7 +124,7 @@ export class Generator {
       this.#queue.push(...steps);
       if (random.chance(0.5))
         this.#queue.push({ kind: 'wait', seconds: random.pick(pauseSeconds) });
-      if (this.#left === 0 && this.#checksStatus) this.#queue.push({ kind: 'check status' });
+      if (this.#left === 0) this.#queue.push(...this.#ending);
     }
     return this.#queue.shift() ?? null;
   }

@@ -157,7 +157,7 @@ async function replaceFormerVoters(
 }
 
 /** Returns null once the project runs and acknowledges a write, or else what is wrong. */
-async function untilRecovered(
+export async function untilRecovered(
   run: Run,
   client: Client,
   host: string,

@@ -63,6 +63,7 @@ export async function runCommand(run: Run, host: HostState, line: string): Promi
   const path = `/root/export-${Math.round(startMs)}`;
   const wasAlone = run.background.size === 0;
   const result = await runPreviewed(run, host, line.replace(' EXPORT', ` ${path}`));
+  run.changedMs = run.cluster.nowMs();
   const client = run.clients.find(({ project }) => line.includes(` ${project.name}`));
   if (result.code !== 0 || client === undefined || !line.includes(' EXPORT')) return result;
   // `eject` stops the project, so it must export every write, unless another command may have started it again.

@@ -15,6 +15,8 @@ export class Run {
   readonly background = new Set<Promise<unknown>>();
   /** Until this time, an earlier step may still interrupt a service. */
   unsettledUntilMs = 0;
+  /** The end of the last fault, repair or command. */
+  changedMs = 0;
 
   constructor(cluster: Cluster, setup: Setup, print: (line: string) => void) {
     this.cluster = cluster;

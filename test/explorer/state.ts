@@ -83,6 +83,7 @@ export class Violation extends Error {
     | 'Rental'
     | 'Truth'
     | 'Advice'
+    | 'Protection'
     | 'Preview'
     | 'Recovery'
     | 'Witness'

@@ -41,6 +41,10 @@ export type Step =
   | { readonly kind: 'slow down' }
   /** Leaves the cluster alone for a minute, and then runs the Truth and Advice checks. */
   | { readonly kind: 'check status' }
+  /** Cuts the power of a primary whose project is still called protected a minute after the last step. */
+  | { readonly kind: 'check protection' }
+  /** Ends all faults. */
+  | { readonly kind: 'heal all' }
   | { readonly kind: 'publish image' }
   | { readonly kind: 'pause writes' | 'resume writes' | 'power off all' | 'power on all' };
 
@@ -76,6 +80,8 @@ export function formatStep(step: Step): string {
       return `jump ${step.hours}h`;
     case 'slow down':
     case 'check status':
+    case 'check protection':
+    case 'heal all':
     case 'publish image':
     case 'pause writes':
     case 'resume writes':
@@ -113,6 +119,8 @@ function parseStep(text: string): Step {
   const plain = [
     'slow down',
     'check status',
+    'check protection',
+    'heal all',
     'publish image',
     'pause writes',
     'resume writes',
