@@ -31,6 +31,8 @@ export interface StorageDriver {
    * Idempotent.
    */
   activate(id: ObjectId, epoch: number): Promise<void>;
+  /** Runs `takeOver`. If this host becomes the primary meanwhile, it quarantines its data and starts without any. */
+  startingEmpty<T>(id: ObjectId, takeOver: () => Promise<T>): Promise<T>;
   /** Runs the final transfer before this host takes over from `holder`, which has stopped its services. */
   settle(id: ObjectId, holder: HostId): Promise<Eligibility>;
   /** Whether this host is the primary of a storage that has standbys, none of which is online and in sync. */

@@ -53,6 +53,13 @@ export const verificationShape = z.object({
   difference: z.object({ aside: z.string(), files: z.string().array(), count: z.int() }).optional(),
 });
 
+/** Quarantined data that is a host's newest copy of a storage. Its epoch is 0 if its version is unknown. */
+const quarantinedCopy = version.extend({
+  name: z.string(),
+  /** The time of its last write. Omitted if that is unknown. */
+  writtenAtMs: optional(time),
+});
+
 /** One storage on a host, with the version of that host's data. */
 const row = version.extend({
   name: textOrEmpty,
@@ -64,8 +71,10 @@ const row = version.extend({
   isInSync: flagOrFalse,
   /** Set if the host has a complete replica, however old. Omitted by releases before feature level 8. */
   hasReplica: mark,
-  /** If the lag is unknown, when the replica last received data, by the host's wall clock. */
+  /** When the data last changed, on a replica of unknown lag and on a primary without the lease. */
   receivedAtMs: optional(time),
+  /** The data with which a forced takeover would start instead of the replica. Omitted by releases that cannot do that. */
+  quarantined: optional(quarantinedCopy),
   bytes: numberOrZero,
   /** Only the primary reports it. */
   since: optional(z.int()),
@@ -170,6 +179,7 @@ export type InheritedVersion = Parsed<typeof inheritedVersion>;
 export type Failover = Parsed<typeof failover>;
 export type Verification = Parsed<typeof verificationShape>;
 export type ReportedQuarantine = Parsed<typeof quarantined>;
+export type QuarantinedCopy = Parsed<typeof quarantinedCopy>;
 export type Leftover = Parsed<typeof leftover>;
 export type ReplicationMethod = 'snapshots' | 'rsync';
 

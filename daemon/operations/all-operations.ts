@@ -22,6 +22,7 @@ import { imageOperations } from './images/image.ts';
 import { imageRemoveOperation } from './images/unused-images.ts';
 import type { InviteDeps } from './cluster/invite.ts';
 import { jobOperations } from './jobs/job.ts';
+import { forceActiveOperation } from './leases/force-active.ts';
 import { leaseOperations } from './leases/lease.ts';
 import { liveOperations } from './overview/live.ts';
 import { loadOperations } from './hosts/load.ts';
@@ -87,6 +88,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...momentOperations,
     ...auditOperations(deps.tools, () => all),
     ...leaseOperations,
+    forceActiveOperation(deps.tools),
     ...lockOperations(deps.tools),
     ...envOperations,
     ...registryOperations,

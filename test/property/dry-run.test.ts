@@ -15,6 +15,7 @@ import { yieldToEventLoop } from '../../daemon/operations/yielding.ts';
 import { envOperations } from '../../daemon/operations/environments/env.ts';
 import { historyOperations } from '../../daemon/operations/history/history.ts';
 import { hostOperations } from '../../daemon/operations/hosts/host.ts';
+import { forceActiveOperation } from '../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../daemon/operations/services/service.ts';
@@ -104,6 +105,7 @@ class Cluster {
       ...historyOperations,
       ...hostOperations(tools as HostTools),
       ...leaseOperations,
+      forceActiveOperation(tools as HostTools),
       ...roleOperations,
       ...serviceOperations,
       ...storageOperations(tools as HostTools),

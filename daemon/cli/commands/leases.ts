@@ -199,7 +199,8 @@ export const leaseCommands = section('leases', {
     summary: 'Force a takeover of a lease whose holder is permanently down',
     about:
       'Use this if the lost host had pinned the lease with `trellis lease park`, or was one of only two hosts that vote on leases. If that host is still running, two hosts will run the workload at ' +
-      'once and data may be lost, so power it off first. Requires two confirmations.',
+      'once and data may be lost, so power it off first. Requires two confirmations. Replicated storage starts from the newest copy on the new holder, ' +
+      'even an outdated or quarantined one; `--dry-run` shows its age. The command succeeds when the services are ready.',
     ...mutation('admin'),
     timeLimitMs: moveTimeLimitMs,
     positionals: [leaseArg],
@@ -207,8 +208,12 @@ export const leaseCommands = section('leases', {
       leaseHostFlag(
         'Host that takes over (default: this host); required if another has a newer replica of the storage',
       ),
-      booleanFlag('empty', 'Take over even if the new holder has none of the storage data'),
+      booleanFlag(
+        'empty',
+        'Start with empty storage unless the new holder is in sync; an outdated copy there is quarantined',
+      ),
       dryRunFlag,
+      ...moveWaitFlags,
       confirmFlag('NAME', 200),
       hereParam,
       {

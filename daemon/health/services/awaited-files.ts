@@ -76,10 +76,9 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   const found = {
     storage: storage.name,
     path: storage.path,
-    next:
-      next === undefined
-        ? null
-        : { host: next.name, words: next.lagMs ? `it ${formatReplicaAge(next)}` : next.words },
+    next: next === undefined ? null : describeCopy(next),
+    spareHost: all.find(({ host, isAlive }) => isAlive && eligible.includes(host))?.name,
+    hasBackups: storage.backup !== undefined,
     isCopied: true,
   };
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
@@ -98,6 +97,11 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   if (withFiles !== undefined) return { ...found, host: withFiles.name, missingRole: storage.role };
   const former = node.formerHosts().find(({ id }) => listed.includes(id));
   return { ...found, host: former?.name ?? 'its last primary', absence: 'removed', unreported };
+}
+
+function describeCopy(copy: HostReplica): AwaitedFiles['next'] {
+  const words = copy.lagMs ? `it ${formatReplicaAge(copy)}` : copy.words;
+  return { host: copy.name, words, isQuarantined: copy.aside !== undefined };
 }
 
 /** Whether a host without the storage's role has, or may have, the files of a removed storage in the same path. */

@@ -285,7 +285,14 @@ export interface AwaitedFiles {
   /** The role that the host needs before its files can be used. */
   readonly missingRole?: string;
   /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
-  readonly next: { readonly host: string; readonly words: string } | null;
+  readonly next: {
+    readonly host: string;
+    readonly words: string;
+    readonly isQuarantined: boolean;
+  } | null;
+  /** An online host that may run the service, if one is known to have no copy. */
+  readonly spareHost?: string | undefined;
+  readonly hasBackups?: boolean;
   /** The other hosts that may have a replica, but are offline or starting and have not reported it. */
   readonly unreported?: readonly string[];
   /** Whether the storage is replicated, so that an operator can force another host to take over. */
@@ -320,18 +327,17 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     unreported === ''
       ? 'no other host has a replica'
       : `it is not known yet whether there is a replica on ${unreported}`;
-  const ifNone =
-    unreported === '' ? '' : `wait for ${unreported}, and only if there is no replica, `;
-  const others = next === null ? none : `the most recent replica is on ${next.host}: ${next.words}`;
+  const others =
+    next === null
+      ? none
+      : `the most recent ${next.isQuarantined ? 'copy' : 'replica'} is on ${next.host}: ${next.words}`;
   const force = `trellis lease force-active ${storage} --host`;
   const instead =
     storage === null
       ? `abandon the data: \`trellis host remove ${host} --force\``
-      : !isCopied
-        ? `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``
-        : next === null
-          ? `${ifNone}start with empty storage: \`${force} HOST --empty\`, and then restore a backup if you have one`
-          : `give up later writes, and continue from the replica on ${next.host}: \`${force} ${next.host}\``;
+      : isCopied
+        ? takeoverAdvice(files)
+        : `start over with the files on another host: \`trellis storage init ${storage} --on HOST\``;
   const details = { host, ...(storage !== null && { storage }) };
   const down = { state: 'down', code: 'copy', details, host: null, isLasting: 'perhaps' } as const;
   if (files.missingRole !== undefined) {
@@ -354,6 +360,26 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     todo: `bring ${host} back online, or ${instead}`,
     awaits: host,
   };
+}
+
+/** Suggests the newest copy first, a backup next, and empty storage last. */
+function takeoverAdvice(files: AwaitedFiles): string {
+  const { storage, next, unreported = [], spareHost = 'HOST', hasBackups = false } = files;
+  const force = `trellis lease force-active ${storage} --host`;
+  const restore = `\`trellis backup restore ${storage}\``;
+  if (next !== null) {
+    const copy = next.isQuarantined ? 'quarantined data' : 'replica';
+    const backup = hasBackups ? `; to use a backup instead, run ${restore} afterward` : '';
+    return `give up later writes, and continue from the ${copy} on ${next.host}: \`${force} ${next.host}\`${backup}`;
+  }
+  const ifNone =
+    unreported.length === 0
+      ? ''
+      : `wait for ${firstOf(unreported)}, and only if there is no replica, `;
+  const empty = `\`${force} ${spareHost} --empty\``;
+  return hasBackups
+    ? `${ifNone}restore a backup: run ${empty} and then ${restore}; to start with empty storage, run only the first command`
+    : `${ifNone}start with empty storage: ${empty}`;
 }
 
 export function evaluateSlot(slot: SeenSlot): Evaluation {

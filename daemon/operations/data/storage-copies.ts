@@ -24,6 +24,10 @@ export interface HostReplica {
   readonly isLost: boolean;
   /** How far behind the replica is according to its host, or null if unknown. */
   readonly lagMs: number | null;
+  /** When an outdated or quarantined copy was last written to, if that is known. */
+  readonly dataAtMs?: number | undefined;
+  /** The name of the copy, if it is quarantined. */
+  readonly aside?: string;
   /** A description of the replica and its lag for users, such as 'a replica at epoch 4, 8 s behind'. */
   readonly words: string;
   /** A sort key, compared element by element. The highest value has the newest data. */
@@ -85,9 +89,12 @@ function toHostReplica(
   isCopied: boolean,
 ): HostReplica {
   const isAlive = isOnline(host);
+  const { quarantined } = row;
   const isWhole = row.state === 'active' || row.state === 'replica' || row.epoch > 0;
   const isLost = isCopied && isAlive && row.isLost === true;
-  const hasFiles = isCopied ? isWhole && !isLost && row.hasFiles !== false : row.hasFiles === true;
+  const hasCopy = quarantined !== undefined || (isWhole && !isLost && row.hasFiles !== false);
+  const hasFiles = isCopied ? hasCopy : row.hasFiles === true;
+  const { epoch, version } = quarantined ?? row;
   const reportAgeMs = node.fact(storageTopic, host.node)?.ageMs ?? null;
   const since =
     isAlive || reportAgeMs === null ? '' : `, as reported ${formatSpan(reportAgeMs)} ago`;
@@ -98,13 +105,15 @@ function toHostReplica(
     hasFiles,
     isInSync: isCopied && row.isInSync && !isLost,
     isLost,
-    lagMs: row.lagMs,
+    lagMs: quarantined === undefined ? row.lagMs : null,
+    dataAtMs: quarantined === undefined ? row.receivedAtMs : quarantined.writtenAtMs,
+    ...(quarantined !== undefined && { aside: quarantined.name }),
     words: hasFiles
       ? `${contentOf(row, isCopied)}${since}`
       : isLost
         ? 'no data (its directory is missing)'
         : 'no data',
-    age: isCopied ? [row.epoch, row.version] : [row.use ?? 0, 0],
+    age: isCopied ? [epoch, version] : [row.use ?? 0, 0],
   };
 }
 
@@ -124,10 +133,15 @@ function unreportedCopy(host: HostView, epoch: number): HostReplica {
 function contentOf(row: StorageFactRow, isCopied: boolean): string {
   if (!isCopied)
     return row.use === undefined || row.use === 0 ? 'files that no service has used' : 'its files';
-  if (row.state === 'active') return `the primary data at epoch ${row.epoch}`;
-  const { epoch, lagMs, receivedAtMs } = row;
+  const { epoch, lagMs, receivedAtMs, quarantined } = row;
+  const updated = (atMs: number | undefined, unknown: string): string =>
+    atMs === undefined ? unknown : `, last updated at ${isoOf(atMs)}`;
+  if (quarantined !== undefined)
+    return `the quarantined data ${quarantined.name}${updated(quarantined.writtenAtMs, ', age unknown')}`;
+  if (row.state === 'active')
+    return `the primary data at epoch ${epoch}${updated(receivedAtMs, '')}`;
   if (lagMs !== null) return `a replica at epoch ${epoch}, ${formatSpan(lagMs)} behind`;
-  return `a replica at epoch ${epoch}, ${receivedAtMs === undefined ? 'lag unknown' : `last updated at ${isoOf(receivedAtMs)}`}`;
+  return `a replica at epoch ${epoch}${updated(receivedAtMs, ', lag unknown')}`;
 }
 
 export function formatSpan(ms: number): string {
@@ -165,7 +179,11 @@ export function lostPrimaries(node: NodeApi): readonly LostPrimary[] {
 }
 
 /** Describes a replica's age, in words that complete 'the replica on h1 …'. */
-export function formatReplicaAge({ lagMs }: Pick<HostReplica, 'lagMs'>): string {
-  if (lagMs === null) return 'is of unknown age';
+export function formatReplicaAge({
+  lagMs,
+  dataAtMs,
+}: Pick<HostReplica, 'lagMs' | 'dataAtMs'>): string {
+  if (lagMs === null)
+    return dataAtMs === undefined ? 'is of unknown age' : `was last updated at ${isoOf(dataAtMs)}`;
   return lagMs === 0 ? 'has the latest writes' : `is ${formatSpan(lagMs)} behind the last write`;
 }

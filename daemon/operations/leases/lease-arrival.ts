@@ -26,14 +26,19 @@ interface Arrival {
   readonly timeoutMs?: number | undefined;
 }
 
-/** Makes an operation that moves a lease wait for its services. A forwarded call leaves that to its caller. */
+/**
+ * Makes an operation that moves a lease wait for its services. A forwarded call leaves that to its caller. With
+ * `isRetried`, it also waits if the target already held the lease, as after an attempt that failed.
+ */
 export function withArrival<Given extends MoveParams>(
   move: (context: OperationContext, given: Given) => Promise<MoveAnswer>,
+  { isRetried = false } = {},
 ): typeof move {
   return async (context, given) => {
     const answer = await move(context, given);
     const { from, to: host, epoch, name } = answer;
-    if (given.here || given.dryRun || given.noWait || host === null || host === from) return answer;
+    if (given.here || given.dryRun || given.noWait || host === null) return answer;
+    if (host === from && !isRetried) return answer;
     const movedMs = context.clock.monotonicMs();
     const subject = findLease(leaseWorld(context, given), name);
     if (subject.services.length === 0) return answer;

@@ -1,36 +1,24 @@
-/**
- * Operations that park leases (hold them without renewal, so that they survive a complete shutdown), and that force a
- * lease away from a host that an operator declares dead.
- */
+/** Operations that park leases (hold them without renewal, so that they survive a complete shutdown), or yield them. */
 import type { HostId } from '../../../crdt/ids.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import { ClusterError, invalid, refuse } from '../../errors.ts';
-import type { GuardReply } from '../../lease/guard-api.ts';
 import { votersOf } from '../environments/quorum.ts';
 import { findHost, runOn, selfHost } from '../find-host.ts';
 import { isoOf } from '../format-time.ts';
-import { storageOfLease } from '../services/host-bound-services.ts';
-import type { MoveAnswer, ParkAnswer, YieldAnswer } from './lease-answers.ts';
+import type { ParkAnswer, YieldAnswer } from './lease-answers.ts';
 import { isParkedByOperator, yieldWork } from '../../exclusive/leave.ts';
 import { isHostStopping, isSystemdStopping } from '../../guard/host-stopping.ts';
 import { isHeld } from '../../plan/leases/holders.ts';
 import {
-  argumentOf,
   command,
-  requireOk,
-  tryCommand,
   leasesOf,
   leaseWorld,
   waitForGuard,
-  withSteps,
   worldWithHolder,
   requireHolder,
   findLease,
   leaseParams,
-  type LeaseParams,
 } from './lease-commands.ts';
-import { lostPrimaryOfLease } from './promote-replica.ts';
-import { moveAnswer } from './lease-rows.ts';
 import {
   holderOf,
   hostName,
@@ -41,7 +29,6 @@ import {
 import { until } from '../until.ts';
 import { yieldNote } from './yielded-hosts.ts';
 import type { Operation, OperationContext } from '../operation.ts';
-import { replicasOf, newer, type HostReplica } from '../data/storage-copies.ts';
 import { leaseCommands as commands } from '../../cli/commands/leases.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { callOf } from '../call.ts';
@@ -61,7 +48,6 @@ export const maintenanceOperations: readonly Operation[] = [
   handle(commands['lease yield'], (context, given) =>
     given.undo ? undoYield(context, given) : yieldAll(context, given),
   ),
-  handle(commands['lease force-active'], { params: leaseParams, run: forceActive }),
 ];
 
 /**
@@ -199,193 +185,4 @@ function whereToPark(
   if (subject === null) return selfHost(world.node);
   const { host } = requireHolder(world, subject);
   return { id: host, name: hostName(world, host) };
-}
-
-async function forceActive(
-  context: OperationContext,
-  given: LeaseParams<'lease force-active'>,
-): Promise<MoveAnswer> {
-  const world = leaseWorld(context, given);
-  const subject = findLease(world, given.name);
-  const { name, title } = subject;
-  const target =
-    given.host === undefined || given.here
-      ? selfHost(world.node)
-      : findHost(world.node, given.host);
-  const holder = holderOf(world, name);
-  const from = holder === null ? null : hostName(world, holder.host);
-  assertNotLost(world, subject);
-  const copies = replicasOfLease(world, subject);
-  assertHasFiles(copies, target, { isNamed: given.host !== undefined || given.here, ...given });
-  if (holder?.host !== target.id) assertHasRole(subject, copies, target);
-  const plan = [...forcePlan(subject, from, target.name), ...copyLines(copies, target.name)];
-  const epoch = holder?.epoch ?? 0;
-  if (given.dryRun)
-    return moveAnswer(world, subject, { from, to: target.name, epoch, tookMs: 0, plan });
-  if (given.confirm === undefined || ![given.name, title, name].includes(given.confirm)) {
-    throw new ClusterError('CONFIRMATION_NEEDED', {
-      action: `forcing a takeover of ${title}`,
-      risk: 'if the current holder is still running, two hosts will run the service at the same time and data may be lost',
-      confirm: JSON.stringify(given.name),
-      plan,
-    });
-  }
-  const of = declaredDeadHost(world, subject, given.of);
-  if (target.id !== world.node.self.host) {
-    const empty = given.empty ? { empty: true } : {};
-    const params = { name, of: of ?? '', confirm: name, here: true, ...empty };
-    return await runOn(context, target, callOf('lease/force-active', params));
-  }
-  const startedMs = context.clock.monotonicMs();
-  context.progress('waiting for any existing lease to expire');
-  const reply = await withSteps(context, subject, () => force(context, world, subject, of)).catch(
-    (error: unknown) => {
-      throw withSwitchAdvice(error, subject);
-    },
-  );
-  const after = leaseWorld(context, given);
-  return moveAnswer(after, subject, {
-    from,
-    to: target.name,
-    epoch: reply.epoch ?? holderOf(after, name)?.epoch ?? epoch,
-    tookMs: Math.round(context.clock.monotonicMs() - startedMs),
-  });
-}
-
-/**
- * Forces the lease onto this host. A host that does not vote may learn only now that the lease is parked. The operator
- * has declared the last holder dead, which covers that host unless it is online.
- */
-async function force(
-  context: OperationContext,
-  world: LeaseWorld,
-  { name, title }: LeaseSubject,
-  of: HostId | null,
-): Promise<GuardReply & { readonly isOk: true }> {
-  const reply = await tryCommand(context, { kind: 'force-active', name, of });
-  const found =
-    reply.isOk || of !== null ? undefined : (reply.details['holder'] as HostId | undefined);
-  const liveness = found === undefined ? null : (world.hosts.get(found)?.liveness ?? 'left');
-  return found !== undefined && (liveness === 'dead' || liveness === 'left')
-    ? await command(context, { kind: 'force-active', name, of: found }, { name: title })
-    : requireOk(context, reply, { name: title });
-}
-
-/**
- * Refuses to force a lease away from a holder that is online but has lost its storage data. That host keeps renewing
- * the lease, so it must hand it over with `trellis lease switch`.
- */
-function assertNotLost(world: LeaseWorld, subject: LeaseSubject): void {
-  const lost = lostPrimaryOfLease(world, subject);
-  if (lost === null || holderOf(world, subject.name) === null) return;
-  refuse(
-    `${lost.host.name} is online and holds ${subject.title}, although its primary data is missing`,
-    `run \`trellis lease switch ${lost.storage}\` to continue from the newest replica`,
-  );
-}
-
-/** Adds advice to a LEASE_BUSY error, which means that the host declared dead is still renewing the lease. */
-function withSwitchAdvice(error: unknown, subject: LeaseSubject): unknown {
-  if (!(error instanceof ClusterError) || error.code !== 'LEASE_BUSY') return error;
-  const reason = `${String(error.details['reason'])}; to move the lease from a host that is online, run \`trellis lease switch ${argumentOf(subject)}\``;
-  return new ClusterError('LEASE_BUSY', { ...error.details, reason }, error);
-}
-
-function replicasOfLease(world: LeaseWorld, subject: LeaseSubject): readonly HostReplica[] {
-  const storage = storageOfLease(world.view, subject);
-  return storage === null || storage.isShared === true || storage.driver === 'iscsi'
-    ? []
-    : replicasOf(world.node, storage);
-}
-
-/**
- * Checks that the host to which a lease is being forced has the storage's data. If it has none, or an older copy than
- * another host, throws CONFLICT unless the operator has explicitly chosen that.
- */
-function assertHasFiles(
-  copies: readonly HostReplica[],
-  target: { readonly id: HostId; readonly name: string },
-  given: { readonly isNamed: boolean; readonly empty: boolean },
-): void {
-  const best = copies.find(({ isAlive, hasFiles }) => isAlive && hasFiles);
-  const own = copies.find(({ host }) => host === target.id);
-  const others = copies.filter(({ hasFiles }) => hasFiles);
-  if (others.length === 0 || given.empty) return;
-  const all = others.map(({ name, words }) => `${name} has ${words}`).join(', ');
-  if (own?.hasFiles !== true) {
-    const other =
-      best === undefined
-        ? 'bring one of those hosts back online'
-        : `choose one of those hosts with \`--host ${best.name}\``;
-    refuse(
-      `${target.name} has none of the storage's data; ${all}`,
-      `${other}, or start with empty storage using \`--empty\``,
-    );
-  }
-  if (given.isNamed || best === undefined || newer(best, own) <= 0) return;
-  refuse(
-    `${best.name} has a newer replica than ${target.name}: ${all}`,
-    `choose one with \`--host ${best.name}\` or \`--host ${target.name}\``,
-  );
-}
-
-/** A lease can be forced onto a host without its role only if that host still has a copy of the storage. */
-function assertHasRole(
-  { title, role }: LeaseSubject,
-  copies: readonly HostReplica[],
-  { id, name, roles }: HostView,
-): void {
-  if (role === null || roles.includes(role) || copies.some(({ host }) => host === id)) return;
-  const reason = `it does not have the role ${role}; add it with \`trellis role add ${role} --host ${name}\``;
-  throw new ClusterError('LEASE_DENIED', { name: title, host: name, reason });
-}
-
-function copyLines(copies: readonly HostReplica[], target: string): string[] {
-  if (copies.length === 0) return [];
-  const own = copies.find(({ name }) => name === target);
-  const others = copies.filter((copy) => copy !== own && copy.hasFiles);
-  return [
-    `the storage starts from the data on ${target}: ${own?.words ?? 'no data'}`,
-    ...others.map(
-      ({ name, words, isAlive }) =>
-        `${name} has ${words}${isAlive ? '' : ' (not responding)'}; data that exists only there will be quarantined on that host`,
-    ),
-  ];
-}
-
-/**
- * Returns the lease holder that the operator has declared dead. Throws if the lease has since moved to a different
- * host, because the declaration does not cover that host.
- */
-function declaredDeadHost(
-  world: LeaseWorld,
-  { name, title }: LeaseSubject,
-  of?: string,
-): HostId | null {
-  const holder = holderOf(world, name)?.host ?? null;
-  if (of === undefined) return holder;
-  // The holder of a parked lease may have been removed from the cluster, and a new host may have its name.
-  const former = world.node
-    .formerHosts()
-    .find(
-      (host) =>
-        host.id === of || (host.id === holder && [host.name, hostName(world, holder)].includes(of)),
-    );
-  const dead = of === '' ? null : (former ?? findHost(world.node, of)).id;
-  if (holder === null || dead === null || holder === dead) return dead;
-  const reason = `it is now held by ${hostName(world, holder)}, which was not declared dead`;
-  throw new ClusterError('LEASE_BUSY', { name: title, reason });
-}
-
-function forcePlan(subject: LeaseSubject, from: string | null, to: string): string[] {
-  if (from === to) return [`${to} already holds ${subject.title}`];
-  const work = subject.services.length === 0 ? subject.title : subject.services.join(', ');
-  return [
-    from === null
-      ? `${to} acquires ${subject.title}, which has no known holder`
-      : `${to} takes over ${subject.title} from ${from} without contacting ${from}`,
-    `if ${from ?? 'an unreachable host'} is still running ${work}, two hosts will run it at the same time and data may be lost or corrupted`,
-    `first make sure that ${from ?? 'the last holder'} is powered off, or that ${work} is stopped there`,
-    'the takeover happens when the lease expires, or immediately if it was reserved with `trellis lease park`',
-  ];
 }

@@ -343,7 +343,8 @@ export class Layout {
     await this.dropNext();
     // Write the state first. After a crash before the move, the data becomes a replica again on the next start.
     const left = await this.write({ ...state, role: 'none' });
-    await this.quarantined.add(this.copy, name);
+    if (await hasEntries(this.copy)) await this.quarantined.add(this.copy, name);
+    else await rm(this.copy, { recursive: true, force: true });
     return left;
   }
 

@@ -19,6 +19,7 @@ import { SnapshotReplicator } from './btrfs/replicator.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError, notActive } from './copy-error.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
+import { findQuarantinedCopy, lookAtQuarantine, promoteWith } from './forced-start.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
 import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';
@@ -50,6 +51,8 @@ const updateSnapshotGapMs = 3_600_000;
 
 export class ManagedStorage {
   readonly verifier: Verifier;
+  /** True while an operator is forcing a takeover with empty storage. */
+  startsEmpty = false;
   readonly #context: PluginContext;
   readonly #parts: StorageParts;
   readonly #layout: Layout;
@@ -171,6 +174,8 @@ export class ManagedStorage {
     this.#learn();
     if (desired.epoch !== null && desired.epoch > this.#status.activeEpoch)
       return await this.activate(desired.epoch);
+    if (desired.epoch === null && this.#state.role === 'active')
+      this.#status.receivedAtMs = await this.#layout.savedAtMs().catch(() => null);
     const successor = this.#status.successor();
     if (successor === null) return false;
     await this.#alone(() => this.#demote(successor));
@@ -178,8 +183,8 @@ export class ManagedStorage {
   }
 
   /**
-   * Makes this host the primary, with the newest local content at the path. Called before any service that uses the
-   * storage starts. Idempotent.
+   * Makes this host the primary, with its newest copy at the path, even if that is quarantined. Called before any
+   * service that uses the storage starts. Idempotent.
    */
   async activate(epoch: number): Promise<boolean> {
     this.#status.isReleased = false;
@@ -189,17 +194,8 @@ export class ManagedStorage {
     if (this.method === 'rsync') this.#viewing?.abort(new Error('this host became the primary'));
     return await this.#alone(async () => {
       if (this.#status.activeEpoch >= epoch) return false;
-      const { role, epoch: had, version } = this.#state;
-      const isFailover =
-        role === 'copy' && !(this.#settled?.epoch === had && this.#settled.version === version);
-      const failover = this.#status.failover({
-        monotonicMs: this.#nowMs(),
-        wallMs: this.#context.clock.wallMs(),
-      });
-      if (role === 'none') await this.#methods.chooseForNewStorage();
-      const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
-      await this.#replicator.promote(epoch);
-      if (hasLastWrite !== false) void this.#recordFailover(failover, hasLastWrite);
+      await this.#promote(epoch);
+      this.#status.quarantined = null;
       this.#replicator.identity.surveyed(this.#mounted);
       this.#status.fault = null;
       this.#status.lookedMs = this.#nowMs();
@@ -207,6 +203,33 @@ export class ManagedStorage {
       this.#context.log.info('storage.active', { storage: this.desired.name, epoch });
       return true;
     });
+  }
+
+  async #promote(epoch: number): Promise<void> {
+    const [status, methods] = [this.#status, this.#methods];
+    if (this.startsEmpty) {
+      status.state = await this.#layout.settle(status.state);
+      return await promoteWith(this.#parts, methods, epoch, null);
+    }
+    const { role, epoch: had, version } = this.#state;
+    const isSettled = this.#settled?.epoch === had && this.#settled.version === version;
+    const isFailover =
+      role === 'copy' ? !isSettled : role === 'active' && had < status.newest.epoch;
+    const source = await findQuarantinedCopy(this.#parts);
+    const wallMs = this.#context.clock.wallMs();
+    const failover = status.failover({ monotonicMs: this.#nowMs(), wallMs });
+    if (source !== null) {
+      const dataAtMs = status.quarantined?.writtenAtMs ?? null;
+      await promoteWith(this.#parts, methods, epoch, source);
+      status.state = { ...status.state, failover: { ...failover, dataAtMs, missingMs: null } };
+      return;
+    }
+    // A host that has had data would quarantine the new subvolume as a leftover of that data.
+    if (role === 'none' && had > 0) status.state = { ...status.state, epoch: 0, version: 0 };
+    if (role === 'none') await methods.chooseForNewStorage();
+    const hasLastWrite = isFailover && this.#parts.ports.hasLastWrite(this.desired.id);
+    await this.#replicator.promote(epoch);
+    if (hasLastWrite !== false) void this.#recordFailover(failover, hasLastWrite);
   }
 
   /**
@@ -328,9 +351,10 @@ export class ManagedStorage {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
-  /** On the primary: checks for new writes. */
+  /** Checks for new writes on the primary, and for a quarantined copy on other hosts. */
   async look(): Promise<void> {
-    if (this.desired.driver === 'local' || this.desired.epoch === null) return;
+    if (this.desired.driver === 'local') return;
+    if (this.desired.epoch === null) return await lookAtQuarantine(this.#parts, this.snapshots);
     await this.#alone(async () => {
       if (this.#state.role !== 'active') return;
       try {
@@ -459,6 +483,7 @@ export class ManagedStorage {
     const { role, epoch, version } = status.state;
     if (role !== 'copy') return;
     await this.#replicator.setReplicaAside(`${why}-${epoch}-${version}`);
+    context.requestReconcile('a replica was quarantined');
     context.log.warn('storage.copy-set-aside', { storage: status.desired.name, epoch, version });
   }
 

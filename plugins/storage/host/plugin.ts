@@ -308,6 +308,12 @@ class Storage implements RunningStorage {
     this.#publish();
   }
 
+  async startingEmpty<T>(id: ObjectId, takeOver: () => Promise<T>): Promise<T> {
+    const managed = await this.#expected(id);
+    managed.startsEmpty = true;
+    return await takeOver().finally(() => (managed.startsEmpty = false));
+  }
+
   async settle(id: ObjectId, holder: HostId): Promise<Eligibility> {
     const managed = await this.#ready(id).catch((error: unknown) => reasonOf(error));
     if (typeof managed === 'string') return { isFit: false, why: managed };

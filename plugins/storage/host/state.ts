@@ -31,6 +31,8 @@ export interface StorageState {
   readonly fingerprint: string;
   /** With snapshot replication, the name of the replica or of the primary's latest snapshot. */
   readonly snapshot?: string;
+  /** The epoch in which this host was last the primary, if it has quarantined that data and kept an older replica. */
+  readonly quarantinedEpoch?: number;
   /** Set if this primary took over without the previous primary's last writes. */
   readonly failover?: Failover;
   /** The version of the data that this host had when it became the primary. */

@@ -7,6 +7,7 @@ import type {
   ConfirmedCopy,
   Failover,
   InheritedVersion,
+  QuarantinedCopy,
   ReplicationMethod,
   StorageVersion,
   StorageFactRow,
@@ -15,7 +16,7 @@ import type { DesiredStorage } from '../../api.ts';
 import { notActive } from './copy-error.ts';
 import { VersionTracker, type VersionTimes, noteVersion } from './version-tracker.ts';
 import type { Roots } from './roots.ts';
-import { recreated, type StorageState } from './state.ts';
+import { copied, isIn, recreated, type StorageState } from './state.ts';
 import { replicaLagMsMax, type Eligibility } from '../../storage-api.ts';
 import type { HostStatus } from './ports.ts';
 
@@ -60,8 +61,10 @@ export class StorageStatus {
   isReleased = false;
   /** True if this host is the primary and its directory is missing. */
   isLost = false;
-  /** When the replica last received a version, by the wall clock, or null if unknown. */
+  /** When the data last got a new version, by the wall clock, or null if unknown. Not updated while the lease is held. */
   receivedAtMs: number | null = null;
+  /** The quarantined data that is this host's newest copy, if there is any. */
+  quarantined: QuarantinedCopy | null = null;
   readonly #self: HostId;
   /** The versions that this host has assigned as the primary. */
   #assigned: { readonly epoch: number; readonly times: VersionTimes } = { epoch: 0, times: [] };
@@ -137,12 +140,14 @@ export class StorageStatus {
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
     const { role, epoch, version, since, from, past = [], inherited, failover } = this.state;
     const { isFit } = this.fitness();
-    const { receivedAtMs } = this;
+    const { receivedAtMs, quarantined } = this;
     const { newest } = this.#known;
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
     const state = role === 'active' ? 'active' : role === 'none' ? 'absent' : 'replica';
     const lagMs = role === 'active' ? 0 : role === 'none' ? null : this.#known.lagMs(this.state);
     const isLate = !this.isReleased && nowMs - this.lookedMs > lateMs;
+    const isResting =
+      role === 'active' ? this.desired.epoch === null : role === 'copy' && lagMs === null;
     return {
       name,
       id,
@@ -154,7 +159,8 @@ export class StorageStatus {
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
       isInSync: isFit,
       ...(role === 'copy' && { hasReplica: true }),
-      ...(role === 'copy' && lagMs === null && receivedAtMs !== null && { receivedAtMs }),
+      ...(isResting && receivedAtMs !== null && { receivedAtMs }),
+      ...(!isFit && quarantined !== null && { quarantined }),
       // If an up-to-date replica has not been measured since the daemon started, report the primary's size for it.
       bytes: this.bytes === 0 && role === 'copy' && hasNewest ? this.newestBytes : this.bytes,
       ...(role === 'active' && since !== undefined ? { since } : {}),
@@ -185,7 +191,8 @@ export class StorageStatus {
       host: this.#known.primary?.host ?? null,
       epoch: this.newest.epoch,
       atMs: Math.round(now.wallMs),
-      dataAtMs: fromMs === null ? null : Math.round(now.wallMs - (now.monotonicMs - fromMs)),
+      dataAtMs:
+        fromMs === null ? this.receivedAtMs : Math.round(now.wallMs - (now.monotonicMs - fromMs)),
       missingMs: gap === null || fromMs === null ? null : Math.round(gap.untilMs - fromMs),
     };
   }
@@ -250,6 +257,19 @@ export class StorageStatus {
   /** Whether the primary with this lease epoch has all of this host's data. */
   isTakenOver(epoch: number): boolean {
     return this.#known.isTakenOver(this.state, epoch);
+  }
+
+  /**
+   * Returns the state of a replica at this earlier version of the local data, or null if the primary with this lease
+   * epoch does not descend from that version.
+   */
+  asReplica({ epoch, version }: StorageVersion, primaryEpoch: number): StorageState | null {
+    const past = this.pastOf(primaryEpoch);
+    const index = past.findIndex((one) => isIn({ epoch, version }, one));
+    if (index < 0) return null;
+    const { since } = past[index]!;
+    const content = copied(this.state, { epoch, version, past: past.slice(index + 1) });
+    return { ...content, role: 'copy', ...(since !== undefined && { since }) };
   }
 
   standbyVersions(facts: readonly HostStatus[]): readonly StandbyVersion[] {

@@ -8,7 +8,7 @@ import { nodeOf } from '../../../daemon/operations/operation.ts';
 import { holderOfStorage, hostName, leaseWorld } from '../../../daemon/sdk/leases.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
 import { findQuarantined } from './find-quarantined.ts';
-import { findStorage } from '../../../daemon/sdk/storage.ts';
+import { findStorage, storageFactOf } from '../../../daemon/sdk/storage.ts';
 import { otherCopies } from './quarantined-data.ts';
 import type { DiscardAnswer } from './storage-answers.ts';
 import commands from '../commands.ts';
@@ -98,16 +98,23 @@ function assertMayRestore(
   const isElsewhere = storage.isExclusive && holder?.host !== host.id;
   const users = usersOf(node, storage);
   if (!isElsewhere && users.length === 0) return;
-  const who = holder === null ? 'no host' : hostName(world, holder.host);
+  const isActive = holder !== null && world.hosts.get(holder.host)?.liveness !== 'dead';
+  const who = isActive ? hostName(world, holder.host) : 'no online host';
   const reasons = [
     ...(isElsewhere
       ? [`${name} is active on ${who}, but the quarantined data is on ${host.name}`]
       : []),
     ...(users.length === 0 ? [] : [`${name} is in use`]),
   ];
+  const own = storageFactOf(node, host)?.storage.find(({ id }) => id === storage.id);
+  const hasCopy = own?.quarantined !== undefined || own?.hasFiles === true;
+  const force = `trellis lease force-active ${name} --host ${host.name}${hasCopy ? '' : ' --empty'}`;
+  if (isElsewhere && !isActive && own?.quarantined?.name === given.aside)
+    refuse(reasons[0]!, `start its services on that data with \`${force}\``);
+  const move = isActive ? `trellis lease switch ${name} --to ${host.name}` : force;
   const [stops, starts] = stopStartCommands(node, name, users);
   const steps = [
-    ...(isElsewhere ? [`trellis lease switch ${name} --to ${host.name}`] : []),
+    ...(isElsewhere ? [move] : []),
     ...stops,
     `trellis storage restore ${given.name} ${given.aside} --host ${host.name}`,
     ...starts,

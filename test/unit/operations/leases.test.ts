@@ -8,6 +8,7 @@ import type {
   LockTicket,
 } from '../../../daemon/operations/leases/lease-answers.ts';
 import { ClusterError } from '../../../daemon/errors.ts';
+import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { lockOperations } from '../../../daemon/operations/leases/lock.ts';
 import type { StatusAnswer } from '../../../daemon/operations/overview/overview-answers.ts';
@@ -19,7 +20,12 @@ import { FakeNode, runOperation } from './fake-node.ts';
 import type { RunOptions } from './fake-node.ts';
 
 const tools = { guardSocket: () => '/run/x/guard/guard.sock' } as unknown as HostTools;
-const all = [...leaseOperations, ...applyOperations, ...lockOperations(tools)];
+const all = [
+  ...leaseOperations,
+  forceActiveOperation(tools),
+  ...applyOperations,
+  ...lockOperations(tools),
+];
 
 let node: FakeNode;
 let leases: FakeLeases;
@@ -353,7 +359,7 @@ describe('moving a lease', () => {
       return { isOk: true, epoch: 5 };
     };
     const onProgress = (text: string) => reported.push(text);
-    await run('lease/force-active', { name: 'db', confirm: 'db' }, { onProgress });
+    await run('lease/force-active', { name: 'db', confirm: 'db', noWait: true }, { onProgress });
     expect(reported.at(-1)).toBe('service db: active on h1');
   });
 
@@ -706,7 +712,11 @@ describe('parking and forcing leases', () => {
     }
     expect(leases.commands).toEqual([]);
     leases.answer = () => ({ isOk: true, epoch: 5 });
-    const answer = await run<MoveAnswer>('lease/force-active', { name: 'db', confirm: 'db' });
+    const answer = await run<MoveAnswer>('lease/force-active', {
+      name: 'db',
+      confirm: 'db',
+      noWait: true,
+    });
     expect(answer).toMatchObject({ from: 'h2', to: 'h1', epoch: 5 });
     expect(leases.commands).toEqual([{ kind: 'force-active', name: db, of: node.host('h2').id }]);
   });
@@ -735,7 +745,7 @@ describe('parking and forcing leases', () => {
       command.kind === 'force-active' && command.of === holder
         ? { isOk: true, epoch: 5 }
         : { isOk: false, code: 'LEASE_BUSY', details: { name: db, reason: 'parked', holder } };
-    const force = () => run('lease/force-active', { name: 'db', confirm: 'db' });
+    const force = () => run('lease/force-active', { name: 'db', confirm: 'db', noWait: true });
     await expect(force()).rejects.toMatchObject({ code: 'LEASE_BUSY' });
     node.host('h2').liveness = 'left';
     node.changed();
@@ -743,7 +753,8 @@ describe('parking and forcing leases', () => {
   });
 
   test('force-active applies only to the holder that the user confirmed, not to one that took over since', async () => {
-    const force = (of: string) => run('lease/force-active', { name: 'db', confirm: 'db', of });
+    const force = (of: string) =>
+      run('lease/force-active', { name: 'db', confirm: 'db', of, noWait: true });
     leases.setFact('h3', { held: [{ name: db, epoch: 5, state: 'active' }] });
     await expect(force('h2')).rejects.toMatchObject({ code: 'LEASE_BUSY' });
     expect(leases.commands).toEqual([]);

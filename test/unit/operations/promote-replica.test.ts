@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import type { MoveAnswer } from '../../../daemon/operations/leases/lease-answers.ts';
+import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import type { StorageRow } from '../../../plugins/storage/operations/storage-answers.ts';
 import { storageOperations } from '../../../plugins/storage/operations/storage.ts';
@@ -26,8 +27,9 @@ const remote: RunOptions['remote'] = (host, { command, params }) => {
   calls.push([name, command, params]);
   return Promise.resolve({ to: command === 'release' ? null : name });
 };
+const tools = { plugin: () => ({ problemOf: () => null }) } as unknown as HostTools;
 const run = <T>(name: string, given: object = {}): Promise<T> =>
-  runOperation([...leaseOperations, ...applyOperations], name, given, {
+  runOperation([...leaseOperations, forceActiveOperation(tools), ...applyOperations], name, given, {
     node,
     leases,
     remote,

@@ -1,4 +1,4 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { knownLevel, levelPut } from '../../../crdt/levels.ts';
 import type { StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { storageTable } from '../../../plugins/storage/cli/views.ts';
@@ -11,6 +11,7 @@ import type {
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { hostOperations } from '../../../daemon/operations/hosts/host.ts';
 import type { MoveAnswer } from '../../../daemon/operations/leases/lease-answers.ts';
+import { forceActiveOperation } from '../../../daemon/operations/leases/force-active.ts';
 import { leaseOperations } from '../../../daemon/operations/leases/lease.ts';
 import { roleOperations } from '../../../daemon/operations/hosts/role.ts';
 import { serviceOperations } from '../../../daemon/operations/services/service.ts';
@@ -24,6 +25,7 @@ import type { RunOptions } from './fake-node.ts';
 
 /** The calls made to the local host's storage plugin. */
 const asked: string[] = [];
+let mountError: string | null = null;
 const plugin = {
   accept: async (id: string) => void asked.push(`accept ${id}`),
   removeAside: async (path: string, name: string) => {
@@ -33,6 +35,14 @@ const plugin = {
     return isThere;
   },
   restoreAside: async (id: string, name: string) => void asked.push(`restore ${id} ${name}`),
+  problemOf: () => null,
+  activate: async () => {
+    if (mountError !== null) throw new Error(mountError);
+  },
+  startingEmpty: (id: string, takeOver: () => Promise<unknown>) => {
+    asked.push(`empty ${id}`);
+    return takeOver();
+  },
   flush: async () => {
     asked.push('flush');
     return [];
@@ -46,6 +56,7 @@ const all = [
   ...roleOperations,
   ...serviceOperations,
   ...leaseOperations,
+  forceActiveOperation(tools),
 ];
 
 const file = `apiVersion: trellis/v1
@@ -129,6 +140,9 @@ test('restores quarantined data on its host once nothing writes to the storage',
     'run these commands in order: `trellis lease switch dbdata --to h1`, `trellis service stop pg --wait`, `trellis storage restore dbdata aside-copy-3-41 --host h1`, `trellis service start pg`; newer writes are then quarantined, not lost',
   );
   leases.setFact('h2', { held: [] });
+  expect(await refusal()).toContain(
+    'in order: `trellis lease force-active dbdata --host h1 --empty`, `trellis service stop pg',
+  );
   leases.hold(`storage/prod/${id}`, 5, { title: 'storage dbdata' });
   expect(await refusal()).toContain('`trellis service stop pg --wait`');
   await run('service/stop', { service: 'pg' });
@@ -142,12 +156,14 @@ test('restores quarantined data on its host once nothing writes to the storage',
 });
 
 describe('a service whose data is on a dead host', () => {
-  const says = async (driver: 'sync' | 'local', other: object | null) => {
+  const repository =
+    'secrets: { pw: {} }\nrepositories:\n  offsite: { url: /srv/backups, passwordSecret: pw }\n';
+  const says = async (driver: 'sync' | 'local', other: object | null, more = '') => {
     const node = new FakeNode(['h1', 'h2']);
     // Only h1 has the role during planning, so that the service is placed there.
     node.host('h1').roles = ['db'];
     const leases = new FakeLeases(node, ['h1', 'h2']);
-    const text = `${file.replace('driver: sync', `driver: ${driver}`)}services:
+    const text = `${file.replace('driver: sync', `driver: ${driver}${more}`)}${more.includes('backup') ? repository : ''}services:
   pg: { role: db, image: demo/pg:1, follows: dbdata }
 `;
     await runOperation(all, 'desired/apply', { text }, { node, leases });
@@ -192,6 +208,20 @@ describe('a service whose data is on a dead host', () => {
     const { service: local } = await says('local', { lagMs: null, hasFiles: false });
     expect(local?.cause).toContain('no other host has a replica');
     expect(local?.todo).toContain('`trellis storage init dbdata --on HOST`');
+  });
+
+  test('is told to start from quarantined data, then from a backup, and only then empty', async () => {
+    const none = { state: 'absent', epoch: 0, version: 0, hasFiles: false };
+    const quarantined = { name: 'aside-2', epoch: 2, version: 9, writtenAtMs: 86_400_000 };
+    const backup = ', backup: { repository: offsite }';
+    const { service } = await says('sync', { ...none, quarantined }, backup);
+    expect(service?.cause).toContain('the quarantined data aside-2, last updated at 1970-01-02');
+    expect(service?.todo).toMatch(
+      /force-active dbdata --host h2`; .*backup restore dbdata` afterward$/,
+    );
+    expect((await says('sync', none, backup)).service?.todo).toMatch(
+      /restore a backup: .*--host h2 --empty` and then `trellis backup restore dbdata`; to start with empty/,
+    );
   });
 
   test('is not reported as waiting if a replica can take over', async () => {
@@ -480,7 +510,26 @@ services: { pg: { role: db, image: x } }
     ]);
     says('h1', { ...copy, epoch: 4, version: 8, lagMs: 60_000 });
     await expect(force({ dryRun: true })).rejects.toThrow(/h3 has a newer replica than h1/);
-    await force({ confirm: 'pg', empty: true });
+    await force({ confirm: 'pg', empty: true, noWait: true });
     expect(leases.commands).toMatchObject([{ kind: 'force-active' }]);
+    expect(asked.at(-1)).toMatch(/^empty /);
+  });
+
+  test('are not replaced by force-active --empty if they are in sync', async () => {
+    await run('desired/apply', { text: yaml(', exclusive: true, driver: sync', true) });
+    says('h1', { state: 'replica', hasFiles: true, isInSync: true, epoch: 4, lagMs: 0 });
+    const given = { name: 'pg', empty: true, dryRun: true };
+    const { plan } = await run<MoveAnswer>('lease/force-active', given);
+    expect(plan?.at(-1)).toMatch(/^the storage starts from the data on h1/);
+  });
+
+  test('fail force-active with the cause if they cannot be mounted', async () => {
+    await run('desired/apply', { text: yaml(', exclusive: true, driver: sync', true) });
+    leases.answer = () => ({ isOk: true, epoch: 5 });
+    mountError = 'wrong fs type';
+    onTestFinished(() => void (mountError = null));
+    await expect(run('lease/force-active', { name: 'pg', confirm: 'pg' })).rejects.toThrow(
+      'did not become ready on h1: its data cannot be mounted: wrong fs type',
+    );
   });
 });

@@ -53,9 +53,10 @@ export class SnapshotReplicator implements Replicator {
     const opened = new SnapshotReplicator(parts, subvolumes, await subvolumes.list());
     if (role === 'copy' && opened.#history.current === undefined)
       await opened.#save({ role: 'none' });
+    else if (role === 'copy') parts.status.receivedAtMs = opened.#history.current?.atMs ?? null;
     // Epoch 0 means that this storage has never had data on this host, so any existing data was left at this path by a
     // removed storage. Keep it mounted.
-    if (role !== 'active' && epoch > 0) await opened.#retireLive(`${epoch}`);
+    if (role !== 'active' && epoch > 0) await opened.retireLive(`${epoch}`);
     else if (await subvolumes.hasLive()) await subvolumes.mount('in-the-way');
     return opened;
   }
@@ -74,7 +75,7 @@ export class SnapshotReplicator implements Replicator {
       status.state = await layout.promote(status.state, epoch);
       return;
     }
-    await this.#retireLive(`before-${epoch}`);
+    await this.retireLive(`before-${epoch}`);
     await this.subvolumes.replaceLive(this.subvolumes.filesOf(snapshot));
     const roots = await rootsOf(this.subvolumes.live, []);
     const next = promoted(status.state, epoch);
@@ -102,12 +103,26 @@ export class SnapshotReplicator implements Replicator {
       (await subvolumes.isLiveSameAs(status.state.snapshot));
     // Save a snapshot of the data before changing the saved state, and delete the data only afterward, so that a crash
     // in between loses nothing.
-    if (!isTakenOver && (await subvolumes.hasLive()))
+    if (!isTakenOver && (await hasEntries(subvolumes.live)))
       await subvolumes.setAside(subvolumes.live, `${status.state.epoch}`);
-    await this.#save({ role: isTakenOver ? 'copy' : 'none' });
+    await (isTakenOver ? this.#save({ role: 'copy' }) : this.#keepReplicated(epoch));
     this.#hasObsoleteLive = true;
     await this.#removeObsoleteLive();
     return isTakenOver;
+  }
+
+  /** Makes the newest snapshot that the primary with this lease epoch descends from an outdated replica, if there is one. */
+  async #keepReplicated(epoch: number): Promise<void> {
+    const { status, layout } = this.#parts;
+    const { id, epoch: quarantinedEpoch } = status.state;
+    for (const one of this.#history.trusted.toReversed()) {
+      const replica = id.startsWith(one.storage) ? status.asReplica(one, epoch) : null;
+      if (replica === null) continue;
+      status.state = await layout.write({ ...replica, snapshot: one.name, quarantinedEpoch });
+      status.receivedAtMs = one.atMs;
+      return;
+    }
+    await this.#save({ role: 'none' });
   }
 
   /** Removing the live data rewrites fstab. If the root disk is full, that is tried again before each transfer. */
@@ -125,8 +140,9 @@ export class SnapshotReplicator implements Replicator {
 
   async setReplicaAside(name: string): Promise<void> {
     const { current } = this.#history;
-    if (current !== undefined)
-      await this.subvolumes.setAside(this.subvolumes.filesOf(current.name), name);
+    const files = current && this.subvolumes.filesOf(current.name);
+    if (files !== undefined && (await hasEntries(files)))
+      await this.subvolumes.setAside(files, name);
     await this.#save({ role: 'none' });
   }
 
@@ -260,7 +276,9 @@ export class SnapshotReplicator implements Replicator {
    * Removes the writable data from a host that is not the primary. Unless it is identical to the replica, a copy is
    * quarantined (kept for an operator to review).
    */
-  async #retireLive(asideName: string): Promise<void> {
+  async retireLive(asideName: string): Promise<void> {
+    await this.#removeObsoleteLive();
+    this.#hasObsoleteLive = false;
     if (!(await this.subvolumes.hasLive())) return;
     const { role, snapshot } = this.#parts.status.state;
     const isRedundant = role === 'copy' && (await this.subvolumes.isLiveSameAs(snapshot));

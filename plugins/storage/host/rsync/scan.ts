@@ -26,6 +26,8 @@ export interface Scan {
   readonly isSettled: boolean;
   readonly bytes: number;
   readonly entries: number;
+  /** The newest modification time in the tree. */
+  readonly writtenAtMs: number;
   /** The total size of the files that changed in the last few seconds, and the largest of them. */
   readonly busy: {
     readonly bytes: number;
@@ -43,10 +45,12 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   const fromMs = Math.min(Date.now() - stampStepMs, stampedUntilMs);
   const stamps: number[] = [];
   let bytes = 0;
+  let writtenNs = 0n;
   const busy = { bytes: 0, largest: '', largestBytes: 0 };
   const entries = await walk(root, (path, found) => {
     const isRoot = path.length === 0;
     bytes += found.isFile() ? Number(found.size) : 0;
+    if (!isRoot && found.mtimeNs > writtenNs) writtenNs = found.mtimeNs;
     const ctimeMs = Number(found.ctimeNs / 1_000_000n);
     if (ctimeMs >= fromMs) stamps.push(ctimeMs);
     if (found.isFile() && Math.abs(Date.now() - ctimeMs) < busyMs) {
@@ -67,7 +71,9 @@ export async function scanTree(root: string, stampedUntilMs = Infinity): Promise
   // Timestamps far in the future come from a clock that was set back, and new writes will get different ones.
   const untilMs = Date.now() + stampStepMs;
   const isSettled = !stamps.some((stamp) => stamp <= untilMs);
-  return { fingerprint: hash.digest('hex').slice(0, 32), isSettled, bytes, entries, busy };
+  const fingerprint = hash.digest('hex').slice(0, 32);
+  const writtenAtMs = Number(writtenNs / 1_000_000n);
+  return { fingerprint, isSettled, bytes, entries, writtenAtMs, busy };
 }
 
 /** Like `scanTree`, but if a file changed too recently for its timestamp to be reliable, waits briefly and scans again. */
