@@ -15,7 +15,7 @@ import {
   snapshotsDiffer,
 } from '../../../plugins/storage/host/btrfs/commands.ts';
 import { receiveSnapshot, sendSnapshot } from '../../../plugins/storage/host/btrfs/transfer.ts';
-import { mountAt } from '../../../plugins/storage/host/disks.ts';
+import { mountAt } from '../../../plugins/shared/disks.ts';
 
 /** The functions of `node:fs` that the cases use. */
 export interface Files {
