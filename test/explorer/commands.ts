@@ -104,6 +104,15 @@ export const otherCommands: Group = {
   'storage discard': { weight: 2, args: ofQuarantined },
 };
 
+export const snapshotCommands: Group = {
+  'storage snapshot': { weight: 1, args: ofProject },
+  'storage rollback': { weight: 2, args: ({ project }) => `${project} --to 2s` },
+  'storage convert': {
+    weight: 3,
+    args: ({ project, hasSnapshots }) => `${project} --to ${hasSnapshots ? 'rsync' : 'snapshots'}`,
+  },
+};
+
 export const secretCommands: Group = {
   'secret put': { weight: 4, args: ofSecret },
   'secret import': { weight: 1, args: ({ project }) => `- --prefix ${project}.` },
@@ -197,6 +206,7 @@ export const generated: Group = Object.fromEntries(
   [
     ...Object.values(extraCommands),
     secretCommands,
+    snapshotCommands,
     serviceCommands,
     hostCommands,
     otherCommands,

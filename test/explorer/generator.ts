@@ -10,6 +10,7 @@ import {
   otherCommands,
   secretCommands,
   serviceCommands,
+  snapshotCommands,
   type Group,
 } from './commands.ts';
 import { isPossible } from './faults.ts';
@@ -19,7 +20,8 @@ import type { HostState, State } from './state.ts';
 import type { HostAction, Step } from './steps.ts';
 
 /** Returns steps, or none if this kind of step does not apply now. */
-type Kind = (state: State, project: Project) => readonly Step[];
+type Kind = (state: State, project: Project) => readonly (Step | LateSteps)[];
+type LateSteps = (state: State) => readonly Step[];
 
 const layouts = [
   'one',
@@ -49,7 +51,8 @@ export class Generator {
   readonly #kinds: readonly Kind[];
   /** The kinds that the current round has not used yet. */
   readonly #round: Kind[] = [];
-  readonly #queue: Step[] = [];
+  /** A function stands for steps that depend on how the cluster reacts to those before. */
+  readonly #queue: (Step | LateSteps)[] = [];
   readonly #down = new Set<Project>();
   /** The checks after the last generated step. */
   readonly #ending: readonly Step[];
@@ -104,6 +107,7 @@ export class Generator {
     if (projects.some((one) => one.features.includes('secret')))
       always.push(this.#commands(secretCommands));
     if (seed > lastFixedSeed && seed % 4 < 2) always.push(this.#engineFaults());
+    else if (seed > lastFixedSeed) always.push(this.#storageSteps());
     // The first scheduled backup.
     if (extra === 'backups')
       this.#queue.push({ kind: 'jump', hours: 1 }, { kind: 'wait', seconds: 6 });
@@ -126,7 +130,10 @@ export class Generator {
         this.#queue.push({ kind: 'wait', seconds: random.pick(pauseSeconds) });
       if (this.#left === 0) this.#queue.push(...this.#ending);
     }
-    return this.#queue.shift() ?? null;
+    const next = this.#queue.shift() ?? null;
+    if (typeof next !== 'function') return next;
+    this.#queue.unshift(...next(state));
+    return this.next(state);
   }
 
   #faults(): readonly (readonly [weight: number, Kind])[] {
@@ -159,6 +166,11 @@ export class Generator {
     ];
   }
 
+  #storageSteps(): readonly (readonly [weight: number, Kind])[] {
+    const secondFailure: Kind = (state, project) => this.#secondFailure(state, project);
+    return [[6, secondFailure], ...this.#commands(snapshotCommands)];
+  }
+
   /** Only a container that has run remembers the IDs of its networks. */
   #pruneFormerPrimary(state: State, project: Project): readonly Step[] {
     const host = state.host(state.primaries.get(project) ?? '');
@@ -185,7 +197,7 @@ export class Generator {
           host: target.name,
           offHost: state.members(target.env).find(({ isOn }) => !isOn)?.name,
           quarantined: state.quarantined.find((one) => one.startsWith(`${project.name} `)),
-          hasSnapshots: !state.canJump,
+          hasSnapshots: state.setup.method === 'btrfs',
           pick: (...values) => random.pick(values),
         });
         const others = usable.filter((host) => host !== target);
@@ -261,6 +273,25 @@ export class Generator {
       { kind: 'wait', seconds: 6 },
       cut,
       { kind: 'host', host: host.name, action: 'power on' },
+    ];
+  }
+
+  /** The primary loses power, and so does its successor, just before or after the first one returns. */
+  #secondFailure(state: State, project: Project): ReturnType<Kind> {
+    const random = this.#random;
+    const first = state.host(state.primaries.get(project) ?? '');
+    if (first?.isOn !== true) return [];
+    const boot: Step = { kind: 'host', host: first.name, action: 'power on' };
+    const cut: LateSteps = ({ primaries }) => {
+      const host = primaries.get(project) ?? first.name;
+      return host === first.name ? [] : [{ kind: 'host', host, action: 'power off' }];
+    };
+    const pause: Step = { kind: 'wait', seconds: random.pick([0.5, 3]) };
+    return [
+      { kind: 'host', host: first.name, action: 'power off' },
+      { kind: 'wait', seconds: 14 },
+      ...(random.chance(0.7) ? [cut, boot] : [boot, pause, cut]),
+      ...(random.chance(0.7) ? [{ kind: 'check status' } as const] : []),
     ];
   }
 
