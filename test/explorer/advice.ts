@@ -1,5 +1,7 @@
 /** Finds the commands that findings and errors suggest, and holds the Advice check. */
 import type { Finding } from '../../daemon/health/findings/finding.ts';
+import type { Client } from './client.ts';
+import type { CommandResult } from './cluster.ts';
 import { act } from './faults.ts';
 import { outputOf } from './operator.ts';
 import { definitionOf, mayRun, runCommand } from './run-command.ts';
@@ -8,6 +10,10 @@ import { Violation, type HostState } from './state.ts';
 
 /** The sentence around these commands says on which host to run them. */
 const forOtherHost = /^(leave|join|init|invite|lease yield(?! --undo))\b/;
+/** How long a database may take to start after the command that was meant to start it. */
+const startMsMax = 30_000;
+/** How many causes of one outage are dealt with in turn. */
+const roundsMax = 3;
 
 /** Returns the suggested commands that change something, ready to run. `host` is used where any host will do. */
 export function suggestedCommands(text: string, host: string): readonly string[] {
@@ -36,7 +42,10 @@ function confirmed(line: string): string {
 
 /**
  * The Advice check, while the faults last. Every suggested query must work. So must the first suggested change, or else
- * its error must suggest a command that does. The Writes and Preview checks cover what it does to data.
+ * its error must suggest a command that does. A database that was down must then start, or get other advice.
+ *
+ * If a running host has a copy, in quarantine or not, there must be a suggestion. If that is a takeover, it must succeed
+ * at once, and start the database with every write that a running host has.
  */
 export async function checkAdvice(
   run: Run,
@@ -60,10 +69,6 @@ export async function checkAdvice(
     const output = outputOf(await run.operator.run(host.name, line));
     if (/^error [A-Z_]+/m.test(output)) throw fail(line, output);
   }
-  const [line] = suggestedCommands(
-    findings.find(({ severity }) => severity === 'bad')?.todo ?? '',
-    host.name,
-  );
   // A host that is declared lost must be off, and changes need a working host.
   const isFaulty = run.state
     .members(host.env)
@@ -71,14 +76,99 @@ export async function checkAdvice(
       (one) =>
         one.isOn && (one.isIsolated || one.isDiskFull || one.isPluginBroken || !one.hasDaemon),
     );
-  if (line === undefined || isFaulty || !mayRun(run, host, line)) return;
+  let finding = isFaulty ? undefined : findings.find(isBad);
+  for (let round = 0; finding !== undefined && round < roundsMax; round++) {
+    if (!(await follow(run, host, finding))) return;
+    finding = (await outagesOn(run, host))[0];
+  }
+}
+
+/** Runs the first change that a finding suggests, and checks its effect. Returns false if it cannot be followed. */
+async function follow(run: Run, host: HostState, finding: Finding): Promise<boolean> {
+  const fail = (problem: string): Violation =>
+    new Violation(
+      'Advice',
+      `${problem}\nThe finding on ${host.name} was:\n${finding.text}\n${finding.todo}`,
+    );
+  const onDisks = await readRunningDisks(run, host.env);
+  const down = clientsDownIn(run, finding).map((client) => ({
+    client,
+    kept: client.writes.presentIn(onDisks),
+  }));
+  const hasCopy = down.some(({ kept }) => kept.length > 0);
+  if (hasCopy && !finding.todo.includes('`trellis '))
+    throw fail('no command is suggested, although a running host has a copy');
+  const [first] = suggestedCommands(finding.todo, host.name);
+  if (first === undefined || !mayRun(run, host, first)) return false;
+
+  const result = await runSuggested(run, host, first);
+  const isTakeover = hasCopy && first.startsWith('lease force-active ');
+  if (result.code !== 0) {
+    const next = suggestedCommands(outputOf(result), host.name).find((one) => one !== first);
+    if (isTakeover || next === undefined || (await runSuggested(run, host, next)).code !== 0)
+      throw fail(`\`${first}\` failed: ${outputOf(result)}`);
+  }
+  const untilMs = run.cluster.nowMs() + startMsMax;
+  for (const { client, kept } of down) {
+    const { name } = client.project;
+    const mustStart = first.startsWith(`lease force-active ${name} `);
+    while (!client.isServed && run.cluster.nowMs() < untilMs) await run.wait(1_000);
+    if (client.isServed) {
+      const missing = kept.filter((id) => client.lastReply?.writes.includes(id) !== true);
+      if (!mustStart || missing.length === 0) continue;
+      throw fail(
+        `\`${first}\` started ${name} without ${missing.join()}, which a running host has`,
+      );
+    }
+    const next = (await outagesOn(run, host)).find((one) =>
+      clientsDownIn(run, one).includes(client),
+    );
+    // An outage can have several causes, each with its own advice.
+    if (mustStart || next === undefined || next.todo === finding.todo)
+      throw fail(`\`${first}\` did not start ${name}: ${next?.text ?? 'no finding says why'}`);
+  }
+  return true;
+}
+
+async function runSuggested(run: Run, host: HostState, line: string): Promise<CommandResult> {
+  await checkEmptyAdvice(run, host, line);
   const isForced = line.startsWith('env force-voters') && !line.includes('--confirm ');
   const result = await runCommand(run, host, isForced ? `${line} --confirm ${host.env}` : line);
   if (isForced) await bringBack(run, host.env);
-  if (result.code === 0) return;
-  const next = suggestedCommands(outputOf(result), host.name).find((one) => one !== line);
-  if (next === undefined || (await runCommand(run, host, next)).code !== 0)
-    throw fail(line, outputOf(result));
+  return result;
+}
+
+/** Returns the findings that report a database which the client cannot use. */
+async function outagesOn(run: Run, host: HostState): Promise<readonly Finding[]> {
+  const findings = (await run.operator.query<Finding[]>(host.name, 'findings')) ?? [];
+  return findings.filter((one) => isBad(one) && clientsDownIn(run, one).length > 0);
+}
+
+function isBad({ severity }: Finding): boolean {
+  return severity === 'bad';
+}
+
+function clientsDownIn({ clients }: Run, { down = [] }: Finding): readonly Client[] {
+  return clients.filter(
+    ({ isServed, project }) => !isServed && down.includes(`${project.name}-db`),
+  );
+}
+
+/** Fails if a suggested command would take over with empty storage, although a running host has a copy. */
+export async function checkEmptyAdvice(run: Run, host: HostState, line: string): Promise<void> {
+  const name = /^lease force-active (\S+) .*--empty/.exec(line)?.[1];
+  const client = run.clients.find(({ project }) => project.name === name);
+  const kept = client?.writes.presentIn(await readRunningDisks(run, host.env)) ?? [];
+  if (kept.length > 0)
+    throw new Violation(
+      'Advice',
+      `${host.name} suggests \`${line}\`, although a running host has a copy with ${kept.at(-1)}`,
+    );
+}
+
+async function readRunningDisks({ state, cluster }: Run, env: string): Promise<readonly string[]> {
+  const disks = await Promise.all(state.usable(env).map(({ name }) => cluster.readDisk(name)));
+  return disks.flatMap(({ writes }) => writes);
 }
 
 /** Hosts that were declared dead return while the survivor is online, as the manual requires. */

@@ -6,7 +6,7 @@
 import type { HostRow } from '../../daemon/operations/hosts/host-answers.ts';
 import type { LeaseRow } from '../../daemon/operations/leases/lease-answers.ts';
 import type { PoolList } from '../../plugins/block/answers.ts';
-import { suggestedCommands } from './advice.ts';
+import { checkEmptyAdvice, suggestedCommands } from './advice.ts';
 import type { Client } from './client.ts';
 import { undoOf } from './commands.ts';
 import { healAll } from './faults.ts';
@@ -63,6 +63,7 @@ async function recover(run: Run, client: Client, commands: readonly CommandStep[
     const host = state.host(anyHost());
     if (ran.has(line) || host === undefined || !mayRun(run, host, line)) return [];
     client.secret.checkAdvice(line);
+    await checkEmptyAdvice(run, host, line);
     const result = await runCommand(run, host, line);
     await run.checkDisks();
     if (result.code === 0) ran.add(line);

@@ -79,6 +79,11 @@ export class Writes {
     return this.#missingFrom(writes).length === 0;
   }
 
+  /** Returns the acknowledged writes that are among these. */
+  presentIn(writes: readonly string[]): readonly string[] {
+    return this.#acknowledged.flatMap(({ id }) => (writes.includes(id) ? id : []));
+  }
+
   /** Returns the age of the oldest acknowledged write that a copy lacks, or 0. */
   lagMs(writes: readonly string[], nowMs: number): number {
     return nowMs - (this.#missingFrom(writes)[0]?.atMs ?? nowMs);
