@@ -2,6 +2,7 @@
 import { operationHookOwners, operationHooks } from '../../plugins/generated/hooks.ts';
 import type { NodeApi } from '../node-api.ts';
 import type { BackgroundWork, Check, OperationHooks } from '../operations/operation-hooks.ts';
+import type { HookResult } from '../plugin-calls.ts';
 import type { Problem } from './problem.ts';
 import type { HostRow } from '../operations/hosts/host-answers.ts';
 import { stoppedNotes } from '../operations/hosts/stopped-roles.ts';
@@ -25,18 +26,19 @@ export function collectFromHooks<Name extends keyof OperationHooks, T>(
 ): readonly T[] {
   return operationHooks.flatMap((hooks, index) => {
     const hook = hooks[name];
-    return hook === undefined ? [] : callHook(node, index, task, () => run(hook));
+    return hook === undefined ? [] : (callHook(node, index, task, () => run(hook)).value ?? []);
   });
 }
 
-function callHook<T>(
+/** Calls a hook of the plugin at `index` in `operationHooks`. */
+export function callHook<T>(
   node: NodeApi,
   index: number,
   task: string,
-  run: () => readonly T[],
-): readonly T[] {
+  run: () => T,
+): HookResult<T> {
   const named = node.env === node.homeEnv ? task : `${task} for ${node.env}`;
-  return node.pluginCalls.call(operationHookOwners[index]!, named, run).value ?? [];
+  return node.pluginCalls.call(operationHookOwners[index]!, named, run);
 }
 
 /** Runs the chosen checks. One that fails keeps its last problems, as in `collectFromHooks`. */
@@ -50,7 +52,7 @@ export function checkedProblems(
       if (!isChosen(check)) return [];
       const isFirst = checks.findIndex(({ code }) => code === check.code) === position;
       const task = `the check ${check.code}${isFirst ? '' : ` #${position + 1}`}`;
-      return callHook(node, index, task, () => problemsOf(check, node, nowMs));
+      return callHook(node, index, task, () => problemsOf(check, node, nowMs)).value ?? [];
     }),
   );
 }

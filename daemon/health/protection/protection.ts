@@ -10,6 +10,7 @@ import type { Plan, PlanInputs } from '../../../crdt/plan.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { holderOf, type LeaseWorld } from '../../operations/leases/lease-view.ts';
 import { leaseNameOfService, leaseSubjects, type LeaseSubject } from '../../plan/leases/leases.ts';
+import { callHook } from '../checks.ts';
 import { leaseRefusals, serviceReasons, tieOf, tooFewHosts } from './configuration.ts';
 import { MemoryCheck } from './memory.ts';
 import { regularServiceReason } from './regular-services.ts';
@@ -130,7 +131,11 @@ function judgeOf(scope: Scope): (group: Group) => Judgment {
     standbys(subject).ready.includes(name),
   );
   const quorum = quorumReason(world);
-  const ofPlugins = operationHooks.flatMap((hooks) => hooks.protection?.(world.node, inputs) ?? []);
+  const asked = operationHooks.flatMap((hooks, index) => {
+    const ask = () => hooks.protection?.(world.node, inputs);
+    return hooks.protection ? callHook(world.node, index, 'checking protection', ask) : [];
+  });
+  const ofPlugins = asked.flatMap(({ value, hasFailed }) => (hasFailed ? [] : (value ?? [])));
   const about = (subject: string, found: Found | null): Found | null =>
     found === null ? null : { subject, ...found };
   return ({ leases, services }) => ({
@@ -148,6 +153,7 @@ function judgeOf(scope: Scope): (group: Group) => Judgment {
         services.some(({ name }) => name === service) ? found : [],
       ),
       leases.length > 0 ? quorum : null,
+      asked.some(({ hasFailed }) => hasFailed) ? unchecked : null,
     ],
     standbys:
       scope.forecast === undefined ? leases.flatMap((subject) => standbys(subject).ready) : [],
@@ -158,6 +164,13 @@ const singleHost: Found = {
   code: 'single-host',
   text: 'cannot fail over because the environment has only one host',
   remedy: 'add two more with `trellis invite`',
+};
+
+const unchecked: Found = {
+  code: 'plugin-error',
+  kind: 'known',
+  text: 'cannot be checked for failover because a plugin has failed',
+  remedy: 'run `trellis findings`, and follow the finding `plugin-error`',
 };
 
 function verdictOf({ name, isStandalone }: Group, { found, standbys }: Judgment): Protection {

@@ -44,7 +44,7 @@ export const noFailoverCode = 'no-failover';
 
 /** Whether the reason's text can also follow a list of subjects, as those that begin with 'cannot' do. */
 export function fitsSeveral({ code, kind }: ProtectionReason): boolean {
-  const codes = ['single-host', 'no-quorum', 'no-capacity', 'parked'];
+  const codes = ['single-host', 'no-quorum', 'no-capacity', 'parked', 'plugin-error'];
   return codes.includes(code) || (code === 'no-standby' && kind !== 'preparing');
 }
 

@@ -24,6 +24,7 @@ async function runSteps(cluster: SimulatedCluster, script: Script): Promise<read
     const action = hostActions.find((one) => one === rest);
     let result = { code: 0, stdout: '', stderr: '' };
     if (host === 'wait') await cluster.wait(Number.parseFloat(rest) * 1_000);
+    else if (host === 'crashes') result.stdout = cluster.crashes().join('\n');
     else if (host === 'count') result.stdout = JSON.stringify(await countWork(cluster));
     else if (action !== undefined) await cluster.act(host, action);
     else result = await cluster.trellis(host, rest.split(' '), piped);

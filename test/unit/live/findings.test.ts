@@ -1,4 +1,9 @@
-import { beforeEach, describe, expect, test } from 'vitest';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { PluginErrors } from '../../../daemon/health/plugin-errors.ts';
+import { silentLog } from '../../../daemon/logger.ts';
+import type { OperationHooks } from '../../../daemon/operations/operation-hooks.ts';
+import { operationHooks } from '../../../plugins/generated/hooks.ts';
+import { ManualClock } from '../reconcile/manual-clock.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import type { Finding } from '../../../daemon/health/findings/finding.ts';
 import { alertOperations } from '../../../daemon/operations/overview/alert.ts';
@@ -283,6 +288,25 @@ describe('a process that listens on none of its declared ports', () => {
     world.say('site', { idlePort }, world.homeOf('site-1'));
     expect(findings()).toEqual([]);
   });
+});
+
+test('no project counts as protected while the protection hook of a plugin throws', async () => {
+  const text = `apiVersion: trellis/v1
+roles: { web: {}, db: {} }
+services: { site: { role: web, image: demo/site:1, count: { perRole: 2 } } }`;
+  world = await FakeCluster.make(text);
+  const clock = new ManualClock();
+  world.node.pluginCalls = new PluginErrors(clock, silentLog);
+  const states = (): string[] => world.look().protection.map(({ state }) => state);
+  expect(states()).toEqual(['protected']);
+  const hooks: OperationHooks = operationHooks.find((one) => 'protection' in one)!;
+  const bug = vi.spyOn(hooks, 'protection').mockThrow(new TypeError('no site'));
+  onTestFinished(() => bug.mockRestore());
+  expect(states()).toEqual(['unprotected']);
+  expect(ids()).toEqual(['plugin-error:sites on h1']);
+  bug.mockRestore();
+  await clock.advance(1_000);
+  expect([states(), ids()]).toEqual([['protected'], []]);
 });
 
 test('treats a crash-looping service as down even while it is briefly running', () => {

@@ -5,9 +5,10 @@ import {
   daemonPlugins as all,
 } from '../../../../plugins/generated/daemon.ts';
 import { plugins as names } from '../../../../plugins/list.ts';
+import { backgroundPlugin } from '../../../../plugins/shared/background-plugin.ts';
 import { currentOrNull } from '../kernel.ts';
 
-export const daemonPluginOwners = owners;
+export const daemonPluginOwners = [...owners, 'buggy'];
 
 const running = new Set([
   'storage',
@@ -23,7 +24,7 @@ const running = new Set([
   'git',
 ]);
 
-export const daemonPlugins = all.map((plugin, index): DaemonPlugin => {
+const listed = all.map((plugin, index): DaemonPlugin => {
   const idle: DaemonPlugin = { operations: (tools) => plugin.operations?.(tools) ?? [] };
   if (names[index] !== 'updates') return running.has(names[index]!) ? plugin : idle;
   // Automatic updates run only in clusters with the extra `registry`.
@@ -31,3 +32,20 @@ export const daemonPlugins = all.map((plugin, index): DaemonPlugin => {
     get: () => (currentOrNull()?.kernel.imageBuilds === 0 ? undefined : plugin.host?.bind(plugin)),
   });
 });
+
+const withBug: DaemonPlugin['host'] = ({ member, timers }) => {
+  const task = (): void => {
+    if (member.node.envView().isFrozen) throw new TypeError('the environment is frozen');
+  };
+  return {
+    plugin: backgroundPlugin('buggy'),
+    background: { start: () => void timers.every(1_000, task) },
+  };
+};
+
+/** On machines with the file `/etc/buggy-plugin`, its periodic task throws while the environment is frozen. */
+const buggy: DaemonPlugin = Object.defineProperty({}, 'host', {
+  get: () => (currentOrNull()?.machine.files.find('/etc/buggy-plugin') ? withBug : undefined),
+});
+
+export const daemonPlugins = [...listed, buggy];
