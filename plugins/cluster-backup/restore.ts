@@ -22,6 +22,7 @@ import {
   requirementPointer,
   unsealSeed,
 } from '../../daemon/sdk/trust.ts';
+import { rebuildPuts } from '../git/service.ts';
 import { vaultKey } from '../secrets/service.ts';
 import { readArchive, readHeader, tooNew, unusable, type Header } from './archive.ts';
 import { formatCounts } from './cli/views.ts';
@@ -150,6 +151,8 @@ export async function restoreConfiguration(
     context.signal.throwIfAborted();
     await editDocument(context, { message, puts: batch.map(putsOf).flatMap(withoutHostState) });
   }
+  const rebuild = rebuildPuts(node.envView());
+  if (rebuild.length > 0) await editDocument(context, { message, puts: rebuild });
   // A caller who has gone would never see the new recovery key.
   context.signal.throwIfAborted();
   const proposal = proposePresent(node);

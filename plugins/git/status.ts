@@ -32,6 +32,10 @@ export function operatorOf({ env }: Pick<NodeApi, 'env'>, project: string): stri
   return automationName('git', env, project);
 }
 
+export function isBuiltImage(project: string, image: string): boolean {
+  return image.startsWith(`${project}-`);
+}
+
 /** Lists what a deployment would overwrite, as 'KIND NAME HASH'. Pulled images and the values of secrets are not part of it. */
 export function fingerprintOf(view: EnvView, project: string): readonly string[] {
   const line = (what: string, value: unknown): string =>
@@ -40,7 +44,7 @@ export function fingerprintOf(view: EnvView, project: string): readonly string[]
     [...objectsOf(view, kind).values()]
       .filter(({ source }) => source === project)
       .map((one) => {
-        const isBuilt = 'image' in one && one.image.startsWith(`${project}-`);
+        const isBuilt = 'image' in one && isBuiltImage(project, one.image);
         const image = isBuilt ? view.images.get(one.image)?.imageId : null;
         return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
       }),

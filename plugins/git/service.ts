@@ -1,0 +1,24 @@
+/** What the git plugin offers to the restore of a cluster. */
+import type { LeafPut } from '../../crdt/document/leaves.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import { randomToken } from '../../daemon/sdk/codes.ts';
+import { recordPuts } from './schema.ts';
+import { fingerprintOf, isBuiltImage } from './status.ts';
+
+/** Requests a deployment of each project whose built images were not in the backup. Their absence is not drift. */
+export function rebuildPuts(view: EnvView): readonly LeafPut[] {
+  return [...(view.gitProjects?.values() ?? [])].flatMap(({ project, fingerprint }) => {
+    const unbuilt = [...view.services.values()].filter(
+      ({ source, image }) =>
+        source === project && isBuiltImage(project, image) && !view.images.has(image),
+    );
+    if (unbuilt.length === 0 || fingerprint === null) return [];
+    const isUnbuilt = (line: string): boolean =>
+      unbuilt.some(({ name }) => line.startsWith(`service ${name} `));
+    const lines = [
+      ...fingerprint.filter((line) => !isUnbuilt(line)),
+      ...fingerprintOf(view, project).filter(isUnbuilt),
+    ];
+    return recordPuts(project, { fingerprint: lines, request: randomToken(6), isPending: false });
+  });
+}
