@@ -80,6 +80,8 @@ export interface ContainerRuntime {
    * uses it.
    */
   removeVolume(name: string): Promise<void>;
+  /** Takes the bind mounts whose file system has changed as they are now, and describes each change. */
+  acceptHostPaths(isDryRun: boolean): Promise<readonly string[]>;
   /** Lists named, non-empty volumes that were not created by Trellis. */
   othersVolumes(): Promise<readonly UnmanagedVolume[]>;
   /** Returns the ID of a local image, or null if the engine does not have it. */

@@ -2,6 +2,7 @@ import type { DockerConfig } from './config.ts';
 import type { EngineParts } from './engine/engine.ts';
 import type { PreviousIdentity } from './containers/previous-identity.ts';
 import type { Gates } from './exclusive/gates.ts';
+import type { HostPaths } from './containers/host-paths.ts';
 import type { HostsFiles } from './network/hosts-files.ts';
 import type { Images } from './images/images.ts';
 import type { LastExits } from './status/last-exits.ts';
@@ -20,6 +21,7 @@ export interface BaseParts extends EngineParts {
   readonly previousIdentity: PreviousIdentity;
   readonly images: Images;
   readonly hosts: HostsFiles;
+  readonly hostPaths: HostPaths;
   readonly resources: ContainerResources;
   readonly volumes: Volumes;
   readonly startOrder: StartOrder;

@@ -22,6 +22,7 @@ import type { ExclusiveControl } from './exclusive/exclusive.ts';
 import { PreviousIdentity } from './containers/previous-identity.ts';
 import { Gates } from './exclusive/gates.ts';
 import { removeLeftoverHelpers } from './containers/helper-containers.ts';
+import { HostPaths } from './containers/host-paths.ts';
 import { HostsFiles } from './network/hosts-files.ts';
 import { namesFile } from './images/image-names.ts';
 import { imagesOf, imageFunctions } from './images/images.ts';
@@ -151,11 +152,13 @@ async function start(
       view: () => view,
       seen: (instance) => observer.containerOf(instance),
       missingSecrets: (instance) => parts.resources.files.missingSecrets(instance),
+      pathProblem: (instance) => parts.hostPaths.problemOf(instance),
       faultOf: (instance) => parts.containers.tracker.faultOf(instance),
       failingMs: (instance) => parts.containers.tracker.failingMs(instance),
       onGates: () => observer.gatesChanged(),
     }),
-    reconcile: async (desired, signal) => {
+    reconcile: async (given, signal) => {
+      const desired = parts.hostPaths.follow(given);
       view = desired;
       parts.gates.setView(desired);
       observer.setView(desired);
@@ -189,6 +192,7 @@ async function open(
     images: imagesOf({ ...base, registry, repository }),
     volumes: new Volumes(base),
     hosts: new HostsFiles(context),
+    hostPaths: new HostPaths(context),
   };
   const labels = new SelinuxLabels({ engine, log });
   const gates = new Gates();
@@ -322,6 +326,7 @@ async function purge(parts: Parts, signal: AbortSignal): Promise<void> {
   await parts.startOrder.written();
   await parts.trials.written();
   await parts.history.forget();
+  await parts.hostPaths.forget();
   const files = [
     'volumes.json',
     'volume-beginnings.json',
@@ -392,6 +397,7 @@ function runtimeOf(parts: Parts): ContainerRuntime {
       await volumes.remove(name);
       observer.changed();
     },
+    acceptHostPaths: (isDryRun) => parts.hostPaths.accept(isDryRun),
     othersVolumes: () => othersVolumes(engine),
     engine: async () => {
       const state = await engine.ping();

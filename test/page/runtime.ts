@@ -50,6 +50,7 @@ export function pageRuntime(engine: PageEngine, wallMs: () => number): Container
     },
     volumes: async () => [],
     removeVolume: async () => undefined,
+    acceptHostPaths: async () => [],
     othersVolumes: async () => [],
     localImageId: async () => null,
     registryAccess: () => Promise.reject(new Error('this engine has no registry')),

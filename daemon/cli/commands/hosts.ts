@@ -175,6 +175,19 @@ export const hostCommands = section('hosts', {
     answer: typed<RescanAnswer>(),
     view: ({ host }) => `refreshed the inventory of ${host}`,
   }),
+  'host accept-paths': command({
+    summary: 'Accept that the bind mounts of a host have changed',
+    about:
+      'A service does not start while a host path that it mounts is on another file system than before, has become read-only, or has ' +
+      'changed its type. After an intended change, this command lets the services start on the paths as they are now.',
+    ...mutation('operator'),
+    positionals: [hostArg],
+    flags: [dryRunFlag],
+    examples: ['trellis host accept-paths h2'],
+    answer: typed<{ readonly plan: readonly string[] }>(),
+    confirm: confirmDryRun,
+    view: ({ plan }) => plan.join('\n') || 'no host path has changed',
+  }),
   'host drain': command({
     summary: 'Move instances off a host and stop placing new ones on it',
     about:

@@ -12,6 +12,7 @@ import { findHost, runOn, selfHost } from '../find-host.ts';
 import { yieldNote } from '../leases/yielded-hosts.ts';
 import { memberOf, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { hostFactOf, hostRow, hostRows, instanceRows } from './host-rows.ts';
+import { runtimeOf } from '../images/image.ts';
 import { drainOperations } from './drain.ts';
 import { waitForHost } from './wait.ts';
 import { editAndPlan } from '../planning/planning.ts';
@@ -61,6 +62,15 @@ export function hostOperations(tools: HostTools): readonly Operation[] {
       if (host.id === node.self.host)
         return { host: host.name, inventory: await tools.rescanInventory() };
       return await runOn(context, host, callOf('host/rescan', {}));
+    }),
+    handle(hostCommands['host accept-paths'], async (context, given) => {
+      const node = nodeOf(context, given);
+      const [host, { dryRun }] = [findHost(node, given.host), given];
+      if (host.id !== node.self.host)
+        return await runOn(context, host, callOf('host/accept-paths', { host: host.name, dryRun }));
+      const changes = await runtimeOf(context).acceptHostPaths(dryRun);
+      const verb = dryRun ? 'accept' : 'accepted';
+      return { plan: changes.map((change) => `${verb} on ${host.name} that ${change}`) };
     }),
     handle(hostCommands['host set'], setHost),
     handle(hostCommands['host rename'], renameHost),

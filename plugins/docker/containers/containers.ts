@@ -145,6 +145,7 @@ export class Containers {
       if (!signal.aborted) batch.failures.push(toFailure(this.#parts, 'engine', error));
     }
     this.#tasks.close(batch);
+    batch.failures.push(...this.#parts.hostPaths.failures());
     const pending = [...this.#tasks.busy(), ...this.#postponed, ...this.#reloads.pending()];
     const outcome = { changes: [...batch.changes], failures: [...batch.failures] };
     return pending.length === 0 ? outcome : { ...outcome, pending };

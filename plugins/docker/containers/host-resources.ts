@@ -182,4 +182,9 @@ export function missingResourceError(
   );
 }
 
+export function changedPathError(reason: string, todo: string): PluginError {
+  const problem: StartProblem = 'missing-resource';
+  return new PluginError('CONFLICT', { reason, todo, problem }, reason);
+}
+
 export const provideTodo = 'provide it on that host; Trellis retries automatically';

@@ -8,7 +8,12 @@ import { type DesiredInstance, PluginError } from '../../api.ts';
 import type { Observed } from './diff.ts';
 import { parseStartFailure } from '../status/exit-reasons.ts';
 import { isAddressTaken, isMissing, reasonOf, takenPortIn, statusIn } from '../engine/errors.ts';
-import { explainMissing, missingResourceError, missingDevice } from './host-resources.ts';
+import {
+  changedPathError,
+  explainMissing,
+  missingResourceError,
+  missingDevice,
+} from './host-resources.ts';
 import { isOurs, label } from '../labels.ts';
 import { replacementRoleOf } from '../network/address-keys.ts';
 import { fixedPortsOf } from '../network/published.ts';
@@ -167,6 +172,8 @@ export class Lifecycle {
     await this.#assertPorts(instance);
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(resources.networks.hostName, missing);
+    const changed = await this.#parts.hostPaths.check(instance);
+    if (changed !== null) throw changedPathError(changed, this.#parts.hostPaths.todo);
     await resources.fillNetworkVolumes(instance);
     try {
       const timeoutMs = config.startTimeoutMs;

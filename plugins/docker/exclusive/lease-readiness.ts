@@ -17,6 +17,8 @@ export interface Known {
   view(): DesiredView | null;
   seen(instance: string): SeenContainer | null;
   missingSecrets?(instance: DesiredInstance): readonly string[];
+  /** Returns why a host path of the instance is not what it was, or null. */
+  pathProblem?(instance: DesiredInstance): string | null;
   /** Returns why the instance's container cannot be created, or null if no problem is known. */
   faultOf(instance: string): string | null;
   /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
@@ -41,11 +43,14 @@ export function isReadyButForFaults(
   const view = parts.view();
   if (view === null) return false;
   const wanted = instancesOf(lease, view).filter(({ isEnabled }) => isEnabled);
+  const blocked = wanted.filter((instance) => parts.pathProblem?.(instance));
   const missing = wanted.filter((instance) => {
     const seen = parts.seen(instance.instance);
-    return seen === null || !isUpToDate(instance, seen, view, parts);
+    return seen === null || blocked.includes(instance) || !isUpToDate(instance, seen, view, parts);
   });
-  const failing = missing.filter(({ instance }) => parts.failingMs(instance) >= faultMs);
+  const failing = missing.filter(
+    (one) => blocked.includes(one) || parts.failingMs(one.instance) >= faultMs,
+  );
   const isHeldBack = wanted.some(({ exclusive }) => exclusive?.heldBackBy !== undefined);
   // A GPU does not appear later as an image or a disk may, so the project would stay incomplete on this host.
   const lacksGpu = failing.some(
@@ -67,7 +72,7 @@ export function isReadyButForFaults(
 export function unpreparedReason(
   lease: string,
   parts: Known & { readonly later: string | undefined },
-): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back'> | null {
+): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back' | 'host-path'> | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
   // A lease may cover only a storage and have no instances.
@@ -81,6 +86,8 @@ export function unpreparedReason(
     const missing = seen?.isRunning === true ? [] : (parts.missingSecrets?.(instance) ?? []);
     if (missing.length > 0)
       return { code: 'secrets', text: `${instance.instance} ${secretWait(missing).text}` };
+    const path = seen?.isRunning === true ? null : (parts.pathProblem?.(instance) ?? null);
+    if (path !== null) return { code: 'host-path', text: path };
     const fault = isThere ? null : parts.faultOf(instance.instance);
     if (fault !== null)
       return { code: 'create-failed', text: `cannot create ${instance.instance}: ${fault}` };

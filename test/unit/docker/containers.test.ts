@@ -125,6 +125,7 @@ function rig(
       doubt: quiet,
     },
     previousIdentity,
+    hostPaths: { check: () => Promise.resolve(null), failures: () => [] },
     images: { pulls: { resolve }, names: { nameFor: () => Promise.resolve(null) } },
     hosts: { keep: () => Promise.resolve(), pathOf: () => '/h', doubt: quiet },
     volumes: {
