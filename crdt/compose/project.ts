@@ -22,7 +22,9 @@ export function projectOf(
     readonly loading: Loading;
     readonly idle: readonly MapEntry[];
   },
-  cluster: Partial<Pick<Project, 'imageChecks'>> & { readonly projectNetworks?: readonly string[] },
+  cluster: Partial<Pick<Project, 'imageChecks' | 'imported'>> & {
+    readonly projectNetworks?: readonly string[];
+  },
 ): Project {
   const { name, loading, active, idle, ...given } = found;
   const fromLabels = nodeAt(top.get(extensionKey)?.value, 'sitesFromLabels');
@@ -44,6 +46,7 @@ export function projectOf(
       flag(fromLabels, `${extensionKey}.sitesFromLabels`, loading.errors) === true,
     middlewares: middlewaresIn([...active, ...idle]),
     adopted: textsOf(nodeAt(top.get(extensionKey)?.value, 'adopted')),
+    imported: cluster.imported ?? [],
     containers,
     idle: new Map(idle.map(({ key, value }) => [key, textsOf(nodeAt(value, 'profiles'))])),
     off: new Set(

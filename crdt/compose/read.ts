@@ -79,6 +79,8 @@ export interface ComposeInput extends ComposeText {
   readonly imageChecks?: ReadonlyMap<string, boolean>;
   /** The networks that the cluster's projects declare, such as 'shop.back'. */
   readonly projectNetworks?: readonly string[];
+  /** The host directories that `trellis project import-dir` has copied into the project. */
+  readonly imported?: readonly string[];
   /** Omitted if the cluster cannot store secrets, in which case all values stay in the converted file. */
   readonly secrets?: SecretOptions | undefined;
 }

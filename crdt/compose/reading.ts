@@ -24,6 +24,8 @@ export interface Project extends Loading {
   readonly middlewares: readonly (readonly [name: string, value: string])[];
   /** The directories that `trellis adopt` has copied to the project's storage, and that are therefore not uploaded. */
   readonly adopted: readonly string[];
+  /** The host directories of which the project's storage has a copy that replaces them. */
+  readonly imported: readonly string[];
   /** Variables that should be passed through to containers but are not set. */
   readonly unpassed: Set<string>;
   /** Maps the Compose name of each enabled service to its cluster-wide name. */

@@ -9,6 +9,7 @@ import { hash32 } from '../hash32.ts';
 import { formatStoragePart, type StoragePart } from '../containers/mount-text.ts';
 import { formatNetworkVolume } from '../containers/network-volume.ts';
 import { isHostSpecific, missingPathWarning } from './host-paths.ts';
+import { directoryContaining, importedPart } from './imported-paths.ts';
 import { scopeOf, type PathScope } from './path-scopes.ts';
 import { plainPath } from './paths.ts';
 import { scalarText, nodeAt, textIn, itemsOf, entriesOf } from './nodes.ts';
@@ -247,6 +248,8 @@ function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | 
   // Absolute paths inside the project directory count as relative. They come from `${PWD}/data` or from `docker compose
   // config`.
   const source = written.startsWith('/') ? (files.inside(written) ?? plainPath(written)) : written;
+  const imported = directoryContaining(service.project.imported, source);
+  if (imported !== undefined) return importedMount(service, { ...mount, source }, imported);
   const isOwn = source.startsWith('.');
   const kind = files.isRemote && !isOwn ? 'other' : files.kind(source);
   if (isOwn && kind === 'missing' && (looksLikeFile(source, target) || !isMade))
@@ -254,6 +257,23 @@ function resolveHostPath(service: ServiceReading, mount: Mount): MountBacking | 
   const isCarried = sharedFiles.includes(source) && kind === 'file';
   if (isOwn || isCarried) return resolveProjectPath(service, { ...mount, source, kind });
   return bindMount(service, { ...mount, source }, kind === 'missing');
+}
+
+/** Resolves a host path to the project's own copy of `directory`, because the original is outdated. */
+function importedMount(
+  service: ServiceReading,
+  { at, source, isReadOnly }: Mount,
+  directory: string,
+): MountBacking | undefined {
+  const { name, pathScopes } = service.project;
+  const [part, scope] = [importedPart(directory, source), scopeOf(pathScopes, source)];
+  if (part !== null && scope === undefined) return { part, isReadOnly, begin: 'nothing' };
+  const fix =
+    scope === undefined
+      ? 'use only letters, digits and . _ @ + - in the path below it'
+      : `do not declare it ${scope}`;
+  const words = `${source}: the project has its own copy of ${directory}; ${fix}, or run \`trellis project import-dir ${name} ${shellQuote(directory)} --undo\``;
+  return service.error(at, 'volumes', words);
 }
 
 /**

@@ -4,6 +4,7 @@
  */
 import { readCompose, type ComposeProject, type ComposeInput } from '../../crdt/compose/read.ts';
 import { differencesOf } from '../../crdt/compose/differences.ts';
+import { directoryContaining } from '../../crdt/compose/imported-paths.ts';
 import { ignoredDifferences } from '../../crdt/compose/ignored-differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
@@ -19,7 +20,12 @@ import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError, refuse } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
-import { hasWritableMounts, storageParts, keepInitialContents } from './writable-mount-notes.ts';
+import {
+  hasWritableMounts,
+  importNotes,
+  storageParts,
+  keepInitialContents,
+} from './writable-mount-notes.ts';
 import {
   choosePinnedHost,
   pinToHost,
@@ -72,6 +78,8 @@ export interface ComposeClient {
    * failing.
    */
   readonly isApplied: boolean;
+  /** The host directories that an adoption imports. By default, the cluster says which the project has imported. */
+  readonly imported?: readonly string[];
   readonly files: ProjectFiles & { follow(project: ProjectSalt | null): void };
   /** The caller's environment variables, which override those in `.env`. */
   readonly variables: Variables;
@@ -114,7 +122,7 @@ export async function readProject(
     role: role ?? firstRole,
     mayMove: info.project?.mayMove ?? stay === null,
     profiles: requested ?? previous,
-    ...clusterFacts(info),
+    ...clusterFacts(info, client.imported),
   };
   const made = reader.whole(reading);
   const known = withoutNewLimits(made.text, info.level);
@@ -157,14 +165,18 @@ export async function readProject(
       ...checkSharing(client, { made, info, directory: project.directory, host: bound?.host }),
       ...(bound?.notes ?? []),
       ...fileNotes,
-      ...directoryNotes,
+      ...directoryNotes.concat(importNotes(desired, name)),
     ],
     inFile: (error) => errorInFile(error, file.fileName, made),
   };
 }
 
-function clusterFacts(info: ProjectGround): Pick<ComposeInput, 'imageChecks' | 'projectNetworks'> {
+function clusterFacts(
+  info: ProjectGround,
+  imported = info.imported ?? [],
+): Pick<ComposeInput, 'imageChecks' | 'projectNetworks' | 'imported'> {
   return {
+    imported,
     imageChecks: new Map(Object.entries(info.checks ?? {})),
     projectNetworks: (info.resources ?? []).flatMap(({ networks }) => networks),
   };
@@ -256,20 +268,27 @@ async function adoptSalt(
 
 async function fetchProjectInfo(
   client: ComposeClient,
-  { name, text, checkedImages }: ComposeProject,
+  { name, text, checkedImages, bound }: ComposeProject,
 ): Promise<ProjectGround> {
   const images = imagesOnHost(JSON.parse(text) as Desired);
-  const info = await askCluster(client, name, {
+  const params = {
     ...(images.length === 0 ? {} : { images }),
     ...(checkedImages.length === 0 ? {} : { checks: checkedImages }),
-  });
+  };
+  const info = await askCluster(client, name, params);
   checkStorageOwner(info, name);
-  return info;
+  // The project's data may have a copy that no service mounts now, for example after `trellis down`.
+  const { imported, project, hosts } = info;
+  const mayHaveCopy =
+    imported !== undefined &&
+    (project !== null || hosts.some(({ hasFiles }) => hasFiles)) &&
+    bound.some((path) => directoryContaining(imported, path) === undefined);
+  return mayHaveCopy ? await askCluster(client, name, { ...params, findsImports: true }) : info;
 }
 
 type ReadingAs = Pick<
   ComposeInput,
-  'role' | 'mayMove' | 'profiles' | 'imageChecks' | 'projectNetworks'
+  'role' | 'mayMove' | 'profiles' | 'imageChecks' | 'projectNetworks' | 'imported'
 >;
 
 /** Converts the same Compose files repeatedly with different options. */

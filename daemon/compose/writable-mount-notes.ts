@@ -1,5 +1,6 @@
 /** Relates the parts of a project's storage to the bind mounts next to its Compose file. */
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
+import { importedDirectories, importedPart } from '../../crdt/compose/imported-paths.ts';
 import { singleFiles } from '../../crdt/compose/written-files.ts';
 import { parseStoragePart, type StoragePart } from '../../crdt/containers/mount-text.ts';
 import type { Desired } from './file-input.ts';
@@ -33,6 +34,14 @@ export function storageParts({ services = {} }: Desired): readonly StoragePart[]
 
 function mountsOf(service: DesiredFields = {}): Record<string, string> {
   return (service['mounts'] ?? {}) as Record<string, string>;
+}
+
+/** Says which host paths of the file do not refer to the host. */
+export function importNotes({ services = {} }: Desired, project: string): readonly string[] {
+  return importedDirectories(Object.values(services).map((one) => ({ mounts: mountsOf(one) }))).map(
+    (path) =>
+      `instead of ${path}, the project mounts its imported copy in ${projectsDir}/${project}/${importedPart(path, path)}`,
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
 /** The state of hosts, services and instances. */
 export { activeRollouts } from '../health/services/rollout-progress.ts';
-export { isExclusive } from '../health/services/service-rows.ts';
+export { isServiceHealthy } from '../health/services/health-classes.ts';
+export { isExclusive, serviceStatuses } from '../health/services/service-rows.ts';
 export { serviceStates } from '../health/services/service-states.ts';
 export type { ServiceStatus } from '../health/services/service-status.ts';
 export { hostFactOf, hostState, instanceRows, instancesOf } from '../operations/hosts/host-rows.ts';

@@ -1,19 +1,16 @@
 /** `trellis adopt`. The project's storage waits for its data until one edit initializes it and adds the services. */
 import { firstOf } from '../../crdt/listed.ts';
-import { asClusterError, ClusterError, refuse } from '../../daemon/errors.ts';
+import { ClusterError, refuse } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { apply, applyParsed, describeDifference, parse } from '../../daemon/sdk/apply.ts';
 import { callOf, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { formatReason, protectionOf } from '../../daemon/sdk/findings.ts';
+import { worldOf } from '../../daemon/sdk/leases.ts';
 import { reasonOf } from '../shared/reason.ts';
-import type { Storage } from '../../crdt/objects.ts';
+import type { Service, Storage } from '../../crdt/objects.ts';
 import { isProxy } from './proxy.ts';
 import { formatBytes } from '../shared/sizes.ts';
-import {
-  assertMayInitialize,
-  awaitingStorage,
-  primariesOf,
-  storageDataKey,
-} from '../storage/service.ts';
+import { assertMayInitialize, awaitingStorage, storageDataKey } from '../storage/service.ts';
 import type { Outcome } from './answers.ts';
 import type commands from './commands.ts';
 import { copyInUse, requireSpace } from './copy.ts';
@@ -27,6 +24,9 @@ import { beginLeaf } from '../../crdt/kinds/storage.ts';
 import { shellQuote } from '../../crdt/text.ts';
 import { isApprovalOn, viewAfter } from '../../daemon/sdk/edits.ts';
 import { requireProgram } from '../shared/installation.ts';
+import { detached } from './import-dir.ts';
+import { directoriesOnHost, pinningPaths } from './mounts.ts';
+import { assertDataIsHere, showsFailure } from './rollback-rules.ts';
 import { restoreAbandoned, abandonData, storedPaths } from './earlier-data.ts';
 
 type ApplyParams = Parameters<typeof apply>[1];
@@ -79,14 +79,13 @@ export async function adopt(
   } catch (error) {
     context.timers.stopped.throwIfAborted();
     // Some errors, such as the end of the login, do not show that the project has failed.
-    if (
-      isCommitted(node, project) &&
-      !['SERVICE_FAILED', 'TIMED_OUT'].includes(asClusterError(error).code)
-    )
+    if (isCommitted(node, project) && !showsFailure(node, entry.services, error)) {
+      await journal.settle(project);
       refuse(
         `${project} has moved to Trellis, but: ${reasonOf(error)}`,
-        `check \`trellis ps --project ${project}\``,
+        `check \`trellis status\`; \`trellis adopt ${name} --undo\` returns to the old data`,
       );
+    }
     const result = await moveBack(context, journal, project).catch((cause: unknown) => [
       `the rollback failed too: ${reasonOf(cause)}; run \`trellis adopt ${name} --undo\``,
     ]);
@@ -101,6 +100,7 @@ export async function adopt(
     `${project} now runs under Trellis, with its data in ${projectsDir}/${project}`,
     `deploy changes with \`trellis apply ${files.applyArguments.map(shellQuote).join(' ')}\`, and no longer with Docker Compose`,
     `to go back: \`trellis adopt ${name} --undo\` with the old data, or \`trellis eject ${project} DIRECTORY\` with the new`,
+    ...protectionLines(context, project),
   ];
   return { plan, result };
 }
@@ -141,11 +141,30 @@ async function planOf(
       (path) => `move ${path} to the quarantined data, which \`trellis storage ls\` lists`,
     ),
     ...(files.hints === null ? [] : [`write ${files.hints[0]}`]),
+    ...pinNotes(files.services),
     ...[...files.notes, ...(files.report?.(preview).differences.map(describeDifference) ?? [])].map(
       (note) => `note: ${note}`,
     ),
     ...[...losses, ...(preview.plan?.powers ?? [])].map((line) => `warning: ${line}`),
   ];
+}
+
+function pinNotes(services: readonly Service[]): readonly string[] {
+  const [paths, directories] = [pinningPaths(services), directoriesOnHost(services)];
+  if (paths.length === 0) return [];
+  const offer = `; add --import-dirs to copy ${directories.join(' and ')} too, or run \`trellis project import-dir\` later`;
+  return [
+    `note: the project will be pinned to this host, and cannot fail over, because it uses ${paths.join(' and ')}${directories.length === 0 ? '' : offer}`,
+  ];
+}
+
+function protectionLines(context: OperationContext, project: string): readonly string[] {
+  return protectionOf(worldOf(nodeOf(context), context.leases), { project }).flatMap(
+    ({ state, reasons }) =>
+      reasons.length === 0
+        ? `${project} is ${state}`
+        : reasons.map((reason) => `${state}: ${formatReason(reason)}`),
+  );
 }
 
 function describeSite([name, site]: readonly [string, Readonly<Record<string, unknown>>]): string {
@@ -246,11 +265,6 @@ async function switchOver(
   await applyParsed(detached(context), params, { file, was: undefined, beforeWrite });
 }
 
-/** Returns a context for work that must end even if its caller disconnects. */
-function detached(context: OperationContext): OperationContext {
-  return { ...context, signal: context.timers.stopped };
-}
-
 async function undo(
   context: OperationContext,
   journal: Journal,
@@ -267,15 +281,7 @@ async function undo(
     refuse(`${project} was not adopted on this host`, 'list its projects with `trellis adopt`');
   if (entry.phase === 'adopted' && !entry.originals.every(({ id }) => existing.includes(id)))
     refuse(`the original containers of ${project} were removed`, leave);
-  if (
-    storage &&
-    isCommitted(node, project) &&
-    primariesOf(node, storage).some(({ id }) => id !== node.self.host)
-  )
-    refuse(
-      `${project} runs on another host now`,
-      `run \`trellis project move ${project} ${selfHost(node).name}\`, or ${leave}`,
-    );
+  if (storage && isCommitted(node, project)) assertDataIsHere(node, storage);
   const hasProxy = (await inspectContainers()).some(
     (one) => isProxy(one) && !one.State.Running && entry.originals.some(({ id }) => id === one.Id),
   );

@@ -1,6 +1,7 @@
 /** Commands that move Compose projects in and out. */
 import {
   booleanFlag,
+  confirmDryRun,
   dryRunFlag,
   mutation,
   projectArg,
@@ -9,16 +10,16 @@ import {
   stringsFlag,
 } from '../../daemon/cli/flags.ts';
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
-import type { Candidate, Outcome } from './answers.ts';
+import type { Candidate, CopyStepAnswer, HostDirectories, Outcome } from './answers.ts';
 
-/** Both commands read and write any path of this host. */
+/** These commands read and write any path of a host. */
 const movesData = {
   ...mutation('admin'),
   otherEnv: 'refuse',
   timeLimitMs: 7 * 86_400_000,
   view: ({ plan, result }: Outcome) => (result.length > 0 ? result : plan).join('\n'),
-  handler: () => import('./cli/run.ts'),
 } as const;
+const handler = () => import('./cli/run.ts');
 
 export default section('desired state', {
   adopt: command({
@@ -28,6 +29,7 @@ export default section('desired state', {
       'Without NAME, it lists the projects. It copies the data while the project runs, stops it, copies the rest, and starts it under Trellis. ' +
       'If that fails, the original starts again. The original volumes are never changed. Routes in the labels of a reverse proxy become sites.',
     ...movesData,
+    handler,
     positionals: [
       {
         name: 'NAME',
@@ -49,6 +51,10 @@ export default section('desired state', {
       ),
       booleanFlag('no-sites', 'Keep the reverse proxy instead of creating sites from its labels'),
       booleanFlag(
+        'import-dirs',
+        'Also copy the host directories that would pin the project to this host',
+      ),
+      booleanFlag(
         'force',
         'Accept the listed losses, such as changes to a container that are not in the file',
       ),
@@ -68,6 +74,44 @@ export default section('desired state', {
     otherEnv: 'refuse',
     answer: typed<readonly Candidate[]>(),
   }),
+  'project import-dir': command({
+    summary: 'Copy a host directory into its project, so that the project can fail over',
+    about:
+      'Without PATH, it imports every directory that pins the project to its host. It copies the files while the project runs, stops the ' +
+      'services that mount them, copies the rest, and starts them on the copy. The original stays in place and is no longer used. ' +
+      'The Compose file needs no change.',
+    ...movesData,
+    positionals: [
+      projectArg,
+      { name: 'PATH', param: 'paths', isOptional: true, isMany: true, max: 4_096 },
+    ],
+    flags: [
+      booleanFlag('undo', 'Mount the host directory again, without the writes since the import'),
+      dryRunFlag,
+    ],
+    examples: [
+      'trellis project import-dir notes /srv/media --dry-run',
+      'trellis project import-dir notes /srv/media',
+    ],
+    audited: ['paths'],
+    answer: typed<Outcome>(),
+    confirm: confirmDryRun,
+  }),
+  'project host-dirs': command({
+    summary: 'List the host directories that pin a project, and those that it has imported',
+    ...reads,
+    positionals: [projectArg],
+    answer: typed<HostDirectories>(),
+  }),
+  'project copy-dir': command({
+    summary: "Run one step of `project import-dir` on the project's host",
+    ...mutation('admin'),
+    otherEnv: 'refuse',
+    timeLimitMs: movesData.timeLimitMs,
+    positionals: [projectArg],
+    audited: ['paths'],
+    answer: typed<CopyStepAnswer>(),
+  }),
   eject: command({
     call: 'project/eject',
     summary: 'Move a project and its data to a directory that Docker Compose runs',
@@ -75,6 +119,7 @@ export default section('desired state', {
       'Run it on the host of the project. DIRECTORY gets a Compose file, the secrets, the images and the data. ' +
       'Trellis keeps its own copy, so `trellis project start` undoes it.',
     ...movesData,
+    handler,
     isSocketOnly: true,
     positionals: [projectArg, { name: 'DIRECTORY', param: 'directory', max: 4_096 }],
     flags: [dryRunFlag],

@@ -13,6 +13,14 @@ import { programOutput } from '../shared/start-program.ts';
 /** Source directories, by their paths below the target. */
 export type Sources = ReadonlyMap<string, string>;
 
+type CopyContext = Pick<OperationContext, 'clock' | 'progress'>;
+
+interface CopyJob {
+  readonly sources: Sources;
+  readonly target: string;
+  readonly signal: AbortSignal;
+}
+
 interface Copy {
   readonly from: string;
   readonly to: string;
@@ -49,38 +57,57 @@ export async function requireSpace(sources: Sources, target: string): Promise<nu
 
 /** Copies until another pass would gain little, calls `stop`, and makes the copy exact. */
 export async function copyInUse(
-  context: Pick<OperationContext, 'clock' | 'progress'>,
-  { sources, target, signal }: { sources: Sources; target: string; signal: AbortSignal },
+  context: CopyContext,
+  job: CopyJob,
   stop: () => Promise<void>,
+): Promise<void> {
+  const sinceMs = await copyWhileRunning(context, job);
+  await stop();
+  await copyLastChanges(context, job, sinceMs);
+}
+
+/** Copies until another pass would gain little. Returns the time from which changes may be missing. */
+export async function copyWhileRunning(context: CopyContext, job: CopyJob): Promise<number> {
+  let sinceMs: number | null = null;
+  for (let count = 1, previousMs = Infinity; ; count++) {
+    context.progress(`copying the ${count === 1 ? 'data' : 'changes'} while the project runs`);
+    const beganMs = context.clock.wallMs();
+    await copyAll(job, sinceMs, false);
+    job.signal.throwIfAborted();
+    sinceMs = beganMs - marginMs;
+    const tookMs = context.clock.wallMs() - beganMs;
+    if (count === livePassesMax || tookMs < 1_000 || tookMs > 0.7 * previousMs) return sinceMs;
+    previousMs = tookMs;
+  }
+}
+
+/** Makes the copy exact. Nothing may write to the sources any more. */
+export async function copyLastChanges(
+  context: CopyContext,
+  job: CopyJob,
+  sinceMs: number,
+): Promise<void> {
+  context.progress('copying the last changes');
+  await copyAll(job, sinceMs, true);
+}
+
+async function copyAll(
+  { sources, target, signal }: CopyJob,
+  sinceMs: number | null,
+  isLast: boolean,
 ): Promise<void> {
   const [root, limits] = [await resolveLinks(target), { signal, timeoutMs: 7 * 86_400_000 }];
   const parts = [...sources.keys()].toSorted();
-  let sinceMs: number | null = null;
-  const pass = async (isLast: boolean): Promise<number> => {
-    const beganMs = context.clock.wallMs();
-    for (const part of parts) {
-      const nested = parts.flatMap((one) =>
-        one.startsWith(`${part}/`) ? one.slice(part.length) : [],
-      );
-      await copyOne(
-        { from: sources.get(part)!, to: join(root, part), nested },
-        { sinceMs, isLast, limits },
-      );
-    }
-    await mustRunTool('sync', ['-f', root], limits);
-    sinceMs = beganMs - marginMs;
-    return context.clock.wallMs() - beganMs;
-  };
-  for (let count = 1, previousMs = Infinity; count <= livePassesMax; count++) {
-    context.progress(`copying the ${count === 1 ? 'data' : 'changes'} while the project runs`);
-    const tookMs = await pass(false);
-    if (tookMs < 1_000 || tookMs > 0.7 * previousMs) break;
-    previousMs = tookMs;
+  for (const part of parts) {
+    const nested = parts.flatMap((one) =>
+      one.startsWith(`${part}/`) ? one.slice(part.length) : [],
+    );
+    await copyOne(
+      { from: sources.get(part)!, to: join(root, part), nested },
+      { sinceMs, isLast, limits },
+    );
   }
-  signal.throwIfAborted();
-  await stop();
-  context.progress('copying the last changes');
-  await pass(true);
+  await mustRunTool('sync', ['-f', root], limits);
 }
 
 async function copyOne(copy: Copy, pass: Pass): Promise<void> {

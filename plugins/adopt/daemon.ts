@@ -1,9 +1,14 @@
 /** Moves Docker Compose projects in and out. The code that reads Compose files is loaded on demand. */
+import { z } from 'zod';
+import { importedDirectories } from '../../crdt/compose/imported-paths.ts';
+import { nodeOf } from '../../daemon/operations/operation.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
+import { servicesOfProject } from '../../daemon/sdk/services.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import commands from './commands.ts';
 import { Journal, journalKey } from './journal.ts';
+import { importableDirectories } from './mounts.ts';
 import { composeLabel, composeProjects, inspectContainers } from './originals.ts';
 
 export default definePlugin({
@@ -25,6 +30,22 @@ export default definePlugin({
       const { adopt } = await import('./adopt.ts');
       if (given.dryRun) return await adopt(context, tools, given);
       return await tools.plugin(journalKey).exclusively(() => adopt(context, tools, given));
+    }),
+    handle(commands['project import-dir'], async (context, given) =>
+      (await import('./import-dir.ts')).importDirectories(context, given),
+    ),
+    handle(commands['project host-dirs'], (context, given) => {
+      const services = servicesOfProject(nodeOf(context, given), given.project);
+      return { pinning: importableDirectories(services), imported: importedDirectories(services) };
+    }),
+    handle(commands['project copy-dir'], {
+      params: {
+        step: z.enum(['measure', 'copy', 'finish', 'measure-original', 'set-aside']),
+        paths: z.array(z.string().max(4_096)).max(100),
+        run: z.string().regex(/^\w{1,40}$/),
+        sinceMs: z.number().optional(),
+      },
+      run: async (context, given) => (await import('./import-steps.ts')).runStep(context, given),
     }),
     handle(commands.eject, async (context, given) =>
       (await import('./eject.ts')).eject(context, tools, given),

@@ -5,6 +5,8 @@
 import { readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { z } from 'zod';
+import { isHostSpecific } from '../../crdt/compose/host-paths.ts';
+import { firstOf } from '../../crdt/listed.ts';
 import { isAwaitingRestore } from '../../crdt/restored-storage.ts';
 import type { Parsed } from '../../crdt/shapes.ts';
 import { refuse } from '../../daemon/errors.ts';
@@ -14,6 +16,7 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import type { PluginKey } from '../api.ts';
 import { reasonOf } from '../shared/reason.ts';
 import { defineState, StateFile } from '../shared/state.ts';
+import { bindMounts } from './mounts.ts';
 import { containerIds, originalShape, startOriginals } from './originals.ts';
 import { instanceRows } from '../../daemon/sdk/services.ts';
 import { writeByRename } from '../shared/managed-file.ts';
@@ -155,11 +158,20 @@ export class Journal {
     for (const one of new Set([name, project]))
       if ((await containerIds(`${label}.project=${one}`, `${label}.oneoff=False`)).length > 0)
         return {
-          text: `${one} runs under both Trellis and Docker Compose, each with its own data`,
+          text: `${one} runs under both Trellis and Docker Compose, ${describeSharing(servicesOf(node, project))}`,
           todo: `run \`docker compose -p ${one} down\`, and disable the unit or job that started it; to keep that side instead, run \`trellis project stop ${project}\``,
         };
     return null;
   }
+}
+
+/** Says which data two copies of a project have in common. */
+export function describeSharing(services: readonly Service[]): string {
+  const shared = bindMounts(services).flatMap(({ path, options }) =>
+    isHostSpecific(path) && !options.includes('ro') ? path : [],
+  );
+  if (shared.length === 0) return 'each with its own data';
+  return `and both write to ${firstOf([...new Set(shared)], 5)}, which can corrupt those files`;
 }
 
 /** The file belongs to the owner of its directory, who edits the project. */

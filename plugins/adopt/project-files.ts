@@ -19,12 +19,16 @@ export const hintsName = 'trellis.hints.yaml';
 
 export interface Request {
   readonly project: string;
+  /** The project's name in Docker Compose. */
+  readonly name: string;
   readonly role: string | undefined;
   readonly profile: readonly string[] | undefined;
   readonly containers: readonly Container[];
   readonly sitesFromLabels: boolean;
   /** The services of the reverse proxy that sites replace. */
   readonly replaced: readonly string[];
+  /** The host directories that are copied into the project. */
+  readonly imported: readonly string[];
 }
 
 export interface ProjectFiles extends DesiredInput {
@@ -71,6 +75,7 @@ export async function readFiles(
   const client: ComposeClient = {
     params: { project, role, profile, beginOn: selfHost(node).name, empty: true },
     isApplied: true,
+    imported: request.imported,
     files,
     variables: { PWD: directory, HOME: /^\/home\/[^/]+/.exec(directory)?.[0] ?? '/root' },
     call: (name, params) => context.remote(node.self.host, callOf(name, params)),

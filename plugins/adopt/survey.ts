@@ -6,7 +6,7 @@ import type { Service } from '../../crdt/objects.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { runtimeOf } from '../../daemon/sdk/images.ts';
-import { callOf, notFound } from '../../daemon/sdk/operations.ts';
+import { callOf, notFound, selfHost } from '../../daemon/sdk/operations.ts';
 import { changesIn, recreateAdvice, sourcesOf } from './compare.ts';
 import type { Sources } from './copy.ts';
 import {
@@ -23,6 +23,9 @@ import {
 import { hintsName, readFiles, type ProjectFiles, type Request } from './project-files.ts';
 import { hasRoutes, isProxy, lacksSite, refuseOwnRules } from './proxy.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
+import { hostPathOfPart } from '../../crdt/compose/imported-paths.ts';
+import { assertOnlyUser, importedMountPuts, locate } from './import-rules.ts';
+import { directoriesOnHost } from './mounts.ts';
 import { storedPaths } from './earlier-data.ts';
 
 export interface Survey {
@@ -38,8 +41,8 @@ export interface Survey {
   readonly losses: readonly string[];
 }
 
-type Given = Pick<Request, 'project' | 'role' | 'profile'> & {
-  readonly name: string;
+type Given = Pick<Request, 'project' | 'name' | 'role' | 'profile'> & {
+  readonly importDirs: boolean;
   readonly noSites: boolean;
 };
 
@@ -48,9 +51,17 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   const containers = composeProjects(all).get(given.name);
   if (containers === undefined)
     throw notFound('Docker Compose project on this host', given.name, 'trellis adopt');
+  const plain: Request = {
+    ...given,
+    containers,
+    sitesFromLabels: false,
+    replaced: [],
+    imported: [],
+  };
+  const imported = given.importDirs ? await directoriesToImport(context, plain) : [];
   const { request, files, proxies } = await withSites(
     context,
-    { ...given, containers, sitesFromLabels: false, replaced: [] },
+    { ...plain, imported },
     given.noSites ? null : all,
   );
   const pairs = pairsOf(
@@ -64,6 +75,8 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   const secrets = (files.params['secrets'] ?? {}) as Record<string, string>;
   for (const [container, service] of pairs) {
     for (const [part, source] of await sourcesOf(container, service)) {
+      // A path inside an imported directory is copied with that directory.
+      if (hostPathOfPart(part) !== null && part.split('/').length > 2) continue;
       if ((sources.get(part) ?? source) !== source)
         refuse(`the containers use two directories for ${part}`, recreateAdvice);
       if (!existsSync(source))
@@ -91,6 +104,19 @@ export async function survey(context: OperationContext, given: Given): Promise<S
   losses.push(...effectsOn(others, containers, proxies, sources));
   losses.push(...(await earlierData(context, given.project)));
   return { request, files, sources, originals, proxies, images, losses };
+}
+
+/** Returns the host directories that would pin the project. Throws if one cannot be imported. */
+async function directoriesToImport(
+  context: OperationContext,
+  request: Request,
+): Promise<readonly string[]> {
+  const [node, { services }] = [nodeOf(context), await readFiles(context, request)];
+  const [paths, host] = [directoriesOnHost(services), selfHost(node).name];
+  importedMountPuts(services, paths);
+  assertOnlyUser(node, { project: request.project, host }, paths);
+  for (const path of paths) await locate(path, { root: projectsDir, services, host });
+  return paths;
 }
 
 /** Reads the project, and decides whether sites replace its reverse proxy. `all` is null if they must not. */

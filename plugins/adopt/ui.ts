@@ -6,5 +6,8 @@ export default definePage({
   group: 'Deployment',
   about: 'Adopt a running Docker Compose project',
   load: () => import('./ui/page.tsx'),
-  inProject: { settings: () => import('./ui/project.tsx') },
+  inProject: {
+    data: () => import('./ui/host-dirs.tsx'),
+    settings: () => import('./ui/project.tsx'),
+  },
 });

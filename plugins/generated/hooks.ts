@@ -23,6 +23,7 @@ import upgrade from '../upgrade/hooks.ts';
 import permissions from '../permissions/hooks.ts';
 import git from '../git/hooks.ts';
 import updates from '../updates/hooks.ts';
+import adopt from '../adopt/hooks.ts';
 import promotion from '../promotion/hooks.ts';
 
 export const operationHooks = [
@@ -50,6 +51,7 @@ export const operationHooks = [
   permissions,
   git,
   updates,
+  adopt,
   promotion,
 ] as const;
 
@@ -78,5 +80,6 @@ export const operationHookOwners = [
   'permissions',
   'git',
   'updates',
+  'adopt',
   'promotion',
 ];

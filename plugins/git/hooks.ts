@@ -52,6 +52,15 @@ function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): P
       throw new ClusterError('CONFLICT', { reason: hold.text, todo: hold.todo, isTemporary: true });
     return { commit, fingerprint: fingerprintOf(after, project), isPending: true };
   }
+  // The unchanged Compose file deploys to the same result after an import.
+  if (
+    call === 'project/import-dir' &&
+    git.fingerprint !== null &&
+    driftOf(before, project).length === 0
+  )
+    return driftOf(after, project).length === 0
+      ? {}
+      : { fingerprint: fingerprintOf(after, project) };
   if (isAutomation(context) || git.paused !== null || !after.gitProjects?.has(project)) return {};
   const isChanged = (): boolean =>
     !isSameValue(fingerprintOf(before, project), fingerprintOf(after, project));

@@ -1,4 +1,5 @@
 /** The operations that an operator who is limited to projects may call. Every edit is checked separately, on all hosts. */
+import { importsDirectory } from '../../crdt/compose/imported-paths.ts';
 import { hostSpecificPaths } from '../../crdt/compose/pinning.ts';
 import { projectsDir } from '../../crdt/compose/project-name.ts';
 import type { ProjectRule } from '../../daemon/operations/operation.ts';
@@ -93,7 +94,9 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
     ...step,
     check: (limits, { path }) => {
       const isOwn = (name: string): boolean =>
-        [`${projectsDir}/${name}`, `${projectsDir}/${name}/volumes`].includes(path);
+        ['', '/volumes', `/${importsDirectory}`].some(
+          (end) => path === `${projectsDir}/${name}${end}`,
+        );
       limits.require(limits.scope.projects.some(isOwn), `use host path ${path}`);
     },
   },

@@ -26,6 +26,8 @@ import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
 
+export { Subvolumes } from './host/btrfs/subvolumes.ts';
+export { whileSpaceLasts } from './host/disk-space.ts';
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';
 

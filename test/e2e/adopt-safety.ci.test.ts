@@ -147,6 +147,26 @@ describe('adopt', { timeout: 240_000 }, () => {
   });
 });
 
+describe('a host directory', { timeout: 240_000 }, () => {
+  test('is named by `adopt`, and imported with --import-dirs', async () => {
+    await start('media');
+    expect(await run('trellis adopt media --dry-run')).toMatch(
+      /will be pinned .* \/srv\/witness\/media; add --import-dirs/,
+    );
+    const lines = (await adopt('media --import-dirs')).trim().split('\n');
+    expect(lines.at(-1)).toMatch(/^unprotected: media .*only one host/);
+    const original = witnessed('media');
+    const copy = () => run('cat /srv/trellis/media/imported/srv+witness+media/log');
+    await eventually(async () => (await copy()).length > original.length, patience);
+    expect([(await copy()).slice(0, original.length), witnessed('media')]).toEqual([
+      original,
+      original,
+    ]);
+    expect(await cluster.json(0, ['apply', '-f', '/root/media'])).toMatchObject({ changed: 0 });
+    await run('trellis down media --yes');
+  });
+});
+
 describe('an interrupted adoption', { timeout: 240_000 }, () => {
   const moments = [
     'copying the data',
@@ -198,7 +218,8 @@ describe('an interrupted adoption', { timeout: 240_000 }, () => {
     expect(await expectWhole('p1')).toBe('trellis');
     await run('docker start p1-app-1; trellis adopt p1 --undo --dry-run');
     await eventually(
-      async () => (await cluster.trellis(0, ['status'])).stdout.includes('runs under both'),
+      async () =>
+        (await cluster.trellis(0, ['status'])).stdout.includes('both write to /srv/witness/p1'),
       patience,
     );
     expect(await adopt('p1 --undo')).toContain('only in /srv/trellis/p1/abandoned-');

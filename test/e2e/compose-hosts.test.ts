@@ -18,6 +18,18 @@ services:
 volumes: { data: }
 `;
 
+const notesFile = '/root/notes/compose.yaml';
+const notes = `services:
+  app:
+    image: demo/app:1
+    restart: always
+    stop_grace_period: 1s
+    command: [sh, -c, 'while cat /proc/sys/kernel/random/uuid >>/media/log; do usleep 100000; done']
+    volumes: ['/srv/media:/media']
+`;
+const importedCopy = '/srv/trellis/notes/imported/srv+media';
+const patience = { withinMs: 90_000, everyMs: 1_000 };
+
 let cluster: SystemdCluster;
 
 beforeAll(async () => {
@@ -74,6 +86,29 @@ it('warnings appear in the journal as plain lines with the warning priority', as
   expect(await journal('')).not.toMatch(/^[{<]/m);
 });
 
+it('a host directory pins its project until it is imported, and its disk is watched until then', async () => {
+  const h1 = cluster.host(0);
+  const status = async () => (await cluster.trellis(0, ['status'])).stdout;
+  const says = (text: string) =>
+    eventually(async () => expect(await status()).toContain(text) ?? true, patience);
+  h1.writeFile(notesFile, notes);
+  await h1.mustExec(`set -e; mkdir /srv/media; mount -t tmpfs disk /srv/media; cd /srv/media
+    echo photo >photo; chown 1234:5678 photo; chmod 640 photo; ln photo hard; ln -s photo soft`);
+  await cluster.json(0, ['apply', '-f', notesFile, '--wait', '--watch', '0s']);
+  await says('notes stays on h1 because it mounts /srv/media');
+  await h1.mustExec('mount -o remount,bind,ro /srv/media');
+  await says('/srv/media is on a file system that has become read-only');
+  await h1.mustExec('mount -o remount,bind,rw /srv/media');
+  await h1.mustExec('trellis project import-dir notes --yes', { timeoutMs: 120_000 });
+  const original = await h1.mustExec('cat /srv/media/log');
+  const copy = () => h1.mustExec(`cat ${importedCopy}/log`);
+  await eventually(async () => (await copy()).length > original.length, patience);
+  expect((await copy()).slice(0, original.length)).toBe(original);
+  expect(await cluster.json(0, ['apply', '-f', notesFile])).toMatchObject({ changed: 0 });
+  expect(await h1.mustExec('cat /srv/media/log')).toBe(original);
+  await says('2 projects: 1 protected');
+}, 400_000);
+
 it('a bind mount pins the project to its host until it is declared as the plan suggests, and then the project fails over', async () => {
   const { stdout, stderr } = await cluster.trellis(0, ['plan', '-f', file]);
   const [declaration = ''] = /x-trellis: \{ paths: [^`]*/.exec(stdout + stderr) ?? [];
@@ -96,3 +131,20 @@ it('a bind mount pins the project to its host until it is declared as the plan s
     .mustExec('trellis job run vault-backup --follow', { timeoutMs: 60_000 });
   expect(cluster.host(holder).readFile('/mnt/backups/dump')).toBe('rows\n');
 }, 240_000);
+
+it('a project fails over with the files, owners, modes and links of its imported directory', async () => {
+  const { host } = await eventually(
+    async () =>
+      (await cluster.ps(1, 'notes-app')).find(
+        (one) => one.state === 'running' && one.host !== 'h1',
+      ) ?? false,
+    patience,
+  );
+  const app = '$(docker ps -qf label=trellis.service=notes-app)';
+  const output = await cluster
+    .host(Number(host.slice(1)) - 1)
+    .mustExec(
+      `docker exec ${app} cat /media/soft; cd ${importedCopy}; stat -c '%u:%g %a %h' photo; readlink soft`,
+    );
+  expect(output).toBe('photo\n1234:5678 640 2\nphoto\n');
+}, 120_000);

@@ -34,6 +34,10 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
       'host reconnect',
     ],
   ],
+  [
+    'It needs a host directory, which pins a project, so `../sim/host-paths.ci.test.ts` runs it',
+    ['project import-dir', 'host accept-paths'],
+  ],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],
   [
     'It installs or copies machines',

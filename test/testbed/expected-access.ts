@@ -29,13 +29,13 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
-    git/ls image/outdated project/grants token/ls project/adoptable`,
+    git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
     check/probe check/run cluster/leave config/set config/unset conflicts/pick desired/apply display/add
     display/rm env/set file/put file/rm file/salt file/set firewall/allow firewall/keep firewall/strike
-    history/undo host/ack host/depart host/drain host/lacks host/reconnect host/remove host/rename host/rescan
+    history/undo host/accept-paths host/ack host/depart host/drain host/lacks host/reconnect host/remove host/rename host/rescan
     host/set host/undrain image/fetch image/find image/keep image/push image/rm image/store image/tag
     instance/exec invite/create invite/revoke job/run lb/adopt lb/config lb/try lease/freeze lease/park
     lease/release lease/switch lease/unfreeze lease/unpark lease/yield mirror/check operator/revert package/import
@@ -54,7 +54,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
     repository/add-key repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
-    upgrade/start project/grant project/revoke project/adopt`,
+    upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
   clusterAdmin: `
     env/chain env/create env/rm link/add link/allow link/rm operator/add operator/grant operator/rm totp/require
     totp/reset git/add git/rm git/webhook image/auto-update token/create token/rm`,

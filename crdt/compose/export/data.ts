@@ -3,6 +3,7 @@ import type { Service } from '../../objects.ts';
 import { parseStoragePart } from '../../containers/mount-text.ts';
 import { networkVolumesOf, type NetworkVolume } from '../../containers/network-volume.ts';
 import { hash32 } from '../../hash32.ts';
+import { hostPathOfPart } from '../imported-paths.ts';
 import { defaultNetwork } from '../top-networks.ts';
 import { type DesiredFields, unlessEmpty, withoutUndefined } from '../reading.ts';
 
@@ -52,6 +53,8 @@ function mountIn(target: string, text: string, { volumes }: ExportContext): unkn
   const [kind, name = '', ...inner] = part?.part.split('/') ?? [];
   if (part === null) return null;
   const end = part.isReadOnly ? ':ro' : '';
+  const imported = hostPathOfPart(part.part);
+  if (imported !== null) return `${imported}:${target}${end}`;
   if (kind === 'files') {
     const path = [name, ...inner].map((one) => (one === '@up' ? '..' : one)).join('/');
     const source = path === 'here' ? '.' : path.startsWith('..') ? path : `./${path}`;

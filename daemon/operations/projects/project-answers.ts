@@ -32,6 +32,8 @@ export interface ProjectGround {
   } | null;
   /** What each Compose project has that Docker would share by name or path. Omitted by older releases. */
   readonly resources?: readonly ProjectResources[];
+  /** The host directories that `project import-dir` has copied into the project. Omitted by older releases. */
+  readonly imported?: readonly string[];
   /** Set if the private network is off, so that only declared ports work between hosts. */
   readonly isPlainNetwork?: true;
   /** Set if `apply` accepts the parameter `empty`. Omitted by older releases. */

@@ -3,6 +3,7 @@
  * includes the existing roles, and whether their hosts can hold leases, without which a project cannot fail over with
  * its data.
  */
+import { z } from 'zod';
 import { projectsDir } from '../../../crdt/compose/project-name.ts';
 import { claimsWith, hasImagePorts } from '../../../crdt/addresses/host-claims.ts';
 import { firstLevel } from '../../../crdt/levels.ts';
@@ -29,6 +30,7 @@ import { instancesOf, hostFactOf } from '../hosts/host-rows.ts';
 import { declaredPorts, imageChecks, imageUsers } from '../images/image-config.ts';
 import { worldOf } from '../leases/lease-view.ts';
 import { originRow, projectsFrom } from './project-origin.ts';
+import { importsOf } from './project-imports.ts';
 import { projectResources } from './project-resources.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
@@ -40,7 +42,7 @@ const guardWaitMs = 5_000;
 
 export const projectOperations: readonly Operation[] = [
   handle(serviceCommands['project ground'], {
-    params: { uses: partsSchema.optional() },
+    params: { uses: partsSchema.optional(), findsImports: z.boolean().optional() },
     run: async (context, given) => {
       const node = nodeOf(context, given);
       // Without the status of its guard process, this host is reported as unable to hold leases.
@@ -75,6 +77,7 @@ export const projectOperations: readonly Operation[] = [
                 ...holderRow(node, storage),
               },
         takesEmpty: true as const,
+        imported: await importsOf(context, given, full),
         ...((node.envView().encryption ?? 'off') === 'off' && { isPlainNetwork: true as const }),
         resources: projectResources(node),
         ...secretsRow(node, given.project),

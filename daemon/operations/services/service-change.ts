@@ -3,7 +3,7 @@
  * hosts.
  */
 import type { Service } from '../../../crdt/objects.ts';
-import type { LeafPut } from '../../../crdt/document/leaves.ts';
+import type { Edit, LeafPut } from '../../../crdt/document/leaves.ts';
 import { areEquivalent } from '../../../crdt/kinds/object.ts';
 import type { EditAnswer } from '../edit-answers.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
@@ -33,7 +33,7 @@ export const workPuts = {
   restart: ({ restarts }) => [{ pointer: '/restarts', value: restarts + 1 }],
 } satisfies Readonly<Record<string, Puts>>;
 
-interface ServiceEdit {
+interface ServiceEdit extends Pick<Edit, 'source'> {
   readonly services: readonly Service[];
   readonly message: string;
   /** Additional fields to write in the same configuration change. */
@@ -43,7 +43,7 @@ interface ServiceEdit {
 export async function changeServices(
   context: OperationContext,
   given: Change,
-  { services, message, also = [] }: ServiceEdit,
+  { services, also = [], ...edit }: ServiceEdit,
   putsOf: Puts,
 ): Promise<EditAnswer> {
   const node = nodeOf(context, given);
@@ -60,7 +60,7 @@ export async function changeServices(
   const wait = !dryRun && (given.wait || given.watchMs !== undefined);
   const atOnce = given.now === true ? services.map(({ name }) => name) : [];
   const options = { wait, timeoutMs, noPlan, dryRun, seenPlan, atOnce, changesPlan: true };
-  const answer = await editAndPlan(context, options, { message, puts: [...puts, ...also] });
+  const answer = await editAndPlan(context, options, { ...edit, puts: [...puts, ...also] });
   if (!wait || noPlan) return answer;
   context.progress(changeIsMade, answer.planned?.services);
   const names = services.map(({ name }) => name);

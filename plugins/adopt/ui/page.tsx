@@ -45,6 +45,7 @@ function Candidates() {
 
 function AdoptDialog({ name }: { readonly name: string }) {
   const [sites, force, role] = [useSignal(true), useSignal(false), useSignal('')];
+  const importDirs = useSignal(false);
   const action: Action = {
     title: `Adopt ${name}`,
     call: 'project/adopt',
@@ -52,6 +53,7 @@ function AdoptDialog({ name }: { readonly name: string }) {
       name,
       noSites: !sites.value,
       force: force.value,
+      importDirs: importDirs.value,
       ...(role.value !== '' && { role: role.value.trim() }),
     },
     word: 'Adopt',
@@ -61,6 +63,7 @@ function AdoptDialog({ name }: { readonly name: string }) {
     <ActionForm action={action}>
       <p>Keep this page open until the project has moved.</p>
       <Switch word="Replace its reverse proxy with sites" isOn={sites} />
+      <Switch word="Also copy the host directories that would pin it" isOn={importDirs} />
       <Switch word="Accept the losses that the plan lists" isOn={force} />
       <Field label="Role" text={role} hint="Only needed if there are several" />
     </ActionForm>

@@ -42,6 +42,8 @@ export const programs: Readonly<Record<string, Program>> = {
   '/usr/bin/node': runCli,
   '/etc/trellis/providers/simulated': async (invocation) =>
     (await import('./provider.ts')).provider(invocation),
+  // Only listing is simulated. No container runs outside Trellis, and those of Trellis are left out.
+  docker: ({ args }) => (args[0] === 'ps' ? '' : 127),
   sync: succeed,
   // Only flushing uses `find`, to list the files that are not on disk yet.
   find: succeed,

@@ -27,11 +27,25 @@ async function runSteps(cluster: SimulatedCluster, script: Script): Promise<read
     else if (host === 'crashes') result.stdout = cluster.crashes().join('\n');
     else if (host === 'count') result.stdout = JSON.stringify(await countWork(cluster));
     else if (action !== undefined) await cluster.act(host, action);
+    else if (/^(cat|write|mount) /.test(rest)) result = useFiles(cluster, host, rest.split(' '));
     else result = await cluster.trellis(host, rest.split(' '), piped);
     piped = result.stdout;
     outputs.push({ step, code: result.code, text: outputOf(result) });
   }
   return outputs;
+}
+
+/** Runs `cat PATH`, `write PATH TEXT`, or `mount SOURCE POINT`, which makes a bind mount that ends at a power cut. */
+function useFiles(
+  { kernel }: SimulatedCluster,
+  host: string,
+  [verb, path = '', ...words]: readonly string[],
+): { code: number; stdout: string; stderr: string } {
+  const { files, mounts } = [...kernel.machines].find(({ name }) => name === host)!;
+  if (verb === 'write') files.put(path, words.join(' '));
+  if (verb === 'mount') mounts.mount(['--bind', path, ...words]);
+  const stdout = verb === 'cat' ? files.find(path)?.data.toString() : '';
+  return { code: stdout === undefined ? 1 : 0, stdout: stdout ?? '', stderr: '' };
 }
 
 /** Returns the work that all hosts have done so far. */
