@@ -29,6 +29,8 @@ export const instancesMax = 300;
 const allTextsCharsMax = 60_000;
 const textCharsMax = 4_000;
 const secretsNamedMax = 5;
+/** The exit code of a process that SIGTERM has ended. */
+const terminated = 143;
 
 type Parts = Pick<BaseParts, 'trials' | 'lastExits'> &
   Pick<Containers, 'tracker' | 'incoming' | 'inPlace'> &
@@ -141,7 +143,7 @@ function factOf(
   // Look for a recorded result, because a job may have finished on another host before its project moved here.
   const past = isAtRest && tracked === null ? known.endOf(desired) : null;
   const state = past === null ? seen.state : 'exited';
-  const lastEnd = isStopped ? null : (past ?? known.lastExits.of(seen.id));
+  const lastEnd = isStopped ? null : (past ?? lastExitOf(seen, desired, known));
   const reason =
     engineReason(known) ??
     reasonOf({ ...seen, ended: past ?? seen.ended }, tracked, lastEnd) ??
@@ -192,6 +194,18 @@ function factOf(
     ...(label.run in seen.labels && { run: Number(seen.labels[label.run]) }),
     ...(isWorkOver && desired?.work !== undefined ? { endedWork: desired.work } : {}),
   };
+}
+
+/** Returns the last exit, unless a shutdown of the host may have caused it. The result of a job always counts. */
+function lastExitOf(
+  { id }: ContainerState,
+  desired: DesiredInstance | undefined,
+  { lastExits }: InstanceFactSources,
+): InstanceExit | null {
+  const end = lastExits.of(id);
+  if (end === null || desired?.exclusive === undefined || desired.run !== undefined) return end;
+  const mayBeResult = desired.whenEnded !== undefined && end.exitCode !== terminated;
+  return !mayBeResult && lastExits.isUnwatched(id) ? null : end;
 }
 
 /**

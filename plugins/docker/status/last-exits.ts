@@ -41,6 +41,7 @@ export class LastExits {
   /** The durations of each container's recent runs, newest last. */
   readonly #runsMs = new Map<string, readonly number[]>();
   readonly #oomKillMs = new Map<string, number>();
+  readonly #unwatched = new Set<string>();
   readonly #reads = new Limiter(readsMax);
   readonly #options: LastExitsOptions;
   readonly intended: IntendedStops;
@@ -61,6 +62,11 @@ export class LastExits {
     if (this.intended.isExpected(id)) return { text: 'stopped by Trellis', isOwn: true };
     const how = { atMs: 0, exitCode, isOutOfMemory: false, said: '' };
     return { text: (this.of(id) ?? describeExit(how)).text };
+  }
+
+  /** Whether the last exit was only found later, without the lease. A shutdown of the host leaves such exits. */
+  isUnwatched(id: string): boolean {
+    return this.#unwatched.has(id);
   }
 
   count(id: string): number {
@@ -119,6 +125,8 @@ export class LastExits {
     const isOutOfMemory = known?.why === 'memory' || found?.why === 'memory';
     const isKilled = (found ?? known)?.exitCode === killed && !isOutOfMemory;
     if (isKilled || (known === null && found?.exitCode === lost)) this.#markIntended(id);
+    else if (known === null && found !== null && !this.intended.isExpected(id))
+      this.#unwatched.add(id);
   }
 
   /** Records the exit that the engine reports for a stopped container. */
@@ -133,10 +141,11 @@ export class LastExits {
   forget(id: string): void {
     this.#ends.delete(id);
     this.#oomKillMs.delete(id);
+    this.#unwatched.delete(id);
   }
 
   keepOnly(ids: ReadonlySet<string>): void {
-    for (const id of [...this.#ends.keys(), ...this.#oomKillMs.keys()])
+    for (const id of [...this.#ends.keys(), ...this.#oomKillMs.keys(), ...this.#unwatched])
       if (!ids.has(id)) this.forget(id);
     this.intended.keepOnly(ids);
     for (const known of [this.#counts, this.#startedMs, this.#runsMs])

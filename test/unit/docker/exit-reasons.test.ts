@@ -274,6 +274,33 @@ describe('an exit caused by Trellis', () => {
     expect(ends.of('c')?.exitCode).toBe(255);
   });
 
+  test.each([
+    ['a database that exited cleanly', 0, undefined, false],
+    ['a service without a restart policy that SIGTERM ended', 143, 'never', false],
+    ['a migration that failed', 1, 'never', true],
+  ])('after a reboot, reports %s only if that is a result', (_, exitCode, whenEnded, isShown) => {
+    const labels = { 'trellis.instance': 'a-0', 'trellis.service': 'a', 'trellis.spec': 's' };
+    const ended = { atMs: 1, exitCode, text: `exit code ${exitCode}` };
+    const lastExits = endsWith(ownEnds());
+    lastExits.gateIsClosed('c', ended);
+    lastExits.saw('c', ended);
+    const seen = [
+      { id: 'c', name: 'c', state: 'exited', labels, ended },
+    ] as unknown as ContainerState[];
+    const desired = {
+      instance: 'a-0',
+      spec: 's',
+      containerName: 'c',
+      ports: [],
+      exclusive: {},
+      whenEnded,
+    };
+    const view = { instances: [desired], routes: [] } as unknown as DesiredView;
+    expect(factsOf({ view, seen, lastExits })[0]?.lastEnd !== undefined).toBe(isShown);
+    lastExits.onEvent(event('die', `${exitCode}`), now);
+    expect(factsOf({ view, seen, lastExits })[0]?.lastEnd?.exitCode).toBe(exitCode);
+  });
+
   test('is not a failure while the engine reports the container as dead during removal', () => {
     const labels = { 'trellis.instance': 'a-0', 'trellis.service': 'a', 'trellis.spec': 's' };
     const one = { id: 'c', name: 'c', state: 'failed', reason: deadReason, labels, ended: null };
