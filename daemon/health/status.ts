@@ -71,7 +71,7 @@ export function statusIn(seen: Situation): StatusAnswer {
     differences: differences.map(({ text }) => text),
     ...(findings.length > 0 && { findings }),
     ...(failover.length > 0 && { failover }),
-    ...(setAside.length > 0 && { setAside }),
+    ...(setAside.length > 0 && { setAside, quarantined: subjectsIn(seen, 'setAside') }),
     ...(replication.length > 0 && { replication }),
     ...(seen.drains.length > 0 && { drains: seen.drains }),
     ...(placing.length > 0 && { placing }),
@@ -93,6 +93,10 @@ function failoverNotes({ protection, world }: Situation): NonNullable<StatusAnsw
     return text === null ? [] : { subject: host.name, summary: `${host.name} has yielded`, text };
   });
   return [...notes, ...yields];
+}
+
+function subjectsIn({ checked }: Situation, field: Problem['statusField']): readonly string[] {
+  return [...new Set(checked.flatMap((one) => (one.statusField === field ? one.subject : [])))];
 }
 
 function noticesIn({ checked }: Situation, field: Problem['statusField']): readonly string[] {

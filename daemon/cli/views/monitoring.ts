@@ -48,7 +48,11 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
     ),
     ...data.services.filter(hasWarning).map(({ cause }) => cause ?? ''),
     ...(data.replication ?? []),
-    ...(data.setAside ?? []),
+    ...(params['all'] === true || data.quarantined === undefined
+      ? (data.setAside ?? [])
+      : [
+          `${firstOf(data.quarantined)}: some data is quarantined; see \`trellis storage quarantined\``,
+        ]),
     ...(data.drains ?? []),
     ...(data.placing ?? []),
     ...(data.deployments ?? []),

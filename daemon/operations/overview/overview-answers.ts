@@ -58,6 +58,8 @@ export interface StatusAnswer {
    * Omitted if there is none, and by older releases.
    */
   readonly setAside?: readonly string[];
+  /** The storage that `setAside` is about, by name or, if it was removed, by path. Omitted by older releases. */
+  readonly quarantined?: readonly string[];
   /**
    * One line for each long-running storage copy, and for each storage failover whose previous primary host is still
    * offline. Omitted if there is none, and by older releases.

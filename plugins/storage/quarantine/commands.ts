@@ -121,8 +121,10 @@ function quarantineTable(rows: readonly QuarantinedRow[], { style }: ViewContext
     reason,
   ]);
   const head = ['STORAGE', 'DATA', 'HOST', 'AGE', 'SIZE', 'PATH', 'REASON'];
-  const advice = style.dim(inspectAdvice(first.storage, first.name, first.host));
-  return `${table(head, lines, style)}\n${advice}`;
+  const { storage, name, host } = first;
+  const discard = `delete them permanently with \`trellis storage discard ${shellQuote(storage)} ${name} --host ${host}\``;
+  const advice = [inspectAdvice(storage, name, host), discard].map((line) => style.dim(line));
+  return [table(head, lines, style), ...advice].join('\n');
 }
 
 function fileTable({ entries, isCut }: FilesAnswer, { style }: ViewContext): string {

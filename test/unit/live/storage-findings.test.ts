@@ -1,4 +1,5 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { statusReport } from '../../../daemon/cli/views/monitoring.ts';
 import { AlertWatch } from '../../../daemon/health/alerts/watch.ts';
 import { findingsIn } from '../../../daemon/health/findings/findings.ts';
 import type { Finding } from '../../../daemon/health/findings/finding.ts';
@@ -136,6 +137,18 @@ describe('after a failover', () => {
     world.node.host(primary).liveness = 'left';
     expect(storageFindings()).toEqual([]);
   });
+});
+
+test('status has one short line for all quarantined data, unless everything is requested', () => {
+  reportStorage(primary, { state: 'active' }, 'aside-before-convert', 'aside-1');
+  for (const host of standbys) reportStorage(host, {}, 'aside-2', 'aside-3');
+  const style = { good: String, bad: String, warn: String, dim: String, bold: String };
+  const lines = (params: Record<string, boolean>): string[] =>
+    statusReport(statusIn(world.look()), { style, params })
+      .split('\n')
+      .filter((line) => /quarantined|aside-/.test(line));
+  expect(lines({})).toEqual(['shop: some data is quarantined; see `trellis storage quarantined`']);
+  expect(lines({ all: true }).join()).toContain('trellis storage discard shop aside-');
 });
 
 test("reports only the primary's old files after a storage conversion", () => {
