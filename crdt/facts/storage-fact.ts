@@ -105,6 +105,8 @@ const row = version.extend({
   snapshotProblem: text,
   /** Why the path is not on the data disk that the storage asks for, such as 'is on tmpfs'. */
   diskProblem: text,
+  /** On a standby, the storage's path if its disk is too full to receive writes or to start the services. */
+  fullDisk: text,
   /** The progress of a long-running transfer, such as 'initial copy: 1.2 GB of about 3 GB'. */
   progress: text,
   /** Set on a primary that took over without a final transfer from the previous primary. */
@@ -141,6 +143,8 @@ const leftover = z.object({
   versions: optional(version.array()),
   /** When the host stopped using the path, by its wall clock. Omitted by older releases. */
   atMs: optional(z.int()),
+  /** Set on a replica that contains no files. */
+  isEmpty: mark,
 });
 
 export const storageTopic = defineFact(

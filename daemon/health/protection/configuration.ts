@@ -33,7 +33,7 @@ export function tieOf(scope: Scope, subject: LeaseSubject): Found | null {
   return onOneHost(storage, host === null ? 'its host' : hostName(scope.world, host));
 }
 
-function pinned({ services, storage }: LeaseSubject, host: string): Found {
+export function pinned({ services, storage }: LeaseSubject, host: string): Found {
   const paths = [...new Set(services.flatMap(hostSpecificPaths))];
   const gpus = services.flatMap(({ gpus: ids = '' }) =>
     ids.startsWith('ids:') ? `GPU ${ids.slice(4)}` : [],

@@ -63,6 +63,7 @@ const knownReasons: Readonly<Record<string, ((host: string) => string) | undefin
   'gate-fault': (host) => `run \`trellis doctor --host ${host}\``,
   drained: (host) => `run \`trellis host undrain ${host}\``,
   'host-frozen': (host) => `run \`trellis host set ${host} --frozen off\``,
+  'disk-full': (host) => `free up disk space on ${host}`,
   'not-in-sync': () => '`trellis storage ls` shows the state of each replica',
 };
 

@@ -1,12 +1,16 @@
 /** Finds services that cannot start because their latest data is on a host that is unreachable or may not run them. */
-import type { HostView } from '../../../crdt/model.ts';
+import { firstOf, listed as listOf } from '../../../crdt/listed.ts';
+import { isOnline, type HostView } from '../../../crdt/model.ts';
 import type { HostId } from '../../../crdt/ids.ts';
 import type { Service, Storage } from '../../../crdt/objects.ts';
 import { copySetOf } from '../../exclusive/copy-sets.ts';
 import { envMembers } from '../../exclusive/members.ts';
-import { rememberedNumbers, storageFactOf } from '../../exclusive/storage-facts.ts';
+import { rememberedNumbers, storageFactOf, storageLease } from '../../exclusive/storage-facts.ts';
 import type { NodeApi } from '../../node-api.ts';
-import { leaseNameOf, leaseOf } from '../../plan/leases/leases.ts';
+import { pinOf } from '../../plan/explain/lease-warnings.ts';
+import { LeaseView } from '../../plan/leases/lease-view.ts';
+import { emptyDynamics, leaseNameOf, leaseOf, leaseSubjects } from '../../plan/leases/leases.ts';
+import { pinned } from '../protection/configuration.ts';
 import { mayRunStorage } from '../../operations/data/replicas.ts';
 import { describeVolume, volumeTying } from '../../operations/services/host-bound-services.ts';
 import {
@@ -67,9 +71,13 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     );
   const isCurrent = ({ host, isInSync, age }: HostReplica): boolean =>
     age[0] === epoch && (isInSync || (listed.includes(host) && !reports(host)));
-  const current = copies.filter(isCurrent);
+  // A primary without files also has the latest writes.
+  const current = all.filter(isCurrent);
   const usable = current.filter(({ isAlive }) => isAlive);
-  const eligible = members.flatMap((host) => (mayRunStorage(node, storage, host) ? [host.id] : []));
+  const { barred, confinement } = barredHosts(node, storage);
+  const eligible = members.flatMap((host) =>
+    mayRunStorage(node, storage, host) && !barred.has(host.id) ? [host.id] : [],
+  );
   // The service starts on such a host as soon as the lease is granted.
   if (usable.some(({ host }) => eligible.includes(host))) return null;
   const next = usable[0] ?? copies.find(({ isAlive }) => isAlive);
@@ -80,9 +88,12 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     spareHost: all.find(({ host, isAlive }) => isAlive && eligible.includes(host))?.name,
     hasBackups: storage.backup !== undefined,
     isCopied: true,
+    ...(next === undefined && confinement !== null && { confinement }),
   };
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
-  const silent = members.filter(({ id, roles }) => roles.includes(storage.role) && !reports(id));
+  const silent = members.filter(
+    ({ id, roles }) => roles.includes(storage.role) && !barred.has(id) && !reports(id),
+  );
   const dead =
     current[0] ??
     (listed.length > 0 ? undefined : silent.find(({ liveness }) => liveness === 'dead'));
@@ -97,6 +108,40 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   if (withFiles !== undefined) return { ...found, host: withFiles.name, missingRole: storage.role };
   const former = node.formerHosts().find(({ id }) => listed.includes(id));
   return { ...found, host: former?.name ?? 'its last primary', absence: 'removed', unreported };
+}
+
+/**
+ * Finds the hosts with a storage's role that a pin or a constraint rules out. They never get a replica. `confinement`
+ * gives the reason if that leaves no online host.
+ */
+function barredHosts(
+  node: NodeApi,
+  { id, name, role }: Storage,
+): { readonly barred: ReadonlySet<HostId>; readonly confinement: string | null } {
+  const inputs = node.committedPlan()?.inputs;
+  const subject = inputs && leaseSubjects(inputs).get(storageLease(node.env, id));
+  if (inputs === undefined || subject === undefined)
+    return { barred: new Set(), confinement: null };
+  const view = new LeaseView(subject, inputs, emptyDynamics);
+  const refusals = inputs.hosts.flatMap((host) => {
+    const refusal = host.roles.includes(role) ? view.refusal(host) : null;
+    return refusal?.isLasting === true
+      ? { id: host.id, text: `${host.name} ${refusal.reason}` }
+      : [];
+  });
+  const barred = new Set(refusals.map((one) => one.id));
+  const allowed = envMembers(node).filter(
+    (host) => host.roles.includes(role) && !barred.has(host.id),
+  );
+  const pin = pinOf(subject);
+  if (allowed.some(isOnline) || (pin === null && barred.size === 0))
+    return { barred, confinement: null };
+  const hosts = pin ?? (listOf(allowed.map((host) => host.name)) || 'its host');
+  const reason =
+    pin === null
+      ? `stays on ${hosts} because ${firstOf(refusals.map(({ text }) => text))}`
+      : pinned(subject, pin).text;
+  return { barred, confinement: `${name} ${reason}` };
 }
 
 function describeCopy(copy: HostReplica): AwaitedFiles['next'] {

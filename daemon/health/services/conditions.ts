@@ -282,6 +282,8 @@ export interface AwaitedFiles {
   readonly host: string;
   /** Set if that host is not unreachable, but has been removed or may not run the service. */
   readonly absence?: 'removed' | 'ineligible';
+  /** Set if no online host may run the service, such as 'shop stays on h1 because it mounts /srv/media'. */
+  readonly confinement?: string;
   /** The role that the host needs before its files can be used. */
   readonly missingRole?: string;
   /** The reachable host with the most recent replica and a description of its age, or null if there is none. */
@@ -344,6 +346,14 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     const cause = `${instance} cannot start: ${host} has kept the files in ${path}, but does not have the role ${files.missingRole}`;
     const todo = `run \`trellis role add ${files.missingRole} --host ${host}\``;
     return { ...down, cause, todo };
+  }
+  if (files.confinement !== undefined) {
+    const change = `let another host run ${storage} by changing its file, and apply that again`;
+    const isRemoved = files.absence === 'removed';
+    const cause = `${instance} is waiting for ${host}, which is ${isRemoved ? 'gone' : 'unreachable'}: ${files.confinement}`;
+    if (isRemoved) return { ...down, cause, todo: change };
+    const todo = `bring ${host} back online; if that host is lost, ${change}`;
+    return { ...down, cause, todo, awaits: host };
   }
   if (files.absence === 'ineligible') {
     const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;

@@ -24,6 +24,7 @@ export interface EarlierCopy {
   readonly storage: ObjectId;
   readonly kind: 'replica' | 'files' | 'quarantined data';
   readonly name?: string;
+  readonly isEmpty?: true | undefined;
 }
 
 /** Returns each member's current storage status, or its last report if it does not respond. */

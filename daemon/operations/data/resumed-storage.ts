@@ -2,7 +2,7 @@
 import type { LeafPut, LeafReader } from '../../../crdt/document/leaves.ts';
 import type { ObjectId } from '../../../crdt/ids.ts';
 import type { EnvView, HostView } from '../../../crdt/model.ts';
-import type { Storage } from '../../../crdt/objects.ts';
+import type { Service, Storage } from '../../../crdt/objects.ts';
 import { envMembers } from '../../exclusive/members.ts';
 import { isVoterMajority } from '../../exclusive/reported-leases.ts';
 import { askedFactsLevel } from '../../member/current-facts.ts';
@@ -42,10 +42,24 @@ export async function findResumedStorage(
   );
   const reports = fresh.length === 0 ? [] : await storageReports(context, node);
   for (const storage of fresh) {
-    const previous = await storageToResume(context, node, storage, reports);
+    const previous = await storageToResume(
+      context,
+      node,
+      storage,
+      reports,
+      mountsNothing(after, storage),
+    );
     if (previous !== null) found.set(storage.name, previous);
   }
   return found;
+}
+
+/** Whether no service mounts a storage. A Compose service may still keep the volumes of its image there. */
+function mountsNothing({ services }: EnvView, { name }: Storage): boolean {
+  const users = [...services.values()].filter(({ follows }) => follows === name);
+  const mountsNone = ({ imageVolumes, mounts, keeps }: Service): boolean =>
+    imageVolumes === true && mounts === undefined && keeps === undefined;
+  return users.length > 0 && users.every(mountsNone);
 }
 
 async function storageToResume(
@@ -53,6 +67,7 @@ async function storageToResume(
   node: NodeApi,
   storage: Storage,
   reports: readonly StorageReport[],
+  isUnmounted: boolean,
 ): Promise<ObjectId | null> {
   const { name, path, role, driver } = storage;
   const reader = node.reader(envDoc(node));
@@ -66,6 +81,9 @@ async function storageToResume(
     (host) => reportOf(host)?.isCurrent !== true || mayHaveUnreportedCopy(node, host, storage),
   );
   const newest = (): ObjectId | null => newestRemoved(node, reader, storage, 'name');
+  // An image's volume would have a directory in the replica, so there is no data to wait for.
+  const hasNoData = copies.every(({ isEmpty }) => isEmpty === true);
+  if (isUnmounted && hasNoData && copies.some((copy) => copy.storage === newest())) return null;
   const responded = reports.filter(({ isCurrent }) => isCurrent).map(({ host }) => host.id);
   const isInformed = isVoterMajority(node, responded);
   const unreported = unknown.length > 0 ? newest() : null;

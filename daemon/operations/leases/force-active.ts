@@ -59,8 +59,8 @@ async function forceActive(
   const copies = replicasOfLease(world, subject);
   assertHasFiles(copies, target, { isNamed: given.host !== undefined || given.here, ...given });
   if (holder?.host !== target.id) assertHasRole(subject, copies, target);
-  const isInSync = copies.some((copy) => copy.host === target.id && copy.isInSync);
-  const isEmpty = given.empty && !isInSync && replicatedStorage(world, subject) !== null;
+  const isOutdated = copies.some((copy) => copy.host === target.id && !copy.isInSync);
+  const isEmpty = given.empty && isOutdated && replicatedStorage(world, subject) !== null;
   const data = copyLines(copies, target.name, { isEmpty, nowMs: context.clock.wallMs() });
   const plan = [...forcePlan(subject, from, target.name), ...(from === target.name ? [] : data)];
   const epoch = holder?.epoch ?? 0;

@@ -66,6 +66,7 @@ export interface CandidateReason {
     | 'guard-down'
     | 'gate-fault'
     | 'not-in-sync'
+    | 'disk-full'
     | 'start-failed'
     | 'yielded'
     | 'unfit';

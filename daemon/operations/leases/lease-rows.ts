@@ -202,6 +202,8 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
       ...(isComing && { isPreparing: true }),
     });
   }
+  const full = fullDiskOf(world, subject, host);
+  if (full !== undefined) add('disk-full', `the disk of ${full} is full`);
   // A host that is trying to take over as the last resort reports what else keeps it from doing so.
   const yielded = (unfit?.code ?? 'yielded') === 'yielded' ? formatYield(world.node, host) : null;
   if (yielded !== null) add('yielded', yielded);
@@ -211,6 +213,15 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   if (code !== 'not-candidate' || candidatesOfLease(world, subject).includes(id))
     addGuardReason(reasons, code, unfit.why);
   return reasons;
+}
+
+function fullDiskOf(
+  { node }: LeaseWorld,
+  { storage }: LeaseSubject,
+  host: HostView,
+): string | undefined {
+  if (storage === null) return undefined;
+  return storageFactOf(node, host)?.storage.find(({ name }) => name === storage)?.fullDisk;
 }
 
 function hasGate(subject: LeaseSubject): boolean {

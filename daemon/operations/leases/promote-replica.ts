@@ -77,7 +77,7 @@ export function rescueOf(
  * the service failed to start, may be better than nothing.
  */
 function isOverridable({ code }: CandidateRow['reasons'][number]): boolean {
-  return code === 'not-in-sync' || code === 'start-failed';
+  return code === 'not-in-sync' || code === 'disk-full' || code === 'start-failed';
 }
 
 function whyNot(rows: readonly CandidateRow[], name: string): string {

@@ -4,6 +4,7 @@
  */
 import { diskSpaceAt } from '../../shared/disk-usage.ts';
 import { CopyError } from './copy-error.ts';
+import { workDirectory } from './files.ts';
 import { formatBytes } from '../../shared/sizes.ts';
 import type { Timers } from '../../timers.ts';
 
@@ -17,6 +18,27 @@ export async function assertFreeSpace(path: string, neededBytes: number): Promis
   throw new NoRoomError(
     `not enough disk space at ${path}: ${formatBytes(neededBytes)} needed, ${formatBytes(Math.max(0, freeBytes - floorBytes))} available`,
   );
+}
+
+/** A takeover writes state files and starts containers, which needs a little space outside the replica. */
+const takeoverBytesMin = 16 << 20;
+const standbyCheckMs = 5_000;
+
+/** Checks on a standby whether the disk is too full to receive writes or to take over, even if nothing is written. */
+export class StandbyDisk {
+  isFull = false;
+  #dueMs = Number.NEGATIVE_INFINITY;
+
+  /** `subvolumes` is the directory of the replica if that is a snapshot, which may be on another file system. */
+  async check(nowMs: number, path: string, subvolumes?: string): Promise<void> {
+    if (nowMs < this.#dueMs) return;
+    this.#dueMs = nowMs + standbyCheckMs;
+    const outer = await diskSpaceAt(workDirectory(path));
+    const inner = subvolumes === undefined ? outer : await diskSpaceAt(subvolumes);
+    this.isFull =
+      inner.freeBytes < inner.floorBytes ||
+      outer.freeBytes < Math.min(takeoverBytesMin, outer.floorBytes);
+  }
 }
 
 export class NoRoomError extends CopyError {

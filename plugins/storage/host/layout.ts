@@ -188,11 +188,30 @@ export class Layout {
     if (await hasEntries(files)) await subvolumes.setAside(files, name);
   }
 
-  /** Frees the subvolumes of a removed storage after its files have been deleted. */
-  async releaseIfEmptied(): Promise<void> {
+  /**
+   * Releases a removed storage whose path is empty. A primary whose files were deleted must not replicate its empty
+   * directory if the storage is recreated. One that had no files anyway still has the latest data, and records that.
+   */
+  async releaseIfEmptied(state: StorageState | null): Promise<void> {
+    const wasEmpty = state?.role === 'active' && (await this.isSavedVersionEmpty(state));
     const subvolumes = await Subvolumes.find(this.path);
     if (subvolumes !== null && (await subvolumes.unmountIfEmpty()))
       await this.purge({ isSpare: true });
+    if (state?.role !== 'active' || (await Subvolumes.find(this.path)) !== null) return;
+    await this.purge({ isSpare: false });
+    if (!wasEmpty) return;
+    const { epoch, version } = state;
+    await mkdir(this.#work, { recursive: true, mode: 0o700 });
+    await this.write({ ...freshState(state.id), epoch, version, emptyEpoch: epoch });
+  }
+
+  /** Whether the replica, or the last version of a primary whose path is empty now, is known to contain no files. */
+  async isSavedVersionEmpty({ role, snapshot, fingerprint }: StorageState): Promise<boolean> {
+    const subvolumes = await Subvolumes.find(this.path);
+    if (subvolumes === null && role === 'active')
+      return (await scanTree(this.path)).fingerprint === fingerprint;
+    const files = subvolumes === null ? this.copy : snapshot && subvolumes.filesOf(snapshot);
+    return files !== undefined && (await exists(files)) && !(await hasEntries(files));
   }
 
   /** Returns when the state was last saved, by the wall clock. */

@@ -20,6 +20,7 @@ import { Subvolumes } from './btrfs/subvolumes.ts';
 import { CopyError, notActive } from './copy-error.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { findQuarantinedCopy, lookAtQuarantine, promoteWith } from './forced-start.ts';
+import { StandbyDisk } from './disk-space.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
 import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';
@@ -59,6 +60,7 @@ export class ManagedStorage {
   readonly #status: StorageStatus;
   readonly #methods: Methods;
   readonly #images: ImageRecord;
+  readonly #disk = new StandbyDisk();
   readonly #alone = oneAtATime();
   readonly #stop = new AbortController();
   /** The paths within the storage that containers mount. */
@@ -252,7 +254,8 @@ export class ManagedStorage {
     this.#learn();
     const row = this.#status.row(this.#nowMs());
     if (this.desired.driver === 'local') return row;
-    return { ...row, ...this.#methods.row(), verification: this.verifier.row() };
+    const disk = this.#disk.isFull && row.state !== 'active' && { fullDisk: this.#layout.path };
+    return { ...row, ...disk, ...this.#methods.row(), verification: this.verifier.row() };
   }
 
   /** Sends data to a standby. Rejects with a reason that is passed on to the standby. */
@@ -351,10 +354,14 @@ export class ManagedStorage {
     if (this.#state.role !== 'active') throw new Error("this host is not the storage's primary");
   }
 
-  /** Checks for new writes on the primary, and for a quarantined copy on other hosts. */
+  /** Checks for new writes on the primary, and for a quarantined copy and a full disk on other hosts. */
   async look(): Promise<void> {
     if (this.desired.driver === 'local') return;
-    if (this.desired.epoch === null) return await lookAtQuarantine(this.#parts, this.snapshots);
+    if (this.desired.epoch === null) {
+      await lookAtQuarantine(this.#parts, this.snapshots);
+      const subvolumes = this.snapshots?.subvolumes.directory;
+      return await this.#disk.check(this.#nowMs(), this.#layout.path, subvolumes);
+    }
     await this.#alone(async () => {
       if (this.#state.role !== 'active') return;
       try {

@@ -15,7 +15,6 @@ import { defineState, readState } from '../../shared/state.ts';
 import type { StatePlace } from '../../api.ts';
 import type { Leftover, StorageFact } from '../../../crdt/facts/storage-fact.ts';
 import { primaryIncludes } from '../includes-version.ts';
-import { Subvolumes } from './btrfs/subvolumes.ts';
 import { hasEntries } from './files.ts';
 import { versionOf } from './state.ts';
 import type { StoragePorts } from './ports.ts';
@@ -200,13 +199,10 @@ export async function findLeftovers(places: PathRegistry['former']): Promise<Lef
     // An unreadable directory counts as not empty.
     if (await hasEntries(path).catch(() => true))
       left.push(state?.role === 'active' ? versioned : found);
-    else {
-      await layout.releaseIfEmptied();
-      // A primary whose files were deleted must not replicate its empty directory if the storage is recreated.
-      if (state?.role === 'active' && (await Subvolumes.find(path)) === null)
-        await layout.purge({ isSpare: false });
-    }
-    if (isUnknown || state?.role === 'copy' || state?.role === 'adopting') replicas.push(versioned);
+    else await layout.releaseIfEmptied(state);
+    const isEmpty = state?.role === 'copy' && (await layout.isSavedVersionEmpty(state));
+    if (isUnknown || state?.role === 'copy' || state?.role === 'adopting')
+      replicas.push({ ...versioned, ...(isEmpty && { isEmpty }) });
   }
   return { ...(left.length > 0 && { left }), ...(replicas.length > 0 && { replicas }) };
 }

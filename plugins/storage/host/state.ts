@@ -33,6 +33,8 @@ export interface StorageState {
   readonly snapshot?: string;
   /** The epoch in which this host was last the primary, if it has quarantined that data and kept an older replica. */
   readonly quarantinedEpoch?: number;
+  /** The epoch in which this host was the primary of a storage without files, if it has released that storage since. */
+  readonly emptyEpoch?: number;
   /** Set if this primary took over without the previous primary's last writes. */
   readonly failover?: Failover;
   /** The version of the data that this host had when it became the primary. */

@@ -119,9 +119,10 @@ export class StorageStatus {
   fitness(): Eligibility {
     if (this.desired.driver === 'local') return { isFit: true, why: '' };
     const { newest } = this.#known;
-    const { role, epoch } = this.state;
+    const { role, epoch, emptyEpoch = 0 } = this.state;
     if (newest.epoch === 0) return { isFit: true, why: '' };
     if (role === 'active' && epoch >= newest.epoch) return { isFit: true, why: '' };
+    if (role === 'none' && emptyEpoch >= newest.epoch) return { isFit: true, why: '' };
     if (role === 'none') return { isFit: false, why: 'it has no complete replica' };
     if (epoch < newest.epoch)
       return {

@@ -55,6 +55,7 @@ interface Replica {
   readonly why: string;
   readonly obstacle?: Obstacle;
   readonly isDead?: boolean;
+  readonly fullDisk?: string | undefined;
 }
 
 export function replicaProblems(copies: readonly StorageReplicas[]): readonly Symptom[] {
@@ -68,11 +69,18 @@ export function replicaProblems(copies: readonly StorageReplicas[]): readonly Sy
       todo:
         isLost === true
           ? `continue from the most recent replica: \`trellis lease switch ${storage}\``
-          : 'fix the reported problem; `trellis storage ls` shows the state of each replica',
+          : `${remedyOf(others)}; \`trellis storage ls\` shows the state of each replica`,
       observers: hosts,
       ...(isLeaving !== true && causeOf(others)),
       ...(progress === undefined && holdOf(others)),
     }));
+}
+
+function remedyOf(others: readonly Replica[]): string {
+  const full = others.find(({ fullDisk }) => fullDisk !== undefined);
+  return full === undefined
+    ? 'fix the reported problem'
+    : `free up space on the disk of ${full.fullDisk} on ${full.name}`;
 }
 
 /** Names the first host with a replica as the cause, if all of those hosts are dead. */
@@ -137,6 +145,11 @@ export function storageReplicas(node: NodeApi): readonly StorageReplicas[] {
 function replicaState({ host, row }: HostReport, epoch: number, storage: Storage): Replica {
   const { name, liveness } = host;
   if (liveness === 'dead') return { name, why: 'is unreachable', obstacle: 'behind', isDead: true };
+  const { fullDisk } = row ?? {};
+  if (fullDisk !== undefined) {
+    const why = row?.isInSync === false && row.reason !== null ? whyNot(row) : 'has a full disk';
+    return { name, why, obstacle: 'stuck', fullDisk };
+  }
   if (row?.isInSync === true && row.epoch >= epoch) return { name, why: '' };
   if (row !== undefined && isRejoining(row, epoch, replicaLagMsMax(storage)))
     return { name, why: 'has not confirmed its replica with the primary', obstacle: 'rejoining' };

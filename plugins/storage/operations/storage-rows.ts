@@ -129,6 +129,7 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
   const copy = storageFactOf(node, host)?.storage.find(({ id }) => id === storage);
   const { verifiedAtMs } = copy?.verification ?? {};
   const entry = node.fact(storageTopic, host.node);
+  const full = copy?.fullDisk === undefined ? null : `the disk of ${copy.fullDisk} is full`;
   return {
     host: host.name,
     isAlive: host.liveness !== 'dead',
@@ -136,10 +137,10 @@ function copyOf(node: NodeApi, host: HostView, storage: string): StorageCopyRow 
     epoch: copy?.epoch ?? 0,
     version: copy?.version ?? 0,
     lagMs: copy?.lagMs ?? null,
-    isInSync: copy?.isInSync ?? false,
+    isInSync: copy?.isInSync === true && full === null,
     bytes: copy?.bytes ?? 0,
     ageMs: entry === null ? null : Math.round(entry.ageMs),
-    reason: copy?.isLost === true ? 'its directory is missing' : (copy?.reason ?? null),
+    reason: copy?.isLost === true ? 'its directory is missing' : (copy?.reason ?? full),
     hasFiles: copy?.hasFiles ?? null,
     use: copy?.use ?? 0,
     ...(copy?.progress !== undefined && { progress: copy.progress }),
