@@ -68,6 +68,13 @@ export interface InitResult {
   readonly warnings: readonly string[];
 }
 
+/** What one host has at the location of a repository. */
+export interface RepositoryPresence {
+  readonly isPresent: boolean;
+  /** The first 16 digits of restic's ID, or null if the host cannot open the repository. */
+  readonly id: string | null;
+}
+
 /** `absent` means that the repository has not been created yet. */
 export type PasswordTest = 'accepted' | 'rejected' | 'absent';
 
@@ -103,5 +110,11 @@ export interface RepositoryRow {
   /** The storage that is backed up to it. */
   readonly storage: readonly StorageStatus[];
   readonly check: TaskStatus;
+  /** The first 16 digits of restic's ID of the repository. Omitted until a host has opened it. */
+  readonly id?: string;
+  /** For a directory, the hosts that have it. */
+  readonly hosts?: readonly string[];
+  /** True if no host finds the repository at its location. */
+  readonly isMissing?: boolean;
   readonly source: string;
 }

@@ -79,13 +79,34 @@ const own = section('desired state', {
   }),
   'repository init': command({
     summary: 'Create a repository that a file declares, or test the access to it',
+    about:
+      'A name refers to one repository, which Trellis recognizes by its ID. If that repository is missing, or another one has taken its place, this command changes nothing without --replace. It never deletes backups.',
     ...changes,
     access: 'admin',
     positionals: [nameArg],
-    flags: [here],
-    examples: ['trellis repository init offsite'],
+    flags: [
+      booleanFlag(
+        'replace',
+        'Give up the previous repository, and use the one that is at the location now, or a new one',
+      ),
+      stringFlag('on', 'HOST', 'Open or create the repository from this host', {
+        complete: 'host',
+        min: 1,
+        max: 64,
+      }),
+      here,
+    ],
+    examples: ['trellis repository init offsite', 'trellis repository init nas --replace --on h2'],
     answer: typed<Answers.InitResult>(),
     view: views.initText,
+  }),
+  'repository identify': command({
+    summary: 'Report which repository this host has at a location; other hosts call this',
+    ...reads,
+    access: 'admin',
+    timeLimitMs: 900_000,
+    positionals: [nameArg],
+    answer: typed<Answers.RepositoryPresence>(),
   }),
   'repository rm': command({
     summary: 'Remove a repository from the configuration, and keep its backups',

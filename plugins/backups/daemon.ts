@@ -4,12 +4,17 @@ import { agentKey, BackupAgent, loadActions } from './tasks/agent.ts';
 import { backupOperations } from './operations/backups.ts';
 import { repositoryOperations } from './operations/repositories.ts';
 import { backupsKey } from './service.ts';
-import { backupsTopic } from './tasks/status.ts';
+import { lacks, unavailable } from './tasks/identity.ts';
+import { backupsTopic, deployedRepository } from './tasks/status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
-import { handle, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
+import { handle, selfHost, type HostTools, type ParamsOf } from '../../daemon/sdk/operations.ts';
 import { restoreCommands } from './restore/commands.ts';
 import { invalid } from '../../daemon/errors.ts';
-import type { Operation, OperationContext } from '../../daemon/operations/operation.ts';
+import {
+  nodeOf,
+  type Operation,
+  type OperationContext,
+} from '../../daemon/operations/operation.ts';
 import { secretSource } from '../api.ts';
 import type { PasswordTest } from './answers.ts';
 import commands from './commands.ts';
@@ -50,7 +55,7 @@ function passwordOperations(tools: HostTools): readonly Operation[] {
     handle(commands['repository add-key'], async (context, { name, secretValue }) => {
       const parsed = parsePassword(secretValue);
       if ('fault' in parsed) throw invalid(`invalid password: ${parsed.fault}`);
-      const restic = await tools.plugin(agentKey).open(name);
+      const restic = await tools.plugin(agentKey).open(name, optionsOf(context));
       await (await loadActions()).addKey(restic, secretValue, optionsOf(context));
       return null;
     }),
@@ -62,7 +67,13 @@ async function test(
   tools: HostTools,
   { name, secretValue, version = '' }: ParamsOf<(typeof commands)['repository test-password']>,
 ): Promise<PasswordTest> {
-  const restic = await tools.plugin(agentKey).open(name);
+  const [node, agent] = [nodeOf(context), tools.plugin(agentKey)];
+  const repository = deployedRepository(node, name);
+  const identity = agent.probe.identity(repository);
+  // The stored password may be the wrong one, so it cannot be used to identify the repository now.
+  if (identity.holders.length > 0 && lacks(identity, node.self.host))
+    throw unavailable(repository, identity, [selfHost(node)]);
+  const restic = await agent.resticFor(repository);
   const stored = { name: restic.repository.passwordSecret, version };
   if (secretValue === undefined && tools.plugin(secretSource).missing([stored]).length > 0)
     throw failure('secret', 'no online host has that password', 'run `trellis secret vault`');

@@ -9,7 +9,9 @@ import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import type { PluginError } from '../api.ts';
 import { checkVersion } from '../shared/installation.ts';
 import { secretsOf } from './schema/kind.ts';
-import { pauseMessage, taskStates, type TaskState } from './tasks/status.ts';
+import { isDirectory } from './schema/location.ts';
+import { hostNames } from './tasks/identity.ts';
+import { identityOf, pauseMessage, taskStates, tasksOf, type TaskState } from './tasks/status.ts';
 
 /** The retention needs the repository to itself, so it may have to wait a few hours for other backups. */
 const expireFailuresMax = 6;
@@ -46,12 +48,68 @@ export function symptomOf(state: TaskState, nowMs: number): Symptom | null {
 function check(of: 'backup' | 'repository-check', state: 'failed' | 'overdue') {
   const find = (node: NodeApi, nowMs: number): readonly Symptom[] =>
     taskStates(node, nowMs)
-      .filter((one) => one.pause === null)
+      .filter((one) => one.pause === null && one.obstacle === undefined)
       .filter((one) => one.state === state && (one.task.kind !== 'check') === (of === 'backup'))
       .flatMap((one) => symptomOf(one, nowMs) ?? []);
   // After an outage, a missed run starts within seconds.
   const holdMs = state === 'overdue' ? 60_000 : 0;
   return { code: `${of}-${state}`, severity: 'warn', holdMs, find } as const;
+}
+
+/** A repository that no host has is reported through its storage, if it has any. */
+function blocked(node: NodeApi, nowMs: number): readonly Symptom[] {
+  const states = taskStates(node, nowMs).filter(({ obstacle }) => obstacle !== undefined);
+  return states.flatMap((state) => {
+    const { storage, repository } = state.task;
+    if (!storage && states.some(({ task }) => task.storage && task.repository === repository))
+      return [];
+    const { name } = storage ?? repository;
+    const { text, todo } = state.obstacle!;
+    return {
+      subject: name,
+      objects: objectRefs(storage ? 'storage' : 'repository', [name]),
+      text: storage ? `${name} cannot be backed up${lastGood(state, nowMs)}: ${text}` : text,
+      todo,
+    };
+  });
+}
+
+/** Returns the directories that an online host has, with the reports of the online hosts. */
+function directories(node: NodeApi) {
+  return tasksOf(node).flatMap(({ kind, repository }) => {
+    if (kind !== 'check' || !isDirectory(repository)) return [];
+    const identity = identityOf(node, repository);
+    const [holders = [], lacking = []] = [identity.holders, identity.lacking].map((reports) =>
+      reports.filter(({ host }) => host.liveness === 'alive'),
+    );
+    const { name, url } = repository;
+    const common = { subject: name, objects: objectRefs('repository', [name]) };
+    return holders.length === 0 ? [] : { name, url, holders, lacking, common };
+  });
+}
+
+function otherRepositories(node: NodeApi): readonly Symptom[] {
+  return directories(node).flatMap(({ name, url, holders, lacking, common }) => {
+    const others = lacking.filter(({ seen }) => seen !== 'none');
+    if (others.length === 0) return [];
+    return {
+      ...common,
+      text: `repository ${name} is on ${hostNames(holders)}; ${url} on ${hostNames(others)} is another repository, whose backups are not used`,
+      todo: `move that directory to another path, where you can add it under another name; or, to use it instead, run \`trellis repository init ${name} --replace --on ${others[0]!.host.name}\``,
+    };
+  });
+}
+
+/** A copy has the ID of its original, so only their contents tell them apart. */
+function copiedRepositories(node: NodeApi): readonly Symptom[] {
+  return directories(node).flatMap(({ name, url, holders, common }) => {
+    if (new Set(holders.map(({ snapshotsHash }) => snapshotsHash)).size === 1) return [];
+    return {
+      ...common,
+      text: `${hostNames(holders)} have separate copies of repository ${name}, with different backups`,
+      todo: `keep one copy at ${url}, and move the others to another path; to share it, mount it, for example through NFS`,
+    };
+  });
 }
 
 export function resticCheck(): Promise<CheckResult> {
@@ -82,6 +140,11 @@ export default defineHooks({
           };
         }),
     },
+    // Hosts poll a directory every 10 s.
+    { code: 'backup-blocked', severity: 'warn', holdMs: 15_000, find: blocked },
+    { code: 'repository-differs', severity: 'warn', holdMs: 15_000, find: otherRepositories },
+    // NFS can show an outdated directory for a minute.
+    { code: 'repository-copied', severity: 'warn', holdMs: 180_000, find: copiedRepositories },
     check('repository-check', 'failed'),
     check('repository-check', 'overdue'),
     {

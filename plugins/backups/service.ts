@@ -7,16 +7,19 @@ import type { PluginKey } from '../api.ts';
 import type { PasswordTest } from './answers.ts';
 import { parseCredentials, parsePassword } from './credentials.ts';
 import { callWithSecrets } from './operations/forward.ts';
-import type { Restic } from './restic/restic.ts';
+import type { Restic, ResticOptions } from './restic/restic.ts';
 import { secretsOf, type RepositorySpec } from './schema/kind.ts';
 import { parseLocation, unverifiedHost, type Location } from './schema/location.ts';
+import { lackingLast } from './tasks/identity.ts';
+import { identityOf, tasksOf } from './tasks/status.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { callOf } from '../../daemon/sdk/operations.ts';
 
 export const backupsKey: PluginKey<Backups> = 'backup-repositories';
 
 export interface Backups {
-  /** Returns restic for a repository of the committed plan. Rejects with NOT_FOUND. */
-  open(repository: string): Promise<Restic>;
+  /** Returns restic for a repository of the committed plan. Rejects if this host finds none or another one there. */
+  open(repository: string, options: ResticOptions): Promise<Restic>;
   /** Stores the cluster's backup, and removes old ones of this cluster. Call it on a vault host, which has every secret. */
   storeClusterBackup(repository: string, file: Uint8Array, signal: AbortSignal): Promise<void>;
 }
@@ -30,6 +33,16 @@ export function repositorySecretsOf(inputs: PlanInputs, host: HostId): readonly 
     storage.map(({ role, backup }) => roles.includes(role) && backup?.repository),
   );
   return repositories.filter(({ name }) => used.has(name)).flatMap(secretsOf);
+}
+
+/** Returns the first of the hosts that is not known to lack a repository, or else the first. */
+export function hostWithRepository(
+  node: NodeApi,
+  name: string,
+  hosts: readonly HostView[],
+): HostView | undefined {
+  const task = tasksOf(node).find(({ repository }) => repository.name === name);
+  return task ? lackingLast(identityOf(node, task.repository), hosts)[0] : hosts[0];
 }
 
 /** Returns the hosts of the repositories whose servers do not have to prove their identity. */

@@ -1,7 +1,7 @@
 /** Implements the commands that back up the cluster, and runs the daily backup. */
 import { isAbsolute } from 'node:path';
 import { ClusterError, invalid } from '../../daemon/errors.ts';
-import { callOf, handle, runOn } from '../../daemon/sdk/operations.ts';
+import { callOf, handle, runOn, selfHost } from '../../daemon/sdk/operations.ts';
 import { memberOf } from '../../daemon/operations/operation.ts';
 import { isPlanStale } from '../../daemon/sdk/edits.ts';
 import { warningMark } from '../../daemon/operations/wire.ts';
@@ -9,7 +9,7 @@ import { definePlugin } from '../../daemon/plugin.ts';
 import { vaultHosts } from '../secrets/service.ts';
 import commands from './commands.ts';
 import { ClusterBackups, clusterBackupsKey } from './daily.ts';
-import { externalTargets, factSchema, factsOf } from './status.ts';
+import { factSchema, factsOf, ownTargets } from './status.ts';
 import { latestAttempt, ownCopies, statusOf, clusterBackupTopic } from './status.ts';
 import { backgroundPlugin } from '../shared/background-plugin.ts';
 import { isOnline } from '../../crdt/model.ts';
@@ -53,11 +53,13 @@ export default definePlugin({
       }
       return statusOf(node, context.clock.wallMs(), facts);
     }),
-    handle(commands['backup write'], (context, given) =>
-      tools
-        .plugin(clusterBackupsKey)
-        .run(given.deliver ? externalTargets(memberOf(context, given)) : []),
-    ),
+    handle(commands['backup write'], (context, given) => {
+      const node = memberOf(context, given);
+      const hosts = (vaultHosts(node, context.leases) ?? []).filter(isOnline);
+      // The first host that could write its copy delivers. Later ones take only the repositories that it lacks.
+      const deliverers = given.deliver ? [selfHost(node), ...hosts] : hosts;
+      return tools.plugin(clusterBackupsKey).run(ownTargets(node, deliverers));
+    }),
   ],
   host: (context) => {
     const backups = new ClusterBackups(context);

@@ -1,7 +1,7 @@
 /**
  * Makes the daily backups. Each vault host writes its own copies, so they need neither a quorum nor a transfer. The
- * first vault host that can do so also delivers one to the command and the repositories. In a network partition, both
- * sides may deliver, which is harmless.
+ * first vault host that can do so also delivers one to the command, and the first that has a repository delivers to
+ * that. In a network partition, both sides may deliver, which is harmless.
  */
 import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
@@ -15,7 +15,7 @@ import { vaultKey } from '../secrets/service.ts';
 import { writeFileAtomic } from '../shared/atomic-file.ts';
 import type { BackupAnswer } from './answers.ts';
 import type { BackupOptions } from './create.ts';
-import { dayMs, externalTargets, factSchema, factsOf, isDaily } from './status.ts';
+import { dayMs, externalTargets, factSchema, factsOf, isDaily, ownTargets } from './status.ts';
 import { latestAttempt, ownCopies, repositoryPrefix, clusterBackupTopic } from './status.ts';
 import type { Attempt, BackupFact } from './status.ts';
 import { isOnline } from '../../crdt/model.ts';
@@ -105,14 +105,14 @@ export class ClusterBackups {
     }
     const nowMs = this.#context.clock.wallMs();
     const facts = new Map(factsOf(node)).set(node.self.host, this.#fact);
-    const deliverer = hosts.find(
+    const deliverers = hosts.filter(
       (host) => isOnline(host) && !latestAttempt([facts.get(host.id)], ownCopies)?.failure,
     );
     // A cluster that was restored as a test must not replace the latest backup of its source.
     const isNew = nowMs - (node.envView().restoredAtMs ?? 0) < dayMs;
-    const targets = (
-      deliverer?.id === node.self.host && !isNew ? externalTargets(node) : []
-    ).filter((target) => isDue(latestAttempt(facts.values(), target), nowMs));
+    const targets = (isNew ? [] : ownTargets(node, deliverers)).filter((target) =>
+      isDue(latestAttempt(facts.values(), target), nowMs),
+    );
     if (targets.length > 0 || isDue(own, nowMs)) await this.run(targets);
   }
 

@@ -1,8 +1,9 @@
 /** What each vault host publishes about its daily backups, and the status that follows from all of it. */
 import { z } from 'zod';
 import type { HostId } from '../../crdt/ids.ts';
-import { isOnline } from '../../crdt/model.ts';
+import { isOnline, type HostView } from '../../crdt/model.ts';
 import { envMembers, isoOf, type NodeApi } from '../../daemon/sdk/cluster.ts';
+import { hostWithRepository } from '../backups/service.ts';
 import type { BackupStatus, TargetRow } from './answers.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
 
@@ -40,6 +41,16 @@ export function externalTargets(node: NodeApi): readonly string[] {
     ...(node.envView().backupCommand === undefined ? [] : ['command']),
     ...repositories.flatMap(({ name, hasCluster }) => (hasCluster ? repositoryPrefix + name : [])),
   ];
+}
+
+/** Returns the targets that this host delivers to: each falls to the first of `hosts` that does not lack it. */
+export function ownTargets(node: NodeApi, hosts: readonly HostView[]): readonly string[] {
+  return externalTargets(node).filter((target) => {
+    const host = target.startsWith(repositoryPrefix)
+      ? hostWithRepository(node, target.slice(repositoryPrefix.length), hosts)
+      : hosts[0];
+    return host?.id === node.self.host;
+  });
 }
 
 export function isDaily(node: NodeApi): boolean {

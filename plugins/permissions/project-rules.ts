@@ -223,6 +223,7 @@ const ofData: typeof ofDeployment = {
       all.map((one) => ({
         ...one,
         url: '',
+        hosts: [],
         source: '',
         check: { ...one.check, error: null },
         storage: rows('storage', 'name').filter(limits, one.storage),

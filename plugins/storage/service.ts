@@ -54,15 +54,18 @@ export function primariesOf(node: NodeApi, storage: Storage): readonly HostView[
 }
 
 /**
- * Returns the host that should back a storage up: the first standby that is in sync, or else the primary. Null if the
- * storage waits to be initialized or has no online primary.
+ * Returns the hosts that can back a storage up, best first: the standbys that are in sync, the primary, and the standbys
+ * that must catch up first. The list is empty if the storage waits to be initialized or has no online primary.
  */
-export function backupHostOf(node: NodeApi, storage: Storage): HostView | null {
-  const [primary = null] = primariesOf(node, storage);
-  const standbys = reportsOn(node, storage).flatMap(({ host, row }) =>
-    host.liveness === 'alive' && row?.state === 'replica' && row.isInSync ? [host] : [],
-  );
-  return primary && (standbys.toSorted((a, b) => (a.name < b.name ? -1 : 1))[0] ?? primary);
+export function backupHostsOf(node: NodeApi, storage: Storage): readonly HostView[] {
+  const [primary] = primariesOf(node, storage);
+  if (primary === undefined) return [];
+  const replicas = reportsOn(node, storage)
+    .filter(({ host, row }) => host.liveness === 'alive' && row?.state === 'replica')
+    .toSorted((a, b) => (a.host.name < b.host.name ? -1 : 1));
+  const standbys = (isInSync: boolean): readonly HostView[] =>
+    replicas.flatMap(({ host, row }) => ((row?.isInSync === true) === isInSync ? host : []));
+  return [...standbys(true), primary, ...standbys(false)];
 }
 
 /** Returns the longest period of writes that an automatic failover can lose. */

@@ -131,7 +131,7 @@ export const extraCommands: Readonly<Record<Extra, Group>> = {
     'backup resume': { weight: 1, args: () => 'shop' },
     'backup check': { weight: 1, args: () => 'offsite' },
     'repository add': { weight: 1, args: () => repositoryArgs },
-    'repository init': { weight: 1, args: () => 'offsite' },
+    'repository init': { weight: 1, args: () => 'offsite --replace' },
     'repository rm': { weight: 1, args: () => 'offsite' },
     'storage rm': { weight: 1, args: ({ pick }) => pick('shop', 'copy') },
   },

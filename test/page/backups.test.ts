@@ -40,7 +40,7 @@ beforeAll(async () => {
     launch(),
     restic.run(['init'], options),
   ]);
-  world.services.set(agentKey, { resticFor: () => Promise.resolve(restic) });
+  world.services.set(agentKey, { open: () => Promise.resolve(restic) });
   base = await world.open();
 });
 
@@ -104,5 +104,24 @@ test('shows a failure as text, lists the backups, and asks before it restores on
     .getByRole('dialog')
     .getByText(new RegExp(`with backup ${id} of shop`))
     .waitFor();
+  expect(errors).toEqual([]);
+});
+
+test('offers to start over only if no host finds the repository', async () => {
+  const { page, go, errors } = await pageOf(browser, { world, base });
+  const { node } = world.host(0);
+  const { key } = tasksOf(node).at(-1)!;
+  const repositoryId = '0123456789abcdef';
+  const report = (seen: string, seenId: string): void =>
+    publishPartial(node, backupsTopic, { v: 1, tasks: { [key]: { repositoryId, seen, seenId } } });
+  const button = page.getByRole('button', { name: 'Start over…' });
+  report('present', repositoryId);
+  await go('backups');
+  await page.getByText(/nas on \S+, ID 01234567/).waitFor();
+  expect(await button.count()).toBe(0);
+  report('none', '');
+  await page.reload();
+  await button.click();
+  await page.getByRole('dialog').getByText('previous repository are no longer used').waitFor();
   expect(errors).toEqual([]);
 });

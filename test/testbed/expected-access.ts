@@ -52,7 +52,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     account/add account/rm account/sessions account/set address/set capacity/authorize capacity/quote channel/add
     channel/rm check/accept check/diff env/force-voters hw/clone hw/close hw/forget hw/install hw/open hw/probe
     hw/reboot hw/release hw/rescue lease/force-active pool/add pool/prepare pool/rm repository/add
-    repository/add-key repository/init repository/rm system/build system/cancel system/rm system/update task/kill
+    repository/add-key repository/identify repository/init repository/rm system/build system/cancel system/rm system/update task/kill
     task/log task/ls task/read task/report task/run task/start task/stop upgrade/cancel upgrade/rollback
     upgrade/start project/grant project/revoke project/adopt project/import-dir project/copy-dir`,
   clusterAdmin: `

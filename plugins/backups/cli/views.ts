@@ -1,5 +1,5 @@
 /** Formats the output of the `repository` and `backup` commands. */
-import { count } from '../../../crdt/listed.ts';
+import { count, listed } from '../../../crdt/listed.ts';
 import { recordTable } from '../../../daemon/cli/layout.ts';
 import { edited, type ViewContext } from '../../../daemon/sdk/commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
@@ -24,9 +24,10 @@ export function repositoryTable(rows: readonly RepositoryRow[], { style }: ViewC
   if (rows.length === 0) return 'no repositories; add one with `trellis repository add`';
   const state = (of: TaskStatus): string =>
     ['failed', 'overdue'].includes(of.state) ? style.bad(of.state) : of.state;
-  const repositories = rows.map(({ name, url, hasCluster, check }) => ({
+  const repositories = rows.map(({ name, url, hasCluster, check, id, hosts }) => ({
     NAME: name,
-    LOCATION: url,
+    ID: id?.slice(0, 8) ?? '-',
+    LOCATION: hosts?.length ? `${url} on ${listed(hosts)}` : url,
     'CLUSTER BACKUP': hasCluster ? 'yes' : 'no',
     CHECK: state(check),
     'LAST GOOD CHECK': time(check.lastGoodAt),

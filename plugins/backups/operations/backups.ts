@@ -16,13 +16,22 @@ import {
 } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { backupHostOf, primariesOf } from '../../storage/service.ts';
+import { backupHostsOf, primariesOf } from '../../storage/service.ts';
 import { agentKey, checkPercent, loadActions } from '../tasks/agent.ts';
 import type { BackupList, BackupResult, ResumeResult } from '../answers.ts';
 import commands from '../commands.ts';
-import { callWithSecrets, optionsOf } from './forward.ts';
+import { callInTurn, callWithRepository, isElsewhere, optionsOf } from './forward.ts';
 import { failure } from '../restic/errors.ts';
-import { pauseMessage, pauseOf, tasksOf, type Task } from '../tasks/status.ts';
+import { unavailable } from '../tasks/identity.ts';
+import {
+  backupHosts,
+  deployedRepository,
+  identityOf,
+  pauseMessage,
+  pauseOf,
+  tasksOf,
+  type Task,
+} from '../tasks/status.ts';
 import { KeyedQueue } from '../../docker/queues.ts';
 
 const listingsMax = 8;
@@ -54,11 +63,19 @@ export function backupOperations(tools: HostTools): readonly Operation[] {
     handle(commands['backup ls'], (context, given) => list(context, tools, listings, given)),
     handle(commands['backup check'], async (context, { name, readData, here, env }) => {
       const task = await checkTask(context, env, name);
-      if (!here) return await callWithSecrets(context, callOf('backup/check', { name, readData }));
+      const identity = identityOf(nodeOf(context, { env }), task.repository);
+      if (!here)
+        return await callWithRepository(
+          context,
+          callOf('backup/check', { name, readData }),
+          identity,
+        );
       const agent = tools.plugin(agentKey);
       // A check that this host cannot even start must not be recorded as failed.
-      if (!agent.canReach(task.repository))
-        await (await agent.open(name)).run(['cat', 'config', '--no-lock'], optionsOf(context));
+      if (!agent.canReach(task.repository)) {
+        const restic = await agent.open(name, optionsOf(context));
+        await restic.run(['cat', 'config', '--no-lock'], optionsOf(context));
+      }
       const readPercent = readData ? 100 : checkPercent;
       reportStep(context, `checking repository ${name}`);
       await agent.check(task, readPercent, optionsOf(context));
@@ -116,11 +133,17 @@ async function run(
     (t) => t.kind === 'backup' && t.storage.name === name,
     undeployed,
   );
-  const host = given.here ? selfHost(node) : backupHostOf(node, task.storage!);
-  if (host === null)
-    throw refusal(name, 'is not active on any online host', 'see `trellis storage ls`');
-  if (task.kind === 'check' || host.id !== node.self.host)
-    return await runOn(context, host, callOf('backup/run', { storage: name, here: true }));
+  if (task.kind === 'check' || !given.here) {
+    const hosts = backupHosts(node, task.storage!, identityOf(node, task.repository));
+    if (hosts.length === 0)
+      throw refusal(name, 'is not active on any online host', 'see `trellis storage ls`');
+    const call = callOf('backup/run', { storage: name });
+    return await callInTurn(context, call, hosts).catch((error: unknown) => {
+      if (!isElsewhere(error)) throw error;
+      throw unavailable(task.repository, identityOf(node, task.repository), hosts, task.storage);
+    });
+  }
+  const host = selfHost(node);
   reportStep(context, `backing up ${name} on ${host.name}`);
   const made = await tools.plugin(agentKey).backUp(task, optionsOf(context));
   const { isExclusive, isShared } = task.storage;
@@ -145,8 +168,8 @@ async function resume(
   const node = nodeOf(context, given);
   const storage = findStorage(node, given.storage);
   const { name } = storage;
-  const host = given.here ? selfHost(node) : backupHostOf(node, storage);
-  if (host === null)
+  const host = given.here ? selfHost(node) : backupHostsOf(node, storage)[0];
+  if (host === undefined)
     throw refusal(name, 'is not active on any online host', 'see `trellis storage ls`');
   if (host.id !== node.self.host) {
     const params = { storage: name, dryRun: given.dryRun, here: true };
@@ -176,14 +199,17 @@ async function list(
   const node = nodeOf(context, given);
   const { storage, repository } = given;
   const ask = (name: string): Promise<BackupList> =>
-    callWithSecrets(context, callOf('backup/ls', { storage, repository: name }));
+    callWithRepository(
+      context,
+      callOf('backup/ls', { storage, repository: name }),
+      identityOf(node, deployedRepository(node, name)),
+    );
   if (repository !== undefined) {
-    const task = await checkTask(context, given.env, repository);
+    await checkTask(context, given.env, repository);
     if (!given.here) return await ask(repository);
-    const restic = await tools.plugin(agentKey).resticFor(task.repository);
-    const actions = await loadActions();
-    const all = await listings.run(repository, () =>
-      actions.list(restic, node, optionsOf(context)),
+    const [actions, options] = [await loadActions(), optionsOf(context)];
+    const all = await listings.run(repository, async () =>
+      actions.list(await tools.plugin(agentKey).open(repository, options), node, options),
     );
     const backups = all.filter((one) => storage === undefined || one.storage === storage);
     return { backups, unreadable: [] };

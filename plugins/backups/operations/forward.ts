@@ -6,6 +6,7 @@ import { nearestHost, runOn, type TypedCall } from '../../../daemon/sdk/operatio
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { ResticOptions } from '../restic/restic.ts';
+import { lacks, type Identity } from '../tasks/identity.ts';
 
 export function optionsOf(context: OperationContext): ResticOptions {
   let last = '';
@@ -23,20 +24,58 @@ export async function callWithSecrets<Answer>(
   isAllowed: (host: HostView) => boolean = () => true,
 ): Promise<Answer> {
   const node = nodeOf(context);
-  const call = { ...given, params: { ...(given.params as object), here: true } };
   const first = nearestHost(node);
   const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== first.id);
+  return await callInTurn(context, given, [first, ...others].filter(isAllowed));
+}
+
+/**
+ * Like `callWithSecrets`, but avoids hosts on an earlier release, which would use or create another repository. One is
+ * asked only if it seems to have the repository and no other host is known to.
+ */
+export function callWithRepository<Answer>(
+  context: OperationContext,
+  given: TypedCall<Answer>,
+  identity: Identity,
+  isAllowed: (host: HostView) => boolean = () => true,
+): Promise<Answer> {
+  const isSafe = ({ id }: HostView): boolean => {
+    if (!identity.hasExisted || id === nodeOf(context).self.host) return true;
+    const report = identity.reports.find(({ host }) => host.id === id);
+    if (report === undefined) return false;
+    const checksId = report.repositoryId !== '' || report.seen !== '';
+    return checksId || (identity.holders.length === 0 && report.canCheck && !lacks(identity, id));
+  };
+  return callWithSecrets(context, given, (host) => isAllowed(host) && isSafe(host));
+}
+
+/** Whether a host failed because it lacks a repository that another online host has. */
+export function isElsewhere(error: unknown): boolean {
+  return error instanceof ClusterError && error.details['isElsewhere'] === true;
+}
+
+/** Ranks errors. The most useful one comes from a host that has the repository and its secrets. */
+function weightOf(error: unknown): number {
+  if (isElsewhere(error)) return 0;
+  return problemOf(error) === 'secret' ? 1 : 2;
+}
+
+/** Calls an operation with `here` on each of the hosts, until one has what it needs. */
+export async function callInTurn<Answer>(
+  context: OperationContext,
+  given: TypedCall<Answer>,
+  hosts: readonly HostView[],
+): Promise<Answer> {
+  const call = { ...given, params: { ...(given.params as object), here: true } };
   let best: unknown;
-  for (const host of [first, ...others].filter(isAllowed)) {
+  for (const host of hosts) {
     try {
       return await runOn(context, host, call);
     } catch (error) {
-      const problem = problemOf(error);
       const code = error instanceof ClusterError ? error.code : '';
-      const isLacking = ['secret', 'unmounted', 'program'].includes(problem ?? '');
+      const isLacking = ['secret', 'unmounted', 'program'].includes(problemOf(error) ?? '');
       if (!isLacking && !['HOST_UNREACHABLE', 'LOGIN_REQUIRED'].includes(code)) throw error;
-      if (best === undefined || (problemOf(best) === 'secret' && problem !== 'secret'))
-        best = error;
+      if (best === undefined || weightOf(error) > weightOf(best)) best = error;
     }
   }
   throw best ?? failure('secret', 'no online host has its secrets', 'run `trellis secret vault`');

@@ -8,22 +8,14 @@ import { listed } from '../../../crdt/listed.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { removalPuts } from '../../../daemon/sdk/apply.ts';
 import { invalid } from '../../../daemon/errors.ts';
-import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
+import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { editAndPlan, objectIds, tryDocument } from '../../../daemon/sdk/edits.ts';
-import {
-  callOf,
-  handle,
-  selfHost,
-  type HostTools,
-  type ParamsOf,
-} from '../../../daemon/sdk/operations.ts';
+import { handle, type HostTools, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf } from '../../../daemon/operations/operation.ts';
 import type { Operation, OperationContext } from '../../../daemon/operations/operation.ts';
-import { agentKey, loadActions } from '../tasks/agent.ts';
 import type { RepositoryRow, TaskStatus } from '../answers.ts';
 import commands from '../commands.ts';
-import { resticCheck } from '../hooks.ts';
-import { callWithSecrets, optionsOf } from './forward.ts';
+import { initialize, initializeHere, presenceHere } from './initialize.ts';
 import { failure } from '../restic/errors.ts';
 import {
   combinationError,
@@ -31,8 +23,8 @@ import {
   type Repository,
   type RepositorySpec,
 } from '../schema/kind.ts';
-import { hostKeyError, locationError } from '../schema/location.ts';
-import { taskStates } from '../tasks/status.ts';
+import { hostKeyError, isDirectory, locationError } from '../schema/location.ts';
+import { identityOf, taskStates } from '../tasks/status.ts';
 import { creationPuts } from '../../storage/service.ts';
 
 const specSchema = z
@@ -49,23 +41,14 @@ export function repositoryOperations(tools: HostTools): readonly Operation[] {
     handle(commands['repository init'], {
       // `repository add` passes a repository that is not in the configuration yet.
       params: { spec: specSchema },
-      run: async (context, { name, spec, here, env }) => {
-        const node = nodeOf(context, { env });
-        if (!here) return await callWithSecrets(context, callOf('repository/init', { name, spec }));
-        const agent = tools.plugin(agentKey);
-        const restic = await (spec === undefined
-          ? agent.open(name)
-          : agent.resticFor({ ...spec, name } as RepositorySpec));
-        context.progress(`opening repository ${name}`);
-        const result = await (await loadActions()).initialize(restic, optionsOf(context));
-        const host = selfHost(node).name;
-        const isLocal = restic.repository.url.startsWith('/') && envMembers(node).length > 1;
-        const mount = `every host that makes backups must have this same directory as ${host}, for example through NFS`;
-        const warnings = [...result.warnings, ...(isLocal ? [mount] : [])];
-        const version = await resticCheck();
-        if (version.result !== 'ok') warnings.push(`${version.detail}; ${version.todo}`);
-        return { ...result, host, warnings };
+      run: (context, given) => {
+        nodeOf(context, given);
+        return given.here ? initializeHere(context, tools, given) : initialize(context, given);
       },
+    }),
+    handle(commands['repository identify'], {
+      params: { spec: specSchema },
+      run: (context, given) => presenceHere(context, tools, given),
     }),
     handle(commands['repository rm'], (context, given) => {
       const view = nodeOf(context, given).envView();
@@ -143,7 +126,7 @@ async function add(context: OperationContext, given: AddParams) {
   // Check the feature level and the permissions before anything is created.
   tryDocument(context, edit);
   const params = { name, spec: { ...known, ...spec } };
-  const repository = await callWithSecrets(context, callOf('repository/init', params));
+  const repository = await initialize(context, params);
   return { ...(await editAndPlan(context, given, edit)), repository };
 }
 
@@ -162,7 +145,13 @@ function rowsOf(node: NodeApi, nowMs: number): readonly RepositoryRow[] {
       return pause === null ? row : { ...row, isPaused: true as const };
     });
     storage.sort((a, b) => a.name.localeCompare(b.name));
-    return { name, url, hasCluster, source, check: statusOf(check), storage };
+    const { chosen, holders, lacking } = identityOf(node, check.task.repository);
+    const identity = {
+      ...(chosen.repositoryId !== '' && { id: chosen.repositoryId }),
+      ...(isDirectory({ url }) && { hosts: holders.map(({ host }) => host.name).toSorted() }),
+      ...(holders.length === 0 && lacking.length > 0 && check.obstacle && { isMissing: true }),
+    };
+    return { name, url, hasCluster, source, ...identity, check: statusOf(check), storage };
   });
   return rows.toSorted((a, b) => a.name.localeCompare(b.name));
 }

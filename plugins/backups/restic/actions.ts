@@ -17,6 +17,9 @@ import {
 import { failure, problemOf } from './errors.ts';
 import { incompleteCode, type Restic, type ResticOptions } from './restic.ts';
 
+/** restic itself shows no more than 10 digits of a repository's ID. */
+const idChars = 16;
+
 export interface Origin {
   readonly clusterId: string;
   readonly env: string;
@@ -172,15 +175,25 @@ function open(restic: Restic, options: ResticOptions): Promise<string> {
   return restic.run(['cat', 'config', '--no-lock'], { timeoutMs: 120_000, ...options });
 }
 
+/** Returns the first digits of the repository's ID, or null if the location has no repository. */
+export async function identify(restic: Restic, options: ResticOptions): Promise<string | null> {
+  try {
+    const config = await open(restic, options);
+    const id = /"id": *"([0-9a-f]{64})"/.exec(config)?.[1];
+    if (id === undefined) throw failure('other', 'restic reported no repository ID', 'try again');
+    return id.slice(0, idChars);
+  } catch (error) {
+    if (problemOf(error) === 'missing' || problemOf(error) === 'unmounted') return null;
+    throw error;
+  }
+}
+
 /** Creates a repository, or opens it if it exists. One that is full or read-only can still be restored from. */
 export async function initialize(
   restic: Restic,
   options: ResticOptions,
 ): Promise<Omit<InitResult, 'host'>> {
-  try {
-    await open(restic, options);
-  } catch (error) {
-    if (problemOf(error) !== 'missing' && problemOf(error) !== 'unmounted') throw error;
+  if ((await identify(restic, options)) === null) {
     options.progress?.('creating the repository');
     await restic.run(['init'], options);
     return { isNew: true, warnings: [] };

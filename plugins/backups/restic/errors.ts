@@ -93,13 +93,18 @@ export function failure(problem: Problem, reason: string, todo: string): Cluster
   return new ClusterError('CONFLICT', { reason, todo, problem });
 }
 
+export function knownFailure(
+  repository: RepositorySpec,
+  problem: keyof typeof causes,
+): ClusterError {
+  const { reason, todo } = causes[problem];
+  return failure(problem, `repository ${repository.name} ${reason}`, todo(repository));
+}
+
 /** `output` is restic's stderr, in which secrets have been masked. */
 export function resticError(repository: RepositorySpec, command: string, output: string) {
   const problem = problemIn(output);
-  if (problem !== 'other') {
-    const { reason, todo } = causes[problem];
-    return failure(problem, `repository ${repository.name} ${reason}`, todo(repository));
-  }
+  if (problem !== 'other') return knownFailure(repository, problem);
   const lines = output.trim().split('\n');
   const line = lines.find((one) => one.startsWith('Fatal: ')) ?? lines.at(-1) ?? '';
   const detail = line.replace('Fatal: ', '').slice(0, 250);

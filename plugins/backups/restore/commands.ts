@@ -46,7 +46,8 @@ export const restoreCommands = section('leases', {
     summary: 'Restore storage data from a backup',
     about:
       'Downloads the backup while the services run. Then stops them, keeps the current data as a snapshot or as quarantined data, ' +
-      'swaps in the backup and starts them again. If the download fails or you interrupt it, nothing changes.',
+      'swaps in the backup and starts them again. If the download fails or you interrupt it, the data stays as it is. ' +
+      'If only a standby has the repository, the storage first moves to that host.',
     ...restoresData,
     positionals: [storageArg],
     flags: [

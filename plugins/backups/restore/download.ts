@@ -34,7 +34,7 @@ export async function download(
       'ask an admin, or restore to a new storage with --as',
     );
   assertReplaceable(node, storage);
-  const restic = await tools.plugin(backupsKey).open(given.repository);
+  const restic = await tools.plugin(backupsKey).open(given.repository, { signal, progress });
   const stats = await restic.run(['stats', '--no-lock', '--json', given.id], { signal, progress });
   const { total_size: bytes } = JSON.parse(stats) as { total_size: number };
   const mayBeCopy = isAwaitingRestore(storage) || pauseOf(node, storage) === 'copy';

@@ -1,15 +1,31 @@
 /** `trellis backup restore`: finds the backup and the host, and creates and initializes the storage if necessary. */
 import { listed } from '../../../crdt/listed.ts';
+import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { servicesOn } from '../../../daemon/sdk/storage.ts';
-import { callOf, runOn, type ParamsOf } from '../../../daemon/sdk/operations.ts';
+import { callOf, runOn, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { editAndPlan, objectIds } from '../../../daemon/sdk/edits.ts';
-import { stopStartCommands, usersOf, type KeptData, creationPuts } from '../../storage/service.ts';
+import {
+  primariesOf,
+  stopStartCommands,
+  usersOf,
+  type KeptData,
+  creationPuts,
+} from '../../storage/service.ts';
 import type { BackupRow } from '../answers.ts';
-import { chooseBackup, findTarget, newStorage, type Target } from './target.ts';
+import { failure } from '../restic/errors.ts';
+import { deployedRepository, taskStates } from '../tasks/status.ts';
+import {
+  assertLatest,
+  chooseBackup,
+  findTarget,
+  newStorage,
+  ownerOf,
+  type Target,
+} from './target.ts';
 import type { RestoreAnswer, restoreCommands } from './commands.ts';
 import { utcSecond } from '../../shared/timestamps.ts';
 
@@ -28,13 +44,27 @@ export async function restore(
     );
   const spec = isNew ? newStorage(node, name, given) : null;
   const storage = known ?? ({ ...spec, id: objectIds(context, node)('storage', name) } as Storage);
-  const target = findTarget(node, storage, given.on);
+  // Listing the backups can take a while, so refuse what cannot work first.
+  ownerOf(node, storage, given.on);
+  const schedule = taskStates(node, context.clock.wallMs()).find(
+    ({ task }) =>
+      task.kind === 'backup' &&
+      task.storage.name === given.name &&
+      task.repository.name === (given.repository ?? task.repository.name),
+  );
   const listing = callOf('backup/ls', { storage: given.name, repository: given.repository });
   const list = await context.remote(node.self.host, listing);
   const backup = chooseBackup(list, given.name, given.from);
-  const { host } = target;
+  if (given.from === 'latest' && schedule !== undefined) assertLatest(backup, schedule);
+  const target = findTarget(node, storage, deployedRepository(node, backup.repository), given.on);
+  const { host, movesFrom } = target;
   const answer = { name, host: host.name, path: storage.path, backup, isNew };
   if (given.dryRun) {
+    if (movesFrom !== undefined)
+      await context.remote(
+        node.self.host,
+        callOf('lease/switch', { name, to: host.name, dryRun: true }),
+      );
     const plan = planOf(node, storage, { ...target, isNew }, backup);
     return { ...answer, undo: [], discard: null, plan };
   }
@@ -44,6 +74,7 @@ export async function restore(
     await editAndPlan(context, { wait: true, timeoutMs: 120_000 }, { message, puts });
   }
   const { repository, id, root } = backup;
+  if (movesFrom !== undefined) await move(context, storage, host, repository);
   const params = { name, repository, id, root: root ?? undefined };
   const kept = await runOn(context, host, callOf('backup/download', params));
   if (target.isInitial)
@@ -51,10 +82,37 @@ export async function restore(
   return { ...answer, ...undoOf(node, storage, host.name, kept) };
 }
 
+async function move(
+  context: OperationContext,
+  storage: Storage,
+  host: HostView,
+  repository: string,
+): Promise<void> {
+  const node = nodeOf(context);
+  const { name } = storage;
+  const hasMoved = (): boolean => primariesOf(node, storage)[0]?.id === host.id;
+  context.progress(`moving ${name} to ${host.name}, which has repository ${repository}`);
+  // Services that fail on their current data are a reason to restore it, so do not wait for them.
+  await context.remote(
+    node.self.host,
+    callOf('lease/switch', { name, to: host.name, noWait: true }),
+  );
+  await until(context, {
+    timeoutMs: undefined,
+    check: () => hasMoved() || null,
+    timedOut: () =>
+      failure(
+        'other',
+        `${name} has not become active on ${host.name}`,
+        'see `trellis status`, and try again',
+      ),
+  });
+}
+
 function planOf(
   node: NodeApi,
   storage: Storage,
-  { host, isInitial, isNew }: Target & { readonly isNew: boolean },
+  { host, isInitial, isNew, movesFrom }: Target & { readonly isNew: boolean },
   backup: BackupRow,
 ): readonly string[] {
   const { name, path } = storage;
@@ -68,7 +126,9 @@ function planOf(
       `${isNew ? 'create' : 'initialize'} storage ${name} in ${path} on ${host.name} with ${what}`,
       ...(services === '' ? [] : [`start ${services}`]),
     ];
+  const move = `move ${name} from ${movesFrom?.name} to ${host.name}, which has repository ${backup.repository}`;
   return [
+    ...(movesFrom === undefined ? [] : [move]),
     `replace the data of ${name} on ${host.name} with ${what}`,
     'keep the current data, so that the restore can be undone',
     ...(services === '' || !storage.isExclusive ? [] : [`restart ${services} after the download`]),

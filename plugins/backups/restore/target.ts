@@ -9,17 +9,24 @@ import { findHost, notFound } from '../../../daemon/sdk/operations.ts';
 import {
   assertMayInitialize,
   awaitingStorage,
+  backupHostsOf,
   primariesOf,
   stopStartCommands,
   usersOf,
 } from '../../storage/service.ts';
 import type { BackupList, BackupRow } from '../answers.ts';
+import type { Repository } from '../schema/kind.ts';
+import { isDirectory } from '../schema/location.ts';
+import { lacks, unavailable, type Identity } from '../tasks/identity.ts';
+import { identityOf, type TaskState } from '../tasks/status.ts';
 import { utcSecond } from '../../shared/timestamps.ts';
 
 export interface Target {
   readonly host: HostView;
   /** True if the storage has no primary, and is initialized on the host after the download. */
   readonly isInitial: boolean;
+  /** The primary, if the storage must first move to `host`, because only that one has the repository. */
+  readonly movesFrom?: HostView;
 }
 
 /** Defines the storage for `--as`, with the settings of the one that was backed up. */
@@ -41,7 +48,30 @@ export function newStorage(
   return { ...spec, driver, isExclusive, ...(replication && { replication }) };
 }
 
-export function findTarget(node: NodeApi, storage: Storage, on: string | undefined): Target {
+/** Chooses a host that has both the storage and the repository, or can get the storage. */
+export function findTarget(
+  node: NodeApi,
+  storage: Storage,
+  repository: Repository,
+  on: string | undefined,
+): Target {
+  const identity = identityOf(node, repository);
+  const target = ownerOf(node, storage, on, identity);
+  // Every host can reach a server, and the download checks which repository is there.
+  if (!isDirectory(repository) || !lacks(identity, target.host.id)) return target;
+  const host = backupHostsOf(node, storage).find(({ id }) => !lacks(identity, id));
+  if (host === undefined || !storage.isExclusive || on !== undefined)
+    throw unavailable(repository, identity, [target.host], storage);
+  return { host, isInitial: false, movesFrom: target.host };
+}
+
+/** Returns the primary, or the host that is to become the first one. */
+export function ownerOf(
+  node: NodeApi,
+  storage: Storage,
+  on: string | undefined,
+  identity?: Identity,
+): Target {
   const named = on === undefined ? undefined : findHost(node, on);
   const { name } = storage;
   assertReplaceable(node, storage);
@@ -58,17 +88,18 @@ export function findTarget(node: NodeApi, storage: Storage, on: string | undefin
       `storage ${name} is not active on any online host`,
       'see `trellis storage ls`; if its host is gone, choose another one with --on',
     );
-  const host = named ?? initialHost(node, storage.role);
+  const host = named ?? initialHost(node, storage.role, identity);
   assertMayInitialize(node, storage, host);
   return { host, isInitial: true };
 }
 
-/** Returns an online host of the role, preferably this one. */
-function initialHost(node: NodeApi, role: string): HostView {
+/** Returns an online host of the role, preferably one that has the repository, and then this one. */
+function initialHost(node: NodeApi, role: string, identity?: Identity): HostView {
   const hosts = envMembers(node).filter(
     (one) => one.roles.includes(role) && one.liveness === 'alive',
   );
-  const host = hosts.find(({ id }) => id === node.self.host) ?? hosts[0];
+  const able = hosts.filter(({ id }) => identity === undefined || !lacks(identity, id));
+  const host = able.find(({ id }) => id === node.self.host) ?? able[0] ?? hosts[0];
   return (
     host ??
     refuse(`no online host has role ${role}`, `run \`trellis role add ${role} --host HOST\``)
@@ -112,4 +143,14 @@ export function chooseBackup(list: BackupList, name: string, from: string): Back
       `--from ${row.id} (${utcSecond(Date.parse(row.at))}, cluster ${source})`,
   );
   throw new ClusterError('AMBIGUOUS', { name: `latest of ${name}`, kind: 'backup', choices });
+}
+
+/** Refuses a `latest` that is older than the last good backup, as in an outdated copy of the repository. */
+export function assertLatest(backup: BackupRow, { task, goodMs }: TaskState): void {
+  const atMs = Date.parse(backup.at);
+  if (atMs >= Math.floor(goodMs)) return;
+  refuse(
+    `the last good backup of ${backup.storage}, from ${utcSecond(goodMs)}, is not in repository ${task.repository.name}; the newest one that was found is from ${utcSecond(atMs)}`,
+    `see \`trellis findings\` and check where the repository is, or restore the older backup with \`--from ${backup.id}\``,
+  );
 }

@@ -33,6 +33,10 @@ export function parseLocation(url: string): Location | { readonly fault: string 
   return { kind: 'sftp', user, host: host.replaceAll(/[[\]]/g, ''), port };
 }
 
+export function isDirectory({ url }: { readonly url: string }): boolean {
+  return url.startsWith('/');
+}
+
 /** Returns the host of a repository whose server does not have to prove its identity, or null. */
 export function unverifiedHost(repository: {
   readonly url: string;

@@ -3,7 +3,7 @@
  * matched since its last good run, so a missed run is made up. No lease is needed: a duplicate backup does no harm,
  * and backups should continue without a quorum.
  */
-import { existsSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Storage } from '../../../crdt/objects.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
@@ -11,24 +11,29 @@ import { ClusterError, reasonOf } from '../../../daemon/errors.ts';
 import type { NodeApi } from '../../../daemon/sdk/cluster.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
 import { secretSource, type PluginKey } from '../../api.ts';
-import { backupHostOf, storageDataKey } from '../../storage/service.ts';
+import { storageDataKey } from '../../storage/service.ts';
 import type { BackupResult, BackupRow } from '../answers.ts';
 import { backupDataOf } from '../data-version.ts';
 import { Baselines, isBackupOf } from './baselines.ts';
+import { lacks } from './identity.ts';
+import { RepositoryProbe } from './probe.ts';
 import { TaskRecords } from './records.ts';
 import { failure, problemOf } from '../restic/errors.ts';
 import type { Restic, ResticOptions } from '../restic/restic.ts';
-import { secretsOf, type RepositorySpec } from '../schema/kind.ts';
+import { secretsOf, type Repository, type RepositorySpec } from '../schema/kind.ts';
+import { isDirectory } from '../schema/location.ts';
 import type { Backups } from '../service.ts';
 import {
+  backupHosts,
   backupsTopic,
   baselineKey,
+  checkKey,
+  deployedRepository,
   taskStates,
   tasksOf,
   type Task,
   type TaskState,
 } from './status.ts';
-import { notFound } from '../../../daemon/sdk/operations.ts';
 
 export const agentKey: PluginKey<BackupAgent> = 'backup-agent';
 /** The share of the data that a regular check reads back. */
@@ -45,6 +50,7 @@ type StorageTask = Extract<Task, { kind: 'backup' | 'expire' }>;
 export const loadActions = () => import('../restic/actions.ts');
 
 export class BackupAgent implements Backups {
+  readonly probe: RepositoryProbe;
   readonly #context: HostContext;
   readonly #node: NodeApi;
   readonly #dirs: { readonly runDir: string; readonly stateDir: string };
@@ -66,6 +72,7 @@ export class BackupAgent implements Backups {
     };
     this.#records = new TaskRecords(context);
     this.#baselines = new Baselines(this.#node, this.#records);
+    this.probe = new RepositoryProbe(context, this.#records, (one) => this.resticFor(one));
   }
 
   start(): void {
@@ -93,12 +100,13 @@ export class BackupAgent implements Backups {
     for (const dir of Object.values(this.#dirs)) rmSync(dir, { recursive: true, force: true });
   }
 
-  async open(name: string): Promise<Restic> {
-    const found = tasksOf(this.#node).find(({ repository }) => repository.name === name);
-    if (found !== undefined) return await this.resticFor(found.repository);
-    throw notFound('repository', name);
+  async open(name: string, options: ResticOptions): Promise<Restic> {
+    const repository = deployedRepository(this.#node, name);
+    await this.probe.verify(repository, options);
+    return await this.resticFor(repository);
   }
 
+  /** Unlike `open`, it does not check which repository is at the location. */
   async resticFor(repository: RepositorySpec): Promise<Restic> {
     const secrets = this.#context.find(secretSource)!;
     const { clock, timers } = this.#context;
@@ -114,7 +122,7 @@ export class BackupAgent implements Backups {
   }
 
   async storeClusterBackup(name: string, input: Uint8Array, signal: AbortSignal): Promise<void> {
-    const [restic, actions] = await Promise.all([this.open(name), loadActions()]);
+    const [restic, actions] = await Promise.all([this.open(name, { signal }), loadActions()]);
     await actions.storeClusterBackup(restic, this.#node, { signal, input });
     // The next day's backup tries again.
     await actions.expire(restic, this.#node, { storage: null }, { signal }).catch((error) => {
@@ -186,9 +194,10 @@ export class BackupAgent implements Backups {
   }
 
   /** Whether this host has the secrets of a repository and, if it is a directory, the repository itself. */
-  canReach(repository: RepositorySpec): boolean {
+  canReach(repository: Repository, identity = this.probe.identity(repository)): boolean {
     const secrets = this.#context.find(secretSource)!;
-    if (repository.url.startsWith('/') && !existsSync(join(repository.url, 'config'))) return false;
+    const isSeen = (this.#records.get(checkKey(repository))?.seen ?? '') !== '';
+    if (lacks(identity, this.#node.self.host) || (isDirectory(repository) && !isSeen)) return false;
     return secretsOf(repository).every((name) => (secrets.credential(name)?.text ?? null) !== null);
   }
 
@@ -209,7 +218,8 @@ export class BackupAgent implements Backups {
       given.progress?.(text);
     };
     this.#records.update(key, { progress: 'starting' });
-    const done = this.resticFor(task.repository).then((one) => work(one, { signal, progress }));
+    const options = { signal, progress };
+    const done = this.open(task.repository.name, options).then((one) => work(one, options));
     this.#running.set(key, { task, done });
     try {
       const result = await done;
@@ -244,7 +254,9 @@ export class BackupAgent implements Backups {
     // Every host that could run a task remembers its last good run, which then outlives the host that made it.
     for (const state of states) {
       const { task, goodMs, failure: last } = state;
-      const canCheck = task.kind === 'check' && this.canReach(task.repository);
+      const identity = task.kind === 'check' && this.probe.identity(task.repository);
+      if (identity) this.probe.poll(task.repository, identity);
+      const canCheck = identity && this.canReach(task.repository, identity);
       const isOwn = task.kind === 'backup' && roles.includes(task.storage.role);
       if (isOwn) this.#baselines.follow(state);
       if (canCheck || isOwn || this.#records.get(task.key) !== undefined)
@@ -265,9 +277,12 @@ export class BackupAgent implements Backups {
     if ([...this.#running.values()].some((one) => one.task.repository.name === name)) return;
     const [checker] = checkers.map(({ id }) => id).toSorted();
     const hosts = { check: checker, expire: last?.host.id };
+    const identity = this.probe.identity(task.repository);
     const host =
-      task.kind === 'backup' ? backupHostOf(this.#node, task.storage)?.id : hosts[task.kind];
-    if (host !== this.#node.self.host) return;
+      task.kind === 'backup'
+        ? backupHosts(this.#node, task.storage, identity)[0]?.id
+        : hosts[task.kind];
+    if (host !== this.#node.self.host || lacks(identity, host)) return;
     // restic waits forever for a server that has stopped responding. The next run reuses what was uploaded.
     const options = { signal: this.#context.timers.timeout(runMsMax) };
     const run =

@@ -8,9 +8,19 @@ import type { PlanInputs } from '../../../crdt/plan.ts';
 import { isAwaitingRestore } from '../../../crdt/restored-storage.ts';
 import { envMembers, type NodeApi } from '../../../daemon/sdk/cluster.ts';
 import { nextRunMs, zoneOffset } from '../../../daemon/sdk/schedule.ts';
+import { notFound } from '../../../daemon/sdk/operations.ts';
+import { backupHostsOf } from '../../storage/service.ts';
 import type { TaskStatus } from '../answers.ts';
 import { parseDataVersion, type DataVersion } from '../data-version.ts';
 import type { Repository } from '../schema/kind.ts';
+import {
+  identityFrom,
+  identityShape,
+  lackingLast,
+  lacks,
+  unavailable,
+  type Identity,
+} from './identity.ts';
 import { lineageOf, pauseReasonOf, pauseReasons, type PauseReason } from './lineage.ts';
 import { z } from 'zod';
 import { flagOrFalse, numberOrZero, recordOf, textOrEmpty } from '../../../crdt/shapes.ts';
@@ -43,6 +53,7 @@ export const taskRecordShape = z.object({
   canCheck: flagOrFalse,
   /** In the record with a storage's `baselineKey`, its baseline as a formatted `DataVersion`. Otherwise ''. */
   baseline: textUpTo(100),
+  ...identityShape.shape,
 });
 
 export type TaskRecord = Parsed<typeof taskRecordShape>;
@@ -51,6 +62,10 @@ export const backupsTopic = defineFact(
   'backups',
   z.object({ v: numberOrZero, tasks: recordOf(taskRecordShape) }),
 );
+
+export function checkKey({ id, url }: Repository): string {
+  return `check/${id}/${hash32(url)}`;
+}
 
 /** A task starts afresh when the location of its repository changes. */
 const tasksIn = memoized(({ repositories = [], storage = [] }: PlanInputs): readonly Task[] =>
@@ -62,13 +77,20 @@ const tasksIn = memoized(({ repositories = [], storage = [] }: PlanInputs): read
     const ofStorage = (['backup', 'expire'] as const).flatMap((kind) =>
       own.map((one) => ({ kind, key: `${kind}/${one.id}/${place}`, repository, storage: one })),
     );
-    return [...ofStorage, { kind: 'check', key: `check/${repository.id}/${place}`, repository }];
+    return [...ofStorage, { kind: 'check', key: checkKey(repository), repository }];
   }),
 );
 
 export function tasksOf(node: NodeApi): readonly Task[] {
   const plan = node.committedPlan();
   return plan?.isAccepted === true ? tasksIn(plan.inputs) : [];
+}
+
+/** Finds a repository of the committed plan. Throws NOT_FOUND. */
+export function deployedRepository(node: NodeApi, name: string): Repository {
+  const found = tasksOf(node).find(({ repository }) => repository.name === name);
+  if (found === undefined) throw notFound('repository', name);
+  return found.repository;
 }
 
 export interface TaskState extends TaskStatus {
@@ -78,7 +100,9 @@ export interface TaskState extends TaskStatus {
   readonly sinceMs: number;
   /** Why the task waits for an operator, or null. */
   readonly pause: PauseReason | null;
-  /** When the next run is due, or null if the task is paused or no host knows it yet. */
+  /** Why no host can run the task, because none of those that could has the repository. */
+  readonly obstacle?: { readonly text: string; readonly todo: string };
+  /** When the next run is due, or null if the task is paused or blocked, or no host knows it yet. */
   readonly dueMs: number | null;
   readonly failure: (TaskRecord & { readonly host: HostView }) | undefined;
   readonly running: (TaskRecord & { readonly host: HostView }) | undefined;
@@ -93,21 +117,71 @@ function reportsOf(node: NodeApi) {
   });
 }
 
+function recordsOf(reports: ReturnType<typeof reportsOf>, key: string) {
+  return reports.flatMap(({ host, records }) => {
+    const record = records[key];
+    return record === undefined ? [] : { ...record, host };
+  });
+}
+
+/** `own` is this host's record, which it may not have published yet. */
+export function identityOf(node: NodeApi, repository: Repository, own?: TaskRecord): Identity {
+  const reports = reportsOf(node);
+  const self = own && node.hosts().find(({ id }) => id === node.self.host);
+  const published = recordsOf(reports, checkKey(repository));
+  const others = published.filter(({ host }) => host.id !== self?.id);
+  const all = own && self ? [...others, { ...own, host: self }] : published;
+  // An earlier release records no ID, and neither does a cluster backup.
+  const wasUsed = (): boolean =>
+    tasksOf(node).some(
+      (task) =>
+        task.repository.id === repository.id &&
+        recordsOf(reports, task.key).some(({ goodMs }) => goodMs > 0),
+    ) ||
+    (node.envView().restoredAtMs !== undefined &&
+      [...node.envView().storage.values()].some(
+        (one) => one.backup?.repository === repository.name && isAwaitingRestore(one),
+      ));
+  return identityFrom(repository, all, wasUsed);
+}
+
+/** Returns the hosts that can read a storage for a backup, best first. Those that lack the repository come last. */
+export function backupHosts(
+  node: NodeApi,
+  storage: Storage,
+  identity: Identity,
+): readonly HostView[] {
+  return lackingLast(identity, backupHostsOf(node, storage));
+}
+
+function obstacleOf(node: NodeApi, task: Task, identity: Identity): TaskState['obstacle'] {
+  if (identity.lacking.length === 0 || task.kind === 'expire') return undefined;
+  const hosts =
+    task.storage === undefined
+      ? identity.reports.flatMap(({ host }) => (host.liveness === 'alive' ? host : []))
+      : backupHostsOf(node, task.storage);
+  if (hosts.length === 0 || hosts.some(({ id }) => !lacks(identity, id))) return undefined;
+  const { reason, todo } = unavailable(task.repository, identity, hosts, task.storage).details;
+  return { text: String(reason), todo: String(todo) };
+}
+
 /** Merges the records of all hosts. */
 export function taskStates(node: NodeApi, nowMs: number): readonly TaskState[] {
   const tasks = tasksOf(node);
   if (tasks.length === 0) return [];
   const reports = reportsOf(node);
+  const identities = new Map<Repository, Identity>();
   return tasks.map((task) => {
-    const all = reports.flatMap(({ host, records }) => {
-      const record = records[task.key];
-      return record === undefined ? [] : { ...record, host };
-    });
-    const state = stateOf(task, all, nowMs);
+    const identity = identities.get(task.repository) ?? identityOf(node, task.repository);
+    identities.set(task.repository, identity);
+    const { generation, foundMs } = identity.chosen;
+    const state = stateOf(task, recordsOf(reports, task.key), nowMs, generation > 0 ? foundMs : 0);
     const pause = task.storage === undefined ? null : pauseOf(node, task.storage);
-    if (pause === null) return state;
-    const { text, todo } = pauseMessage(task.storage!.name, pause);
-    return { ...state, pause, state: 'failed', error: `${text}; ${todo}`, dueMs: null };
+    const obstacle = obstacleOf(node, task, identity);
+    const cause = pause === null ? obstacle : pauseMessage(task.storage!.name, pause);
+    if (cause === undefined) return state;
+    const error = `${cause.text}; ${cause.todo}`;
+    return { ...state, pause, ...(obstacle && { obstacle }), state: 'failed', error, dueMs: null };
   });
 }
 
@@ -142,20 +216,23 @@ export function pauseMessage(
   };
 }
 
+/** Runs before `replacedMs` do not count, because they used the previous repository. */
 export function stateOf(
   task: Task,
   records: readonly (TaskRecord & { readonly host: HostView })[],
   nowMs: number,
+  replacedMs = 0,
 ): TaskState {
   // A host whose clock is wrong must not hold up the schedule or hide a failure.
   const past = (ms: number): number => (ms <= nowMs + hourMs ? ms : 0);
-  const goodMs = Math.max(0, ...records.map((one) => past(one.goodMs)));
+  const counted = (ms: number): number => (ms >= past(replacedMs) ? past(ms) : 0);
+  const goodMs = Math.max(0, ...records.map((one) => counted(one.goodMs)));
   const [failure] = records
-    .filter(({ failedMs }) => past(failedMs) > goodMs)
+    .filter(({ failedMs }) => counted(failedMs) > goodMs)
     .toSorted((a, b) => b.failedMs - a.failedMs);
   const online = records.filter(({ host }) => host.liveness === 'alive');
   const running = online.find(({ progress }) => progress !== '');
-  const sinceMs = Math.min(...records.map((one) => past(one.sinceMs)));
+  const sinceMs = Math.max(past(replacedMs), Math.min(...records.map((one) => past(one.sinceMs))));
   const scheduledMs = records.length === 0 ? Infinity : nextMs(task, goodMs || sinceMs);
   const dueMs =
     failure === undefined

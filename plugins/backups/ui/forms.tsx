@@ -57,7 +57,7 @@ export function RepositoryForm({ next }: { readonly next?: (name: string) => VNo
         label="Location"
         text={url}
         isCode
-        hint="s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, or a directory that all hosts share"
+        hint="s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH, or a directory on a host that has the data"
       />
       {kind === 's3' && <Field label="Access key ID" text={keyId} />}
       {kind === 's3' && <Field label="Secret access key" text={key} isPassword />}

@@ -1,6 +1,12 @@
 /** The Backups view: the state of each repository and of the cluster's own backup, and the backups to restore. */
 import { useSignal } from '@preact/signals';
-import { ActionButton, Button, type Action, AdminButton } from '../../../daemon/sdk/ui-actions.ts';
+import {
+  ActionButton,
+  AdminAction,
+  Button,
+  type Action,
+  AdminButton,
+} from '../../../daemon/sdk/ui-actions.ts';
 import { useAnswer, usePolled, type Operation, type Params } from '../../../daemon/sdk/ui-data.ts';
 import {
   Age,
@@ -88,6 +94,22 @@ function resume(storage: string): Action {
   };
 }
 
+function startOver(name: string, url: string): Action {
+  return {
+    title: `Start over with repository ${name}`,
+    call: 'repository/init',
+    params: { name, replace: true },
+    about: [
+      `Backups will go to the repository that is at ${url} now, or to a new one. Backups in the previous repository are no longer used.`,
+      'If a disk is only unmounted, mount it instead.',
+    ],
+    hasNoPlan: true,
+    typed: name,
+    word: 'Start over',
+    done: `Repository ${name} is ready for backups`,
+  };
+}
+
 function statusCells(
   status: Omit<TaskStatus, 'state'> & { readonly state: keyof typeof badges },
   schedule: string,
@@ -116,10 +138,15 @@ export function scheduleCells(one: RepositoryRow['storage'][number]) {
   };
 }
 
-function Repository({ row: { name, url, check, storage } }: { readonly row: RepositoryRow }) {
+function Repository({
+  row: { name, url, id, hosts, isMissing, check, storage },
+}: {
+  readonly row: RepositoryRow;
+}) {
   // Reading a repository takes seconds and may cost money, so it happens only on request.
   const isListed = useSignal(false);
   const checkNow = run(`Check ${name}`, 'backup/check', { name }, `${name} has no errors`);
+  const place = `${url}${hosts?.length ? ` on ${hosts.join(', ')}` : ''}${id ? `, ID ${id.slice(0, 8)}` : ''}`;
   const rows = storage.map(scheduleCells);
   rows.push({
     Name: 'Repository check',
@@ -127,7 +154,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
     Actions: <ActionButton of={checkNow}>Check now…</ActionButton>,
   });
   return (
-    <Card id={`repository-${name}`} title={name} beside={<span class="muted">{url}</span>}>
+    <Card id={`repository-${name}`} title={name} beside={<span class="muted">{place}</span>}>
       <Table label={`Status of ${name}`} rows={rows} by="Name">
         {(cells) => cells}
       </Table>
@@ -135,6 +162,7 @@ function Repository({ row: { name, url, check, storage } }: { readonly row: Repo
         <Button onClick={() => (isListed.value = !isListed.value)}>
           {isListed.value ? 'Hide backups' : 'Show backups'}
         </Button>
+        {isMissing && <AdminAction label="Start over…" {...startOver(name, url)} />}
       </div>
       {isListed.value && <List name={name} refresh={storage.map((s) => s.lastGoodAt).join()} />}
     </Card>

@@ -49,9 +49,9 @@ describe.each(['Debian', 'conda-forge'] as const)(
         startWallMs: Date.now(),
       });
       world.addOperator('otto', [{ right: 'operator' }]);
-      world.services.set(agentKey, {
-        open: async () => repository.on('h1', values.get(version()!)),
-      });
+      const open = async () => repository.on('h1', values.get(version()!));
+      const probe = { identity: () => ({ holders: [] }) };
+      world.services.set(agentKey, { open, resticFor: open, probe });
       world.services.set(secretSource, {
         missing: () => [],
         textOf: (secret: { version: string }) => values.get(secret.version),

@@ -1,4 +1,4 @@
-/** Simulates restic with one repository on a server outside the cluster. There are no locks, and only `--keep-last` counts. */
+/** Simulates restic with one repository on a server outside the cluster, and others in directories. There are no locks, and only `--keep-last` counts. */
 import { current, systemError, type Kernel } from './kernel.ts';
 import type { Invocation } from './programs.ts';
 import { listFiles, updateFiles, type Entry } from './rsync.ts';
@@ -11,6 +11,7 @@ interface Snapshot {
 }
 
 interface Repository {
+  readonly id: string;
   readonly passwords: Set<string | undefined>;
   snapshots: readonly Snapshot[];
 }
@@ -18,15 +19,63 @@ interface Repository {
 /** Long enough for a fault to interrupt a transfer. */
 const transferMs = 1_000;
 const repositories = new WeakMap<Kernel, Repository>();
+/** The contents of the snapshots in directories, which have only an empty file for each. */
+const stored = new WeakMap<Kernel, Map<string, Snapshot>>();
 
-function open({ args, env }: Invocation): Repository {
+export function emptyBucket(kernel: Kernel): void {
+  repositories.delete(kernel);
+}
+
+function newId(): string {
+  return Buffer.from(current().kernel.random.bytes(32)).toString('hex');
+}
+
+function onServer(isCreated: boolean, password: string | undefined): Repository {
   const { kernel, machine } = current();
-  const password = env['RESTIC_PASSWORD'];
   if (kernel.isolated.has(machine)) throw systemError('Fatal', 'dial tcp: i/o timeout');
-  if (args[0] === 'init' && !repositories.has(kernel))
-    repositories.set(kernel, { passwords: new Set([password]), snapshots: [] });
+  if (isCreated && !repositories.has(kernel))
+    repositories.set(kernel, { id: newId(), passwords: new Set([password]), snapshots: [] });
   const repository = repositories.get(kernel);
   if (repository === undefined) throw systemError('Fatal', 'repository does not exist');
+  return repository;
+}
+
+/** Its password cannot be changed. */
+function inDirectory(path: string, isCreated: boolean, password: string | undefined): Repository {
+  const {
+    kernel,
+    machine: { files },
+  } = current();
+  const [config, names] = [`${path}/config`, `${path}/snapshots`];
+  if (isCreated && files.find(config) === null)
+    files.put(config, JSON.stringify([newId(), password]));
+  if (files.find(config) === null)
+    throw systemError('Fatal', `unable to open config file: stat ${config}: no such file`);
+  const [id, key] = JSON.parse(files.get(config).data.toString()) as [string, string];
+  const all = stored.get(kernel) ?? new Map<string, Snapshot>();
+  stored.set(kernel, all);
+  return {
+    id,
+    passwords: new Set([key]),
+    get snapshots() {
+      return [...all.values()].filter((one) => files.find(`${names}/${one.id}`) !== null);
+    },
+    set snapshots(snapshots) {
+      files.remove(names);
+      for (const one of snapshots) {
+        all.set(one.id, one);
+        files.put(`${names}/${one.id}`, '');
+      }
+    },
+  };
+}
+
+function open({ args, env }: Invocation): Repository {
+  const { RESTIC_PASSWORD: password, RESTIC_REPOSITORY: url = '' } = env;
+  const isCreated = args[0] === 'init';
+  const repository = url.startsWith('/')
+    ? inDirectory(url, isCreated, password)
+    : onServer(isCreated, password);
   if (!repository.passwords.has(password))
     throw systemError('Fatal', 'wrong password or no key found');
   return repository;
@@ -34,7 +83,6 @@ function open({ args, env }: Invocation): Repository {
 
 export async function restic(invocation: Invocation): Promise<number | string> {
   const { args, cwd } = invocation;
-  const { kernel } = current();
   const [command, line, time] = [args[0], args.join(' '), new Date().toISOString()];
   if (command === 'backup' || command === 'restore') await invocation.work(transferMs);
   const repository = open(invocation);
@@ -42,8 +90,9 @@ export async function restic(invocation: Invocation): Promise<number | string> {
   const tagged = repository.snapshots.filter((one) => tags.every((tag) => one.tags.includes(tag)));
   const named = tagged.filter(({ id }) => args.includes(id) || args.includes(id.slice(0, 8)));
   switch (command ?? '') {
-    case 'init':
     case 'cat':
+      return JSON.stringify({ id: repository.id });
+    case 'init':
     case 'check':
       return 0;
     case 'key':
@@ -54,7 +103,7 @@ export async function restic(invocation: Invocation): Promise<number | string> {
     case 'backup': {
       const entries = listFiles(cwd) ?? [];
       if (entries.length === 0) throw systemError('Fatal', 'snapshot is empty');
-      const id = Buffer.from(kernel.random.bytes(32)).toString('hex');
+      const id = newId();
       repository.snapshots = [...repository.snapshots, { id, time, tags, entries }];
       return JSON.stringify({ message_type: 'summary', snapshot_id: id });
     }

@@ -1,6 +1,7 @@
 /** Runs a fixed list of steps on empty simulated machines, and records what each command prints. */
 import { outputOf } from '../../explorer/operator.ts';
 import { hostActions } from '../../explorer/steps.ts';
+import { emptyBucket } from './restic.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import type { Script, StepOutput } from './thread.ts';
 import { apiContexts } from './modules/api.ts';
@@ -26,6 +27,8 @@ async function runSteps(cluster: SimulatedCluster, script: Script): Promise<read
     if (host === 'wait') await cluster.wait(Number.parseFloat(rest) * 1_000);
     else if (host === 'crashes') result.stdout = cluster.crashes().join('\n');
     else if (host === 'count') result.stdout = JSON.stringify(await countWork(cluster));
+    else if (step === 'empty the bucket') emptyBucket(cluster.kernel);
+    else if (host === 'move' || host === 'copy') transfer(cluster, rest, host === 'move');
     else if (action !== undefined) await cluster.act(host, action);
     else if (/^(cat|write|mount) /.test(rest)) result = useFiles(cluster, host, rest.split(' '));
     else result = await cluster.trellis(host, rest.split(' '), piped);
@@ -46,6 +49,16 @@ function useFiles(
   if (verb === 'mount') mounts.mount(['--bind', path, ...words]);
   const stdout = verb === 'cat' ? files.find(path)?.data.toString() : '';
   return { code: stdout === undefined ? 1 : 0, stdout: stdout ?? '', stderr: '' };
+}
+
+/** Copies or moves the files of a directory, given as `h1 /from h2 /to`. */
+function transfer({ kernel }: SimulatedCluster, words: string, isMoved: boolean): void {
+  const [source, from = '', target, to = ''] = words.split(' ');
+  const filesOf = (host?: string) => kernel.machines.find(({ name }) => name === host)!.files;
+  const files = filesOf(source);
+  for (const [path, { kind, data }] of files.below(files.get(from), `${to}/`))
+    if (kind === 'file') filesOf(target).put(path, data);
+  if (isMoved) files.remove(from);
 }
 
 /** Returns the work that all hosts have done so far. */

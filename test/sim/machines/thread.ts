@@ -23,7 +23,10 @@ export interface Script {
   readonly hosts: readonly string[];
   /** The files that every host has, by their paths. */
   readonly files: Readonly<Record<string, string>>;
-  /** Steps such as `h1: host ls`, `h2: power off`, `wait: 5s`, `count` and `crashes`. Each command reads the output of the one before. */
+  /**
+   * Steps such as `h1: host ls`, `h2: power off`, `wait: 5s`, `move: h1 /from h2 /to`, `copy: …`, `empty the bucket`,
+   * `count` and `crashes`. Each command reads the output of the one before.
+   */
   readonly steps: readonly string[];
   /** See `Kernel`. */
   readonly timing?: { readonly timerStepMs: number; readonly startSpacingMs: number };

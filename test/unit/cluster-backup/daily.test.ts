@@ -3,10 +3,17 @@ import { tmpdir } from 'node:os';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { systemClock } from '../../../daemon/clock.ts';
 import type { HostContext } from '../../../daemon/plugin.ts';
+import type { Repository } from '../../../plugins/backups/schema/kind.ts';
+import { backupsTopic, checkKey } from '../../../plugins/backups/tasks/status.ts';
 import { ClusterBackups, isDue } from '../../../plugins/cluster-backup/daily.ts';
 import hooks from '../../../plugins/cluster-backup/hooks.ts';
 import { commandPointer, dailyPointer } from '../../../plugins/cluster-backup/schema.ts';
-import { dayMs, clusterBackupTopic, type Attempt } from '../../../plugins/cluster-backup/status.ts';
+import {
+  dayMs,
+  clusterBackupTopic,
+  ownTargets,
+  type Attempt,
+} from '../../../plugins/cluster-backup/status.ts';
 import { FakeNode, session } from '../operations/fake-node.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
@@ -61,6 +68,24 @@ describe('the daily backup', () => {
     expect(findings(settings, { h1, h2: [good('command', 1)] }, 3)).toEqual([
       'the cluster backup to backup.command (last good backup: 1970-01-02) failed: no space',
     ]);
+  });
+
+  test('goes to a directory from the first vault host that has the repository', () => {
+    const node = new FakeNode(['h1', 'h2']);
+    const nas = { id: 'a', name: 'nas', url: '/srv/nas', hasCluster: true } as Repository;
+    Object.assign(node, { committed: { isAccepted: true, inputs: { repositories: [nas] } } });
+    const [right, other] = ['a'.repeat(16), 'b'.repeat(16)];
+    const targetsOfH1 = (first: string, seenIds: Record<string, string>): readonly string[] => {
+      for (const [host, seenId] of Object.entries(seenIds)) {
+        const record = { repositoryId: right, seen: seenId ? 'present' : 'none', seenId };
+        node.setFact(backupsTopic, host, { v: 1, tasks: { [checkKey(nas)]: record } });
+      }
+      return ownTargets(node, [node.host(first), ...node.hosts()]);
+    };
+    expect(targetsOfH1('h2', { h1: right, h2: right })).toEqual([]);
+    expect(targetsOfH1('h2', { h1: right, h2: '' })).toEqual(['repository nas']);
+    expect(targetsOfH1('h2', { h1: right, h2: other })).toEqual(['repository nas']);
+    expect(targetsOfH1('h1', { h1: '', h2: right })).toEqual([]);
   });
 
   test('ignores a fact that it cannot read', () => {

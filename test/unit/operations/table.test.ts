@@ -60,6 +60,7 @@ const internal = new Set([
   'project/host-dirs',
   'project/set-variables',
   'repository/add-key',
+  'repository/identify',
   'repository/test-password',
   'secret/compare',
   'secret/store',
