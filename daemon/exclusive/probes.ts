@@ -27,7 +27,7 @@ const countedGapMsMax = 2 * probeEveryMs;
  * restarting.
  */
 const engineHungMs = 5_000;
-const engineAbsentMs = 30_000;
+export const engineAbsentMs = 30_000;
 /** When a diskless host loses a pool host, all its I/O waits until md drops that copy. */
 const disklessPauseMs = 30_000;
 

@@ -119,21 +119,7 @@ async function start(
   let view: DesiredView | null = null;
   const parts = await open({ context, config, view: () => view, forwarding });
   const { engine, observer } = parts;
-  const onEvent = (event: EngineEvent): void => {
-    parts.containers.joined.onEvent(event);
-    parts.containers.drift.onEvent(event);
-    observer.onEvent(event);
-  };
-  engine.listen({
-    onEvent: context.timers.listener(onEvent, () => observer.relist()),
-    onRelist: () => {
-      parts.network.doubt();
-      parts.containers.drift.forget();
-      observer.relist();
-      context.requestReconcile('connected to the container engine');
-    },
-    onState: () => observer.changed(),
-  });
+  listenToEngine(parts);
   observer.start();
   parts.volumes.watchData(parts.onChange);
   return {
@@ -171,6 +157,35 @@ async function start(
     },
     purge: (signal) => purge(parts, signal),
   };
+}
+
+function listenToEngine(parts: Parts): void {
+  const { engine, observer, context } = parts;
+  const onEvent = (event: EngineEvent): void => {
+    parts.containers.joined.onEvent(event);
+    parts.containers.drift.onEvent(event);
+    parts.containers.exclusive.onEvent(event);
+    observer.onEvent(event);
+  };
+  const recheck = (reason: string): void => {
+    parts.network.doubt();
+    parts.containers.exclusive.standby.doubt();
+    context.requestReconcile(reason);
+  };
+  engine.listen({
+    isStopping: (id) => parts.lastExits.intended.isExpected(id),
+    onRemoval: () => recheck('a network or an image was removed'),
+    onEvent: context.timers.listener(onEvent, () => observer.relist()),
+    onRelist: () => {
+      parts.containers.drift.forget();
+      observer.relist();
+      recheck('connected to the container engine');
+    },
+    onState: () => {
+      observer.changed();
+      if (engine.isAway) context.requestReconcile('the container engine is not responding');
+    },
+  });
 }
 
 async function open(
@@ -252,15 +267,10 @@ async function fetchLayer(
 }
 
 async function afterScan(parts: Parts): Promise<void> {
-  const { network, context, view } = parts;
   await parts.volumes.look();
   parts.observer.changed();
   // `logFiles` needs the engine's data directory.
   if (parts.observer.instances().length > 0) await parts.engine.setup();
-  // Check that the network still exists. `docker network prune` removes it if it only has stopped standby containers,
-  // which would then fail to start.
-  if ((view()?.instances.length ?? 0) > 0 && !(await network.isThere()))
-    context.requestReconcile(`network ${network.name} was removed`);
   await collectGarbage(parts);
 }
 

@@ -1,7 +1,11 @@
-/** Runs healthy deployments, moves and reboots, over 100 in the full run. None of them may raise an alert. */
+/**
+ * Runs healthy deployments, moves and reboots, over 100 in the full run, and restarts and prunes Docker. None of them may
+ * raise an alert.
+ */
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { AlertRow, EventRow } from '../../daemon/operations/overview/overview-answers.ts';
+import type { CandidateRow, LeaseDetails } from '../../daemon/operations/leases/lease-answers.ts';
 import { eventually } from '../await.ts';
 import { testSize } from '../run/test-size.ts';
 import { TestCluster } from '../testbed/cluster.ts';
@@ -117,3 +121,92 @@ it.each(Array.from({ length: rounds }, (_, round) => round))(
   },
   500_000,
 );
+
+describe('maintenance of Docker', { timeout: 600_000 }, () => {
+  const restarts = testSize({ quick: 2, full: 20 });
+  const patiently = { withinMs: 60_000, everyMs: 500 };
+  const file = `services:
+  db:
+    image: demo/web:1
+    command: sh -c 'trap "sleep 3; exit" TERM; sleep 1000000 & wait'
+    restart: always
+    volumes: ['data:/data']
+    secrets: [key]
+  web: { image: 'demo/web:1', restart: always, ports: ['8080:80'], depends_on: [db] }
+  worker: { image: 'demo/web:1' }
+volumes: { data: }
+secrets: { key: { file: ./key } }`;
+  const lease = (): Promise<LeaseDetails> => cluster.ask(0, 'lease/show', { name: 'shop' });
+  const move = (host: string) => cluster.json(0, ['project', 'move', 'shop', host, '--yes']);
+  const h3 = async (): Promise<CandidateRow> =>
+    (await lease()).candidates.find(({ host }) => host === 'h3')!;
+  const untilReady = () => eventually(async () => (await h3()).mayTake, patiently);
+  const containers = async (index: number, options: string): Promise<readonly string[]> => {
+    const list = await cluster.bed.host(index).mustExec(`docker ps -qf name=-shop- ${options}`);
+    return list.split('\n').filter(Boolean);
+  };
+
+  beforeAll(async () => {
+    cluster.bed.host(0).writeFile('/root/shop/compose.yaml', file);
+    cluster.bed.host(0).writeFile('/root/shop/key', 'vk7qa-m2xdw-9hrtz');
+    await cluster.json(0, ['apply', '-f', '/root/shop', '--yes', '--wait'], 300_000);
+    await untilReplicated(cluster, 0);
+    await move('h3');
+    await untilReplicated(cluster, 0);
+    await move('h2');
+  }, 400_000);
+
+  it(`moves nothing and raises no alert in ${restarts} restarts on the primary`, async () => {
+    const { holder, epoch } = await lease();
+    const act = async (): Promise<void> => {
+      for (let count = 0; count < restarts; count++) {
+        await cluster.bed.host(1).stopEngine();
+        await cluster.bed.host(1).startEngine();
+        await eventually(async () => (await containers(1, '')).length === 3, patiently);
+      }
+      await cluster.waitAsDesired(0, 60_000);
+    };
+    expect(await alertsDuring(act)).toEqual([]);
+    expect(await lease()).toMatchObject({ holder, epoch });
+  });
+
+  it('leaves a standby ready after its networks, images and secret files are removed', async () => {
+    const host = cluster.bed.host(2);
+    const act = async (): Promise<void> => {
+      for (const command of ['network prune -f', 'system prune -af --volumes']) {
+        const before = await containers(2, '-a');
+        await host.mustExec(`docker ${command}`);
+        const recreated = async () =>
+          (await containers(2, '-a')).filter((id) => !before.includes(id));
+        await eventually(async () => (await recreated()).length === 3, patiently);
+        await untilReady();
+      }
+      const mount =
+        '{{range .Mounts}}{{if eq .Destination "/run/secrets/key"}}{{.Source}}{{end}}{{end}}';
+      const inspect = `docker inspect -f '${mount}' $(docker ps -aqf name=-shop-db)`;
+      const secret = (await host.mustExec(inspect)).trim();
+      await host.mustExec(['rm', secret]);
+      await eventually(() => host.exists(secret), patiently);
+      await move('h3');
+    };
+    expect(await alertsDuring(act)).toEqual([]);
+    await untilReplicated(cluster, 0);
+    await move('h2');
+  });
+
+  it('makes a standby unfit only while another container has its port', async () => {
+    const host = cluster.bed.host(2);
+    // A running daemon reserves the port.
+    await cluster.signalDaemon(2, 'TERM');
+    await host.mustExec('docker run -d --name other -p 8080:80 demo/web:1');
+    await cluster.startDaemon(2);
+    const reason = async () => (await h3()).reasons.find(({ remedy }) => remedy) ?? null;
+    expect(await eventually(reason, patiently)).toMatchObject({
+      text: 'port 8080 is in use by container other',
+      remedy: 'stop the container or program that uses the port on h3',
+    });
+    await host.mustExec('docker rm -f other');
+    await untilReady();
+    await move('h3');
+  });
+});

@@ -2,6 +2,7 @@
  * Describes host problems that the daemon cannot fix, so that alerts, `status` and `doctor` report them in the same
  * words. Problems that affect a single service are reported for that service instead.
  */
+import { engineAbsentMs } from '../../exclusive/probes.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 import type { ItemFailure } from '../../../plugins/api.ts';
 import type { DataDisk } from '../../load/data-disks.ts';
@@ -34,6 +35,7 @@ export function hostFaults({ failures, disabled }: PluginStatus): readonly Sympt
     .map((one) => ({
       subject: one.item,
       ...describeFailure(one),
+      ...(one.code === 'ENGINE_UNREACHABLE' && { holdMs: engineAbsentMs }),
       ...(one.isTransient ? holdsUp : {}),
     }));
   return [...off, ...found];

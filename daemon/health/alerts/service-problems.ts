@@ -1,5 +1,6 @@
 /** Describes unhealthy services for alerts, in the same words as `status` and `apply --wait`. */
 import type { LeaseApi } from '../../exclusive/api.ts';
+import { engineAbsentMs } from '../../exclusive/probes.ts';
 import type { NodeApi } from '../../node-api.ts';
 import { instanceRows } from '../../operations/hosts/host-rows.ts';
 import { guardedServices, worldOf } from '../../operations/leases/lease-view.ts';
@@ -52,6 +53,9 @@ export function watchedServices(
       ...(!problem.isTrying && {
         deadlineMs: problem.isLasting && status.judged.awaits === undefined ? 0 : failureDeadlineMs,
       }),
+      // The container engine may only be restarting.
+      ...(status.judged.state === 'unknown' &&
+        status.judged.code === 'engine' && { deadlineMs: engineAbsentMs }),
     })),
   );
 }

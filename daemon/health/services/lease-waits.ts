@@ -131,7 +131,7 @@ export function formatRefusals(rows: readonly CandidateRow[]): string {
   return withMore(refusals, hostsNamedMax).join('; ');
 }
 
-/** Returns the command that lets one of these hosts take over, if an operator has held it back. */
+/** Returns what lets one of these hosts take over, if an operator has held it back or it needs a repair. */
 export function refusalAdvice(world: LeaseWorld, rows: readonly CandidateRow[]): string | null {
   const yielded = yieldedHosts(world);
   for (const { host, reasons } of rows) {
@@ -141,7 +141,7 @@ export function refusalAdvice(world: LeaseWorld, rows: readonly CandidateRow[]):
       if (code === 'host-frozen') return `run \`trellis host set ${host} --frozen off\``;
     }
   }
-  return null;
+  return rows.flatMap(({ reasons }) => reasons).find(({ remedy }) => remedy)?.remedy ?? null;
 }
 
 export function yieldedHosts({ node }: LeaseWorld): ReadonlySet<string> {

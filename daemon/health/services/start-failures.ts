@@ -41,7 +41,7 @@ export function afterEnd(seen: SeenInstance): string {
     return `if it is meant to exit, set \`${mayEnd}\` in its file`;
   return hasRun(seen)
     ? `check \`trellis logs ${service}\``
-    : `correct the cause in its file and apply that again, or fix it on ${seen.host}; \`trellis service show ${service}\` lists its settings`;
+    : `${runDoctor(seen)} to check the host and its container engine; if the error is about a setting, \`trellis service show ${service}\` lists them`;
 }
 
 /** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */

@@ -75,6 +75,8 @@ export interface CandidateReason {
   readonly summary?: string;
   /** Set if the host is only preparing, for example creating its containers, and needs no help. */
   readonly isPreparing?: true;
+  /** What to do about a problem that the host cannot repair. */
+  readonly remedy?: string;
 }
 
 export interface LeaseDetails extends Omit<LeaseRow, 'candidates'> {

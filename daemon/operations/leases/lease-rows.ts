@@ -33,6 +33,7 @@ import {
 } from './lease-view.ts';
 import { formatYield } from './yielded-hosts.ts';
 import { quorumOf } from '../environments/quorum.ts';
+import { standbyRemedy } from '../../health/services/standby-remedies.ts';
 import { whyNowhere } from '../../health/services/service-slots.ts';
 import { replicaLagMsMax } from '../../../plugins/storage-api.ts';
 import { olderUnfitCode, noHolder } from '../../../crdt/older-reasons.ts';
@@ -182,8 +183,16 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   else if (fact?.gateFault !== null && fact?.gateFault !== undefined && hasGate(subject))
     add('gate-fault', fact.gateFault);
   const engine = hostFactOf(world.node, host)?.engine;
+  const remedyOf = (code: string): Pick<CandidateReason, 'remedy'> => {
+    const remedy = standbyRemedy(world.node, { host: host.name, services: subject.services }, code);
+    return remedy === null ? {} : { remedy };
+  };
   if (subject.services.length > 0 && engine !== undefined && engine !== 'ok')
-    add('engine-down', `its container engine is ${engine}`);
+    reasons.push({
+      code: 'engine-down',
+      text: `its container engine is ${engine}`,
+      ...remedyOf('engine'),
+    });
   const own = id === world.node.self.host ? statusOfLease(world, subject.name) : null;
   const local = own?.mayAcquire === false ? { why: own.why, code: own.whyCode } : undefined;
   const unfit = fact?.unfit.find((one) => one.name === subject.name) ?? local;
@@ -211,7 +220,7 @@ function reasonsAgainst(world: LeaseWorld, subject: LeaseSubject, id: HostId): C
   const code = unfit.code ?? olderUnfitCode(unfit.why);
   // For a host that was passed over, the caller knows a more specific reason.
   if (code !== 'not-candidate' || candidatesOfLease(world, subject).includes(id))
-    addGuardReason(reasons, code, unfit.why);
+    addGuardReason(reasons, code, { text: unfit.why, ...remedyOf(code) });
   return reasons;
 }
 
@@ -255,12 +264,17 @@ function isCatchingUp({ node, view }: LeaseWorld, name: string, host: HostView):
  * Adds the reason that a host's guard process gave for not acquiring a lease, unless it would only repeat a reason that
  * was already found.
  */
-function addGuardReason(reasons: CandidateReason[], code: string, why: string): void {
-  if (code === 'start-failed') reasons.push({ code: 'start-failed', text: why });
-  else if (reasons.length === 0)
+function addGuardReason(
+  reasons: CandidateReason[],
+  code: string,
+  given: Pick<CandidateReason, 'text' | 'remedy'>,
+): void {
+  if (code === 'start-failed') reasons.push({ code: 'start-failed', ...given });
+  else if (reasons.length === 0 || (given.remedy !== undefined && code !== 'engine'))
     reasons.push({
+      ...given,
       code: 'unfit',
-      text: why === '' ? 'it is not eligible' : why,
+      text: given.text || 'it is not eligible',
       ...(code === 'preparing' && { isPreparing: true }),
     });
 }

@@ -5,7 +5,7 @@ import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { Action, Observed, Changing } from './diff.ts';
 import type { PreRolloutCommands } from '../rollout/pre-rollout.ts';
 import type { Drift } from './drift.ts';
-import { isLeftoverTaskError } from '../engine/errors.ts';
+import { isLeftoverTaskError, isMissing, reasonOf } from '../engine/errors.ts';
 import type { Exclusive } from '../exclusive/exclusive.ts';
 import type { InPlaceReplacement } from '../rollout/in-place.ts';
 import { joinedIds, listedId } from './joined-containers.ts';
@@ -55,9 +55,11 @@ export class ContainerActions {
       case 'create':
         await this.#create(instance, view, { old: null });
         return `created ${name}`;
-      case 'recreate':
-        await this.#create(instance, view, { old: action.container });
+      case 'recreate': {
+        const create = (): Promise<void> => this.#create(instance, view, { old: action.container });
+        await (action.wanted.defect ? exclusive.beforeStart(instance, create) : create());
         return `recreated ${name} (${action.reason})`;
+      }
       case 'replace':
         return await replacement.run(instance, action.container, (next, place) =>
           this.#create(next, view, { old: null, place }),
@@ -87,15 +89,23 @@ export class ContainerActions {
   }
 
   /**
-   * Starts a container. If that fails because Docker was killed earlier and left state behind, kills the container's
-   * leftover processes and recreates the container.
+   * Starts a container. Recreates it if its network is gone, or if Docker was killed earlier and left state behind. In
+   * that case, its leftover processes are killed first.
    */
   async #start(instance: DesiredInstance, view: DesiredView, old: Observed): Promise<string> {
     const { containerName, exclusive, stopGraceMs } = instance;
     try {
-      const starter = exclusive === undefined ? this.#parts.lifecycle : this.#parts.exclusive;
-      await starter.start(instance, old.id);
+      if (exclusive !== undefined) {
+        const change = await this.#parts.exclusive.startPrepared(instance, old.id);
+        this.#parts.tracker.settle(instance.instance, null);
+        return change;
+      }
+      await this.#parts.lifecycle.start(instance, old.id);
     } catch (error) {
+      if (exclusive === undefined && isMissing(error)) {
+        await this.#create(instance, view, { old });
+        return `recreated ${containerName} (${reasonOf(error)})`;
+      }
       if (!isLeftoverTaskError(error)) throw error;
       const { timers } = this.#parts.context;
       await terminateProcesses(old.id, { graceMs: stopGraceMs, timers });

@@ -20,6 +20,7 @@ import {
   isActive,
   containerNameIn,
   containerNamed,
+  indexByName,
 } from './diff.ts';
 import { IncomingInstances } from '../rollout/incoming-instances.ts';
 import { Departures } from '../rollout/departures.ts';
@@ -202,7 +203,9 @@ export class Containers {
     if (view.instances.some(({ settings }) => settings?.networks !== undefined))
       await this.#parts.resources.networks.learnBridges();
     const busy = new Set([...this.#tasks.busy(), ...this.departures.ending()]);
+    const isBusy = (name: string): boolean => busy.has(name) || this.#tasks.isBusy(name);
     const containers = await listContainers(engine);
+    await this.exclusive.standby.check(view, containers, isBusy);
     await this.#parts.volumes.adopt(containers);
     this.addressKeys.follow(containers);
     this.#parts.resources.networks.learnAddresses(containers, view);
@@ -217,7 +220,6 @@ export class Containers {
     // it started with.
     for (const { instance, containerName, spec } of view.instances)
       if (!this.#tasks.isBusy(containerName)) this.tracker.take(instance, spec);
-    const isBusy = (name: string): boolean => busy.has(name) || this.#tasks.isBusy(name);
     const pass = { view, containers, batch, isBusy };
     const work = this.#startTasks(pass, hosts).then(() => this.#finishHosts(hosts, batch));
     const files = this.#reloads.look(pass, batch, isBusy);
@@ -379,10 +381,11 @@ export class Containers {
     const { view, containers, isBusy } = pass;
     const joined = this.joined.look(view, containers);
     const drifted = this.drift.find(view.instances, containers, isBusy);
+    const byName = indexByName(containers);
     return view.instances.map((instance): Wanted => {
       const shared = joined.get(instance.instance);
       const hasRefused = this.#parts.trials.refusalOf(instance.instance) !== null;
-      const own = hasRefused ? containerNamed(containers, instance.containerName) : null;
+      const own = byName.get(instance.containerName);
       const gate = this.#gateOf(instance, pass);
       const isToWait = shared !== undefined && shared.awaits !== null && gate !== 'closed';
       return {
@@ -391,8 +394,9 @@ export class Containers {
         ...shared,
         gate: isToWait ? 'resting' : gate,
         isRefused: hasRefused && this.#parts.trials.isRefused(instance),
-        isBroken: own !== null && this.#parts.trials.isOfRefused(own.labels),
+        isBroken: hasRefused && own !== undefined && this.#parts.trials.isOfRefused(own.labels),
         hasDrifted: drifted.has(instance),
+        defect: this.exclusive.standby.defectOf(own?.id ?? ''),
       };
     });
   }

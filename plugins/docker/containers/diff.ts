@@ -35,6 +35,9 @@ export interface Observed {
    * networks.
    */
   readonly endpoints?: Readonly<Record<string, string>>;
+  /** Network IDs by network name, which may be '' until the container has run. */
+  readonly networkIds?: Readonly<Record<string, string>>;
+  readonly imageId?: string;
   /** The container's static or current IPv4 address on each network where it has one. */
   readonly addresses?: Readonly<Record<string, string>>;
   /** The Docker volumes that the container mounts, with their paths inside the container. */
@@ -71,6 +74,8 @@ export interface Wanted {
    * `drift.ts`.
    */
   readonly hasDrifted?: boolean;
+  /** Why the stopped container cannot start until it is recreated. See `standby-checks.ts`. */
+  readonly defect?: string | null;
 }
 
 /**
@@ -425,7 +430,7 @@ function recreateReason(wanted: Wanted, container: Observed): string | null {
   const { joined } = wanted;
   if (typeof joined === 'string' && (container.labels[label.joined] ?? '') !== joined)
     return sharedRecreated;
-  return bindMismatch(container.labels[label.bind], wanted);
+  return bindMismatch(container.labels[label.bind], wanted) ?? wanted.defect ?? null;
 }
 
 /**

@@ -7,13 +7,21 @@ import type { ContainerCreateOptions, ContainerInfo } from 'dockerode';
 import { type DesiredInstance, PluginError } from '../../api.ts';
 import type { Observed } from './diff.ts';
 import { parseStartFailure } from '../status/exit-reasons.ts';
-import { isAddressTaken, isMissing, reasonOf, takenPortIn, statusIn } from '../engine/errors.ts';
 import {
   changedPathError,
   explainMissing,
   missingResourceError,
   missingDevice,
 } from './host-resources.ts';
+import {
+  isAddressTaken,
+  isMissing,
+  isUnreachable,
+  reasonOf,
+  takenPortIn,
+  statusIn,
+  unreachable,
+} from '../engine/errors.ts';
 import { isOurs, label } from '../labels.ts';
 import { replacementRoleOf } from '../network/address-keys.ts';
 import { fixedPortsOf } from '../network/published.ts';
@@ -169,7 +177,8 @@ export class Lifecycle {
 
   async #startPrepared(instance: DesiredInstance, id: string, isRetry = false): Promise<void> {
     const { engine, config, resources } = this.#parts;
-    await this.#assertPorts(instance);
+    const taken = await this.findTakenPort(instance, { isForwardedOnly: true });
+    if (taken !== null) throw taken;
     const missing = missingDevice(instance.settings);
     if (missing !== null) throw missingResourceError(resources.networks.hostName, missing);
     const changed = await this.#parts.hostPaths.check(instance);
@@ -180,6 +189,8 @@ export class Lifecycle {
       await callContainer(engine, 'start', { id, name: instance.containerName, timeoutMs });
     } catch (error) {
       if (statusIn(error) === unchanged) return;
+      if (!isUnreachable(error) && (await engine.isRestarting()))
+        throw unreachable(engine.endpoint, engine.reason, error);
       // A container from an earlier release has a dynamic address, and may have taken this one's while it was stopped.
       if (!isRetry && isAddressTaken(error) && instance.settings?.networks !== undefined) {
         await resources.networks.readdress(instance, id);
@@ -193,18 +204,22 @@ export class Lifecycle {
   }
 
   /**
-   * Rejects if another process listens on one of the instance's published host ports, as Docker would. Trellis's
-   * forwarding rules would otherwise steal that process's traffic.
+   * Returns PORT_TAKEN if another process listens on one of the instance's published host ports. Trellis's forwarding
+   * rules would steal that process's traffic. At a start, Docker itself checks the ports that are not forwarded.
    */
-  async #assertPorts(instance: DesiredInstance): Promise<void> {
+  async findTakenPort(
+    instance: DesiredInstance,
+    { isForwardedOnly = false } = {},
+  ): Promise<PluginError | null> {
     const forwarding = this.#parts.forwarding();
-    if (forwarding === null) return;
+    if (forwarding === null) return null;
     const { advertise } = this.#parts.network;
     for (const { port, fixed } of fixedPortsOf(instance)) {
-      if (!forwarding.canForward(fixed, advertise)) continue;
+      if (isForwardedOnly && !forwarding.canForward(fixed, advertise)) continue;
       const owner = await forwarding.takenBy(fixed, { protocol: port.protocol, advertise });
-      if (owner !== null) throw await this.#portTaken(fixed.number, owner);
+      if (owner !== null) return await this.#portTaken(fixed.number, owner);
     }
+    return null;
   }
 
   /** Converts the engine's free-text start errors, such as a port in use or a missing executable, to coded errors. */

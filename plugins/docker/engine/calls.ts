@@ -143,6 +143,8 @@ export function toObserved(info: ContainerInfo): Observed {
       Type === 'bind' && RW ? [Source] : [],
     ),
     ...(listed === undefined ? {} : { endpoints: Object.fromEntries(endpoints) }),
+    networkIds: Object.fromEntries(networks.map(([name, one]) => [name, one.NetworkID])),
+    imageId: info.ImageID,
     addresses: Object.fromEntries(addresses),
     isAddressed: address !== undefined && networks.some(([, one]) => one.IPAddress === address),
   };

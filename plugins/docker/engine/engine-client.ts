@@ -17,9 +17,12 @@ export class EngineClient {
   readonly docker: Docker;
   /** The negotiated API version, or null if the engine has not reported one, in which case requests are unversioned. */
   #apiVersion: string | null = null;
+  readonly #agent: Agent;
 
   constructor(endpoint: string) {
-    this.docker = clientOf(endpoint);
+    // Only a Unix socket is reused, because it closes as soon as its engine stops. A TCP connection may fail unnoticed.
+    this.#agent = new Agent({ keepAlive: endpoint.startsWith('unix://'), maxFreeSockets: 8 });
+    this.docker = clientOf(endpoint, this.#agent);
     // Disable redirects. dockerode follows them, even to other hosts, and a failure there is unhandled and would crash
     // the process. An engine only redirects paths that are not part of its API, such as one with an empty segment, so a
     // redirect becomes an ordinary error.
@@ -39,6 +42,11 @@ export class EngineClient {
     return this.#apiVersion === null || path.startsWith('/_ping')
       ? path
       : `/v${this.#apiVersion}${path}`;
+  }
+
+  /** Closes the idle connections, so that the next request needs a new one. */
+  closeIdle(): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy();
   }
 
   /** Checks that the engine responds, and switches to the newest API version that both sides support. */
@@ -107,21 +115,19 @@ function olderApi(reported: string, known: string): string | null {
   return isOlder(known, reported) ? known : reported;
 }
 
-function clientOf(endpoint: string): Docker {
-  // Only a Unix socket is reused, because it closes as soon as its engine stops. A TCP connection may fail unnoticed.
-  const plain = (keepAlive: boolean) =>
-    ({ agent: new Agent({ keepAlive, maxFreeSockets: 8 }), protocol: 'http' }) as const;
+function clientOf(endpoint: string, agent: Agent): Docker {
+  const plain = { agent, protocol: 'http' } as const;
   const url = endpoint.includes('://') ? endpoint : `tcp://${endpoint}`;
   // Pass an empty host, or dockerode would use the host in DOCKER_HOST instead of the socket.
   if (url.startsWith('unix://')) {
     const socketPath = url.slice('unix://'.length);
-    return new Docker({ socketPath, host: '', ...plain(true) });
+    return new Docker({ socketPath, host: '', ...plain });
   }
   // For TLS connections, dockerode reads DOCKER_CERT_PATH itself.
   const { hostname, port, protocol } = new URL(url);
   const isTls = protocol === 'https:' || process.env['DOCKER_TLS_VERIFY'] === '1';
   if (isTls) return new Docker({ host: hostname, port: Number(port || 2376), protocol: 'https' });
-  return new Docker({ host: hostname, port: Number(port || 2375), ...plain(false) });
+  return new Docker({ host: hostname, port: Number(port || 2375), ...plain });
 }
 
 export interface Product {

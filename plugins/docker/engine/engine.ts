@@ -6,6 +6,9 @@
  * is stopped, has crashed or is being upgraded. `hung`: it accepts connections but does not respond (SIGSTOP, a
  * deadlock, a failing disk), which only a timeout can detect. External changes arrive through the engine's event
  * stream. After every interruption of the stream, the listener is told to rescan, because events may have been lost.
+ *
+ * A stopping engine still serves its open connections, and systemd makes new ones wait until the engine has started
+ * again. After a sign of a restart, the engine therefore counts as absent unless it responds on a new connection.
  */
 import type Docker from 'dockerode';
 import { jsonOrNull } from '../../../crdt/json.ts';
@@ -35,18 +38,31 @@ export interface EngineEvent {
   readonly labels: Readonly<Record<string, string>>;
   /** The event's exact timestamp by the engine's clock, if the engine reported one. */
   readonly at?: string;
+  /** Set on a `kill` event if the engine stops the container because it is shutting down. */
+  readonly isShutdown?: true;
 }
 
 export interface EngineListener {
   onEvent(event: EngineEvent): void;
+  /** Whether Trellis is stopping this container. */
+  isStopping(containerId: string): boolean;
+  /** Called when a network or an image was removed. */
+  onRemoval(): void;
   /** Called when events may have been missed and a full rescan is needed, including on the first connection. */
   onRelist(): void;
   onState(): void;
 }
 
 const notContacted = 'not contacted yet';
+const restarting = 'it is stopping or starting';
 const retryMsMin = 100;
 const retryMsMax = 2_000;
+
+interface CallLimits {
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal | undefined;
+  readonly mayBlock?: boolean;
+}
 
 export interface EngineParts {
   readonly engine: Engine;
@@ -73,6 +89,9 @@ export class Engine {
   /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
   #newest: string | undefined;
   #loop: Promise<void> | null = null;
+  /** Set from a sign of a restart until the engine responds on a new connection. */
+  #mayBeRestarting = false;
+  #restartCheck: Promise<unknown> | null = null;
 
   /** `labels` ('key=value') selects the containers whose events are received. */
   constructor(context: PluginContext, config: DockerConfig, labels: readonly string[]) {
@@ -120,7 +139,25 @@ export class Engine {
   async call<T>(
     what: string,
     call: (signal: AbortSignal) => Promise<T>,
-    options: { timeoutMs?: number; signal?: AbortSignal | undefined; mayBlock?: boolean } = {},
+    options: CallLimits = {},
+  ): Promise<T> {
+    if (this.#restartCheck !== null) await this.#restartCheck;
+    if (this.#mayBeRestarting) throw unreachable(this.endpoint, this.reason || restarting);
+    return await this.#send(what, call, options);
+  }
+
+  /** Whether the engine is stopping or starting. Other calls wait for the result. Never rejects. */
+  async isRestarting(): Promise<boolean> {
+    this.#mayBeRestarting = true;
+    this.#restartCheck ??= this.ping().finally(() => (this.#restartCheck = null));
+    await this.#restartCheck;
+    return this.#mayBeRestarting;
+  }
+
+  async #send<T>(
+    what: string,
+    call: (signal: AbortSignal) => Promise<T>,
+    options: CallLimits,
   ): Promise<T> {
     const { timeoutMs = this.#config.callTimeoutMs, mayBlock = false } = options;
     const limit = this.timers.deadline(timeoutMs, [this.#stopping.signal, options.signal]);
@@ -128,7 +165,7 @@ export class Engine {
       const result = await orAbort(call(limit.signal), limit.signal);
       // The signal must still be able to end a stream.
       if (!(result instanceof Stream)) limit.end();
-      if (this.state !== 'ok') this.#setState('ok', '');
+      if (this.state !== 'ok' && !this.#mayBeRestarting) this.#setState('ok', '');
       return result;
     } catch (error) {
       limit.end();
@@ -137,7 +174,9 @@ export class Engine {
       if (limit.isExpired) {
         const reason = `the request to ${what} timed out after ${timeoutMs} ms`;
         // A slow pull or stop does not mean that the engine is hung. Only short calls and pings decide that.
-        if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock) this.#setState('hung', reason);
+        if (this.#mayBeRestarting) this.#setState('absent', restarting);
+        else if (timeoutMs <= this.#config.callTimeoutMs && !mayBlock)
+          this.#setState('hung', reason);
         throw unreachable(this.endpoint, reason, error);
       }
       const { code = '' } = error as NodeJS.ErrnoException;
@@ -168,14 +207,17 @@ export class Engine {
   /** Pings the engine now and returns its state. Never rejects. */
   async ping(): Promise<EngineState> {
     const ping = async (signal: AbortSignal): Promise<void> => {
+      const isNewConnection = this.#mayBeRestarting;
+      if (isNewConnection) this.#client.closeIdle();
       await this.#client.ping(signal);
       // A version request makes the engine spawn two processes, so only send one if the engine may have been replaced.
-      if (this.#version === null || this.state !== 'ok')
+      if (this.#version === null || this.state !== 'ok' || isNewConnection)
         this.#version = await this.#client.version(signal);
+      if (isNewConnection) this.#mayBeRestarting = false;
     };
     const timeoutMs = this.#config.pingTimeoutMs;
     // A failed call has already updated the state.
-    await this.call('respond to a ping', ping, { timeoutMs }).catch(() => undefined);
+    await this.#send('respond to a ping', ping, { timeoutMs }).catch(() => undefined);
     return this.state;
   }
 
@@ -209,41 +251,73 @@ export class Engine {
   async #streamEvents(): Promise<void> {
     const done = new AbortController();
     const signal = AbortSignal.any([this.#stopping.signal, done.signal]);
-    const filters = JSON.stringify({ type: ['container'], label: this.#labels });
-    // dockerode's published type supports neither nanoseconds nor the abort signal.
-    const options: object = definedFields({ filters, abortSignal: signal, since: this.#newest });
-    const stream = await this.call('stream events', () => this.docker.getEvents(options));
-    signal.addEventListener('abort', () => (stream as Readable).destroy(), { once: true });
+    const open = async (filters: object, since?: string): Promise<Readable> => {
+      // dockerode's published type supports neither nanoseconds nor the abort signal.
+      const options = definedFields({
+        filters: JSON.stringify(filters),
+        abortSignal: signal,
+        since,
+      });
+      const stream = await this.call('stream events', () =>
+        this.docker.getEvents(options as object),
+      );
+      signal.addEventListener('abort', () => (stream as Readable).destroy(), { once: true });
+      return stream as Readable;
+    };
+    let [isShutdown, hasEnded] = [false, false];
+    const report = async (event: EngineEvent): Promise<void> => {
+      const isOthersKill = event.action === 'kill' && !this.#listener?.isStopping(event.id);
+      // After a quick restart, the new engine responds to the check, but the stream of the old one has ended.
+      if (isOthersKill) isShutdown ||= (await this.isRestarting()) || hasEnded;
+      this.#listener?.onEvent(isOthersKill && isShutdown ? { ...event, isShutdown } : event);
+    };
     // A hung engine keeps the stream open without sending anything. A failed ping closes it, so that a rescan happens
-    // once the engine recovers.
+    // once the engine recovers. The stream of a stopping engine stays open, because it reports the containers' exits.
     const stopPings = this.timers.loop(this.#config.pingIntervalMs, async () => {
-      if ((await this.ping()) !== 'ok') done.abort();
+      const state = await this.ping();
+      if (!this.#mayBeRestarting && (state !== 'ok' || isShutdown)) done.abort();
     });
+    let reported = Promise.resolve();
     try {
+      // Events of networks and images have no labels, so they need their own stream. It breaks with the other one.
+      const removals = await open({ type: ['network', 'image'], event: ['destroy', 'delete'] });
+      removals.on('data', () => this.#listener?.onRemoval()).on('error', () => undefined);
+      const stream = await open({ type: ['container'], label: this.#labels }, this.#newest);
       this.#listener?.onRelist();
-      for await (const line of splitLines(stream)) this.#handleEventLine(line);
+      for await (const line of splitLines(stream)) {
+        const event = this.#parseEvent(line);
+        // Keep reading meanwhile, because a stream that breaks drops its unread events.
+        if (event !== null) reported = reported.then(() => report(event));
+      }
     } finally {
+      // Only an engine that exits ends a stream.
+      hasEnded = !signal.aborted && this.state !== 'hung';
       done.abort();
       stopPings();
+      await reported;
+      if (hasEnded) {
+        this.#info = null;
+        await this.isRestarting();
+      }
     }
   }
 
-  #handleEventLine(line: string): void {
+  #parseEvent(line: string): EngineEvent | null {
     const raw = jsonOrNull(line) as {
       Action?: string;
       timeNano?: number;
       Actor?: { ID?: string; Attributes?: Record<string, string> };
     } | null;
     // A crashing engine may truncate the last line. The rescan that follows makes up for the lost event.
-    if (raw === null) return;
+    if (raw === null) return null;
     const nanoS = typeof raw.timeNano === 'number' ? (raw.timeNano / 1e9).toFixed(9) : null;
     this.#newest = nanoS ?? this.#newest;
-    this.#listener?.onEvent({
+    return {
       action: raw.Action ?? '',
       id: raw.Actor?.ID ?? '',
       labels: raw.Actor?.Attributes ?? {},
       ...(nanoS === null ? {} : { at: timestampFromSeconds(nanoS) }),
-    });
+    };
   }
 }
 

@@ -18,7 +18,13 @@ import {
   isActive,
   containerNamed,
 } from '../containers/diff.ts';
-import { isUnreachable, reasonOf, statusIn } from '../engine/errors.ts';
+import {
+  isLeftoverTaskError,
+  isMissing,
+  isUnreachable,
+  reasonOf,
+  statusIn,
+} from '../engine/errors.ts';
 import { gateDirOf } from './gate-processes.ts';
 import type { OpenGate } from './gates.ts';
 import { joinedIds, needsOneOf } from '../containers/joined-containers.ts';
@@ -27,6 +33,8 @@ import { stopLeaseContainers } from './lease-stop.ts';
 import { type Known, isUpToDate, instancesOf } from './lease-readiness.ts';
 import { isReadyButForFaults, unpreparedReason } from './lease-readiness.ts';
 import { type Attempt, Restarts } from './restarts.ts';
+import { StandbyChecks } from './standby-checks.ts';
+import type { EngineEvent } from '../engine/engine.ts';
 import { cgroupParentOf } from '../containers/spec.ts';
 import type { Tasks } from '../containers/tasks.ts';
 import type { View } from '../containers/start-order.ts';
@@ -90,6 +98,7 @@ export interface ExclusiveControl {
 type Options = ReconcilerParts & Pick<Known, 'bindOf'> & { readonly tasks: Tasks };
 
 export class Exclusive {
+  readonly standby: StandbyChecks;
   readonly #options: Options;
   readonly #restarts = new Restarts();
   #cancelWake: (() => void) | undefined;
@@ -104,6 +113,15 @@ export class Exclusive {
 
   constructor(options: Options) {
     this.#options = options;
+    this.standby = new StandbyChecks(options);
+  }
+
+  /** A container that the engine stops at its shutdown has not failed, and is started as soon as the engine is back. */
+  onEvent({ isShutdown, id, labels }: EngineEvent): void {
+    // The run of a scheduled job is not repeated, so it needs its result.
+    if (isShutdown !== true || label.run in labels) return;
+    this.#options.lastExits.intended.add(id);
+    this.#restarts.forget(labels[label.instance] ?? '');
   }
 
   /** Decides whether an instance may be started or touched now. `container` is null if it has none. */
@@ -243,8 +261,38 @@ export class Exclusive {
     }
   }
 
-  /** Starts the container, unless this host has lost its lease in the meantime. Rejects if an engine call fails. */
-  async start(instance: DesiredInstance, id: string): Promise<void> {
+  /**
+   * Starts a container that was created earlier, and returns a description for users. If the engine refuses it, the
+   * next reconcile recreates it, and only a refusal of the new container counts as a failed start.
+   */
+  async startPrepared(instance: DesiredInstance, id: string): Promise<string> {
+    const { network, hosts, context } = this.#options;
+    const isFirstFailure = this.#failureOf(instance) === null;
+    const mayHeal = (error: unknown): boolean =>
+      isMissing(error) || (isFirstFailure && isEngineRefusal(error));
+    try {
+      await this.start(instance, id, mayHeal);
+      return `started ${instance.containerName}`;
+    } catch (error) {
+      // The caller must end the leftover processes before the container is recreated.
+      if (!mayHeal(error) || isLeftoverTaskError(error)) throw error;
+      this.standby.addDefect(id, `it did not start: ${reasonOf(error)}`);
+      network.doubt();
+      hosts.doubt();
+      context.requestReconcile(`${instance.containerName} did not start`);
+      return `${instance.containerName} did not start, and will be recreated`;
+    }
+  }
+
+  /**
+   * Starts the container, unless this host has lost its lease in the meantime. Rejects if an engine call fails.
+   * `mayHeal` selects the errors that do not count as a failed start.
+   */
+  async start(
+    instance: DesiredInstance,
+    id: string,
+    mayHeal: (error: unknown) => boolean = () => false,
+  ): Promise<void> {
     const attempt = this.#attemptOf(instance);
     if (attempt === null) return;
     this.#ensureLeaseDir(instance);
@@ -259,7 +307,10 @@ export class Exclusive {
       // failed start.
       if (this.#attemptOf(instance)?.epoch !== attempt.epoch) return;
       // An unreachable engine may be a reason for another host to take over, but is not this container's failure.
-      if (!isUnreachable(error)) this.#recordFailedStart(instance, attempt, error);
+      if (!isUnreachable(error) && !mayHeal(error))
+        this.#recordFailedStart(instance, attempt, error);
+      else if (mayHeal(error) || this.#options.engine.state === 'absent')
+        this.#restarts.forget(instance.instance);
       throw error;
     }
   }
@@ -280,7 +331,7 @@ export class Exclusive {
   // ---- Controls for the daemon ----
 
   control(parts: Omit<Known, 'bindOf'> & { onGates(): void }): ExclusiveControl {
-    const known = { ...parts, bindOf: this.#options.bindOf };
+    const known = { ...parts, bindOf: this.#options.bindOf, standby: this.standby };
     const endParts = { ...this.#options, ...parts, restarts: this.#restarts };
     return {
       setGates: (open) => {
@@ -320,10 +371,7 @@ export class Exclusive {
         this.scheduleRecheck();
         continue;
       }
-      const run = async (): Promise<string> => {
-        await this.start(instance, seen.id);
-        return `started ${instance.containerName}`;
-      };
+      const run = (): Promise<string> => this.startPrepared(instance, seen.id);
       void tasks.start({ container: instance.containerName, item: instance.instance, run });
     }
   }
@@ -399,6 +447,14 @@ function standbyLeaseOf(action: Action): string | null {
   // The holder waits until a container that predates the lease is gone.
   if (action.kind === 'recreate' && action.container.labels[label.lease] !== lease) return null;
   return gate === 'closed' ? lease : null;
+}
+
+/** Whether the engine rejected a start for a reason other than the container's command or ports. */
+function isEngineRefusal(error: unknown): boolean {
+  if (!(error instanceof PluginError)) return false;
+  const isMissingSource =
+    error.details['problem'] === 'missing-resource' && error.cause !== undefined;
+  return error.code === 'ENGINE_REFUSED' || isMissingSource;
 }
 
 /**

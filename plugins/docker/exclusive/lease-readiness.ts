@@ -9,6 +9,7 @@ import { label } from '../labels.ts';
 import { bindMismatch } from '../network/published.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 import type { Observed } from '../containers/diff.ts';
+import type { Obstacle, StandbyChecks } from './standby-checks.ts';
 import { secretWait } from '../containers/start-order.ts';
 
 export type SeenContainer = Pick<Observed, 'id' | 'labels' | 'state'> & { isRunning: boolean };
@@ -23,6 +24,7 @@ export interface Known {
   faultOf(instance: string): string | null;
   /** Returns how long creating the container has been failing across all attempts, or 0 if it is not failing. */
   failingMs(instance: string): number;
+  readonly standby?: Pick<StandbyChecks, 'defectOf' | 'obstacleOf'>;
   readonly bindOf: (instance: DesiredInstance, view: DesiredView) => string;
 }
 
@@ -72,7 +74,7 @@ export function isReadyButForFaults(
 export function unpreparedReason(
   lease: string,
   parts: Known & { readonly later: string | undefined },
-): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back' | 'host-path'> | null {
+): Reason<'preparing' | 'secrets' | 'create-failed' | 'held-back' | 'host-path'> | Obstacle | null {
   const view = parts.view();
   const wanted = view === null ? [] : instancesOf(lease, view);
   // A lease may cover only a storage and have no instances.
@@ -82,12 +84,15 @@ export function unpreparedReason(
   for (const instance of wanted) {
     if (!instance.isEnabled) continue;
     const seen = parts.seen(instance.instance);
-    const isThere = seen !== null && isUpToDate(instance, seen, view, parts);
+    const isThere =
+      seen !== null && isUpToDate(instance, seen, view, parts) && !parts.standby?.defectOf(seen.id);
     const missing = seen?.isRunning === true ? [] : (parts.missingSecrets?.(instance) ?? []);
     if (missing.length > 0)
       return { code: 'secrets', text: `${instance.instance} ${secretWait(missing).text}` };
     const path = seen?.isRunning === true ? null : (parts.pathProblem?.(instance) ?? null);
     if (path !== null) return { code: 'host-path', text: path };
+    const obstacle = parts.standby?.obstacleOf(instance.instance) ?? null;
+    if (obstacle !== null) return obstacle;
     const fault = isThere ? null : parts.faultOf(instance.instance);
     if (fault !== null)
       return { code: 'create-failed', text: `cannot create ${instance.instance}: ${fault}` };

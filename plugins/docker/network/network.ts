@@ -97,13 +97,6 @@ export class Network {
     return found === null;
   }
 
-  /** Checks now whether the network exists. Also returns true if it was never created. */
-  async isThere(): Promise<boolean> {
-    if (this.#allocation === null || (await this.#inspect()) !== null) return true;
-    this.doubt();
-    return false;
-  }
-
   /** Makes the next `ensure` check the network again. Call this after an error that a missing network could explain. */
   doubt(): void {
     this.#seenMs = -Infinity;

@@ -238,7 +238,8 @@ function healthResultFields(
 }
 
 function engineReason({ engineFault }: InstanceFactSources): Reason | null {
-  return engineFault === null ? null : { code: 'engine', text: engineFault };
+  const text = `the container engine is not responding: ${engineFault}`;
+  return engineFault === null ? null : { code: 'engine', text };
 }
 
 /** Returns the reason for a container's state, or null if it is running or Trellis stopped it. */

@@ -255,6 +255,24 @@ describe('exclusive containers', () => {
     );
   });
 
+  test('are recreated without a failure if the engine refuses to start them', async () => {
+    const wanted = inSubnet('172.30.11.0/24');
+    await reconcile(wanted);
+    await acquire(6);
+    await reconcile(wanted);
+    const { Id: before } = await host.docker.getContainer(name).inspect();
+    await plugin.call.stopAll(lease);
+    await host.docker.pruneNetworks();
+    await eventually(
+      async () => {
+        expect((await reconcile(wanted)).failures).toEqual([]);
+        return (await stateOf()) === 'running';
+      },
+      { withinMs: 20_000, everyMs: 200 },
+    );
+    expect((await host.docker.getContainer(name).inspect()).Id).not.toBe(before);
+  });
+
   test('get their full grace period in a planned stop, and are not restarted meanwhile', async () => {
     const slow = db({
       command: [

@@ -97,6 +97,8 @@ function rig(
     state: 'ok',
     call: (_what: string, run: (signal: AbortSignal) => unknown) => run(forever),
     cgroupDriver: () => Promise.resolve('cgroupfs'),
+    isRestarting: () => Promise.resolve(false),
+    setup: () => Promise.resolve({ DockerRootDir: '/nowhere' }),
     docker: {
       listContainers: () => Promise.resolve(list),
       getContainer: () => container,

@@ -1,16 +1,17 @@
 /** Tests against a misbehaving mock engine that no response can harm the daemon. */
-import { type RequestListener, createServer } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type RequestListener, type ServerResponse, createServer } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import type { PluginContext } from '../../../plugins/api.ts';
 import { defaultDockerConfig } from '../../../plugins/docker/config.ts';
-import { Engine } from '../../../plugins/docker/engine/engine.ts';
+import { Engine, type EngineEvent } from '../../../plugins/docker/engine/engine.ts';
 import { findEngineProblems } from '../../../plugins/docker/engine/engine-client.ts';
 import { Timers } from '../../../plugins/timers.ts';
 import { systemClock } from '../../../daemon/clock.ts';
+import { eventually } from '../../await.ts';
 
 const quiet = (): void => undefined;
 const closers: (() => void)[] = [];
@@ -31,7 +32,7 @@ async function serve(answer: RequestListener, at: string | number): Promise<Addr
   return server.address() as AddressInfo;
 }
 
-async function engineThat(answer: RequestListener): Promise<Engine> {
+async function engineThat(answer: RequestListener, config = {}): Promise<Engine> {
   const dir = mkdtempSync(join(tmpdir(), 'trellis-engine-'));
   closers.push(() => rmSync(dir, { recursive: true, force: true }));
   const socket = join(dir, 'docker.sock');
@@ -40,7 +41,11 @@ async function engineThat(answer: RequestListener): Promise<Engine> {
     timers: new Timers(systemClock),
     log: { debug: quiet, info: quiet, warn: quiet },
   } as unknown as PluginContext;
-  return new Engine(context, { ...defaultDockerConfig, endpoint: `unix://${socket}` }, []);
+  return new Engine(
+    context,
+    { ...defaultDockerConfig, ...config, endpoint: `unix://${socket}` },
+    [],
+  );
 }
 
 test.each(['http', 'https', 'nowhere'])(
@@ -85,6 +90,79 @@ test('marks the engine as hung when listing containers times out, but not when i
   );
   await expect(list).rejects.toMatchObject(late);
   expect(engine.state).toBe('hung');
+});
+
+/** With systemd's socket activation, a stopping engine serves its open connections, and new ones wait. */
+async function restartingEngine(pingTimeoutMs: number) {
+  const streams: ServerResponse[] = [];
+  const open = new Set<Socket>();
+  const waiting: (() => void)[] = [];
+  const events: EngineEvent[] = [];
+  let [isStopping, isConnected] = [false, false];
+  const engine = await engineThat(
+    ({ url = '', socket }, response) => {
+      const answer = (): void => {
+        open.add(socket);
+        response.setHeader('content-type', 'application/json');
+        if (!url.includes('/events')) return void response.end('{}');
+        streams.push(response);
+        response.flushHeaders();
+      };
+      if (isStopping && !open.has(socket)) waiting.push(answer);
+      else answer();
+    },
+    { pingTimeoutMs },
+  );
+  closers.push(() => void engine.stop());
+  engine.listen({
+    onEvent: (event) => events.push(event),
+    onRelist: () => (isConnected = true),
+    isStopping: () => false,
+    onRemoval: quiet,
+    onState: quiet,
+  });
+  await eventually(() => isConnected, soon);
+  const list = () => engine.call('list containers', () => engine.docker.listContainers());
+  await list();
+  const kill = (ID: string) =>
+    streams.at(-1)!.write(`${JSON.stringify({ Action: 'kill', Actor: { ID } })}\n`);
+  const stop = async (): Promise<void> => {
+    isStopping = true;
+    kill('a');
+    await eventually(() => waiting.length > 0, soon);
+    kill('b');
+  };
+  const start = async (): Promise<void> => {
+    await Promise.all(streams.splice(0).map((one) => new Promise((done) => one.end(done))));
+    isStopping = false;
+    setImmediate(() => setImmediate(() => waiting.splice(0).forEach((answer) => answer())));
+  };
+  const shutdowns = async (count: number) => {
+    await eventually(() => events.length === count, soon);
+    return events.map(({ isShutdown }) => isShutdown === true);
+  };
+  return { engine, list, kill, stop, start, shutdowns };
+}
+
+const soon = { withinMs: 5_000, everyMs: 5 };
+
+test('sends no calls to a stopping engine, and counts it as absent instead of hung', async () => {
+  const { engine, list, stop, start, shutdowns } = await restartingEngine(300);
+  await stop();
+  await expect(list()).rejects.toThrow(/container engine .* is stopping or starting/);
+  expect([await engine.ping(), await shutdowns(2)]).toEqual(['absent', [true, true]]);
+  await start();
+  await eventually(() => engine.state === 'ok', soon);
+  await list();
+});
+
+test('recognizes a restart that ends before a ping times out, but not a single kill', async () => {
+  const { kill, stop, start, shutdowns } = await restartingEngine(5_000);
+  kill('a');
+  expect(await shutdowns(1)).toEqual([false]);
+  await stop();
+  await start();
+  expect(await shutdowns(3)).toEqual([false, true, true]);
 });
 
 test.each([

@@ -237,7 +237,7 @@ describe('instance condition', () => {
       evaluateInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
     const show = expect.stringMatching(
-      /^correct the cause in its file.*`trellis service show site`/,
+      /^run `trellis doctor --host h1` .*container engine.*`trellis service show site`/,
     );
     expect(todo({ reason: `${failed}no such device` })).toEqual(show);
     expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toEqual(show);
