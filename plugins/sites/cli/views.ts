@@ -1,7 +1,11 @@
 /** Formats the output of the `site`, `lb` and `cert` commands. */
 import { formatDuration } from '../../../crdt/durations.ts';
 import { listed, count } from '../../../crdt/listed.ts';
-import { formatCertificateStatus, formatDnsStatus } from '../operations/format.ts';
+import {
+  formatCertificateStatus,
+  formatDnsStatus,
+  formatRejectedResponse,
+} from '../operations/format.ts';
 import type {
   BalancerRow,
   CertificatePutAnswer,
@@ -125,6 +129,7 @@ export function siteDetails(site: SiteDetails, { style }: ViewContext): string {
     ...site.failing.map(
       ({ host, answer }) => ['health check', `failing on ${host}: ${answer}`] as const,
     ),
+    ['status 502', site.rejected ? formatRejectedResponse(site.rejected, Date.now()) : ''],
     ['aliases', site.aliases.join(', ')],
     ['allowed clients', site.allow?.join(', ') ?? 'any'],
     ['users', site.users?.join(', ') ?? ''],

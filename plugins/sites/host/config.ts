@@ -4,6 +4,7 @@ import type { DesiredBalancer, DesiredSite } from '../schema/desired.ts';
 import { withTrellisRules } from './adopted.ts';
 import { backendLines, checkerLines, userLists } from './backends.ts';
 import { requestRules } from './frontends.ts';
+import { badGatewayLine, headerLimitLines, largeRequestRule } from './header-limits.ts';
 import { backendOf, files, aclLines } from './labels.ts';
 import { relaySections } from './relay.ts';
 import { listenPorts } from '../schema/resolve.ts';
@@ -49,9 +50,11 @@ export function renderConfig(input: ConfigInput, description: string | null): st
   const sections = [
     [
       ...globalLines(machine, adopted !== null, description ?? ''),
+      ...headerLimitLines(adopted),
       ...(usesAuth(balancer.sites) ? authGlobalLines : []),
     ],
-    defaultLines,
+    // The administrator's own configuration may have other limits and error pages.
+    [...defaultLines, ...(adopted === null ? [badGatewayLine] : [])],
     ...webLines(input, ports),
     ...relaySections(balancer.sites, machine.socket),
     ...userLists(balancer.sites),
@@ -131,6 +134,7 @@ function webLines(input: ConfigInput, ports: readonly number[]): readonly string
       ...binds,
       // Without this option, a reload closes idle connections immediately, possibly while a request is in flight.
       ...(machine.release >= 205 ? ['option idle-close-on-response'] : []),
+      ...(input.adopted === null ? [largeRequestRule] : []),
       ...requestRules(balancer, false),
       'default_backend trellis-none',
     ],

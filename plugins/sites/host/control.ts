@@ -13,7 +13,7 @@ export type StatRow = Readonly<Record<string, string>>;
 
 const answerMsMax = 10_000;
 const answerCharsMax = 64 << 20;
-/** haproxy reads each command line into a single 16 kB buffer. */
+/** haproxy reads each command line into a single buffer, by default of 16 kB. */
 const lineCharsMax = 8_000;
 
 export class Control {

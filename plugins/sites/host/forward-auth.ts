@@ -24,7 +24,7 @@ const identityPrefixes = [
 export const authScript = String.raw`
 local identity_prefixes = { ${identityPrefixes.map((prefix) => `"${prefix}"`).join(', ')} }
 local per_hop = ",connection,content-length,expect,keep-alive,te,transfer-encoding,upgrade,"
--- A response must fit into one buffer of haproxy.
+-- A response must fit into one buffer of haproxy, which an adopted configuration may keep at 16 kB.
 local reply_bytes_max = 14000
 
 local function has(list, name)

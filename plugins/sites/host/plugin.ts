@@ -12,6 +12,7 @@ import {
   balancerTopic,
   type BalancerFact,
   type BalancerTrial,
+  type RejectedResponse,
   balancerOff,
   describePortConflict,
 } from '../schema/balancer-fact.ts';
@@ -42,6 +43,7 @@ import {
   readCounts,
 } from './stats.ts';
 import { Generations } from './generations.ts';
+import { readRejectedResponse } from './header-limits.ts';
 import { files } from './labels.ts';
 import { BalancerProcess, findHaproxy, unitName, type Program } from './process.ts';
 import { programStamp } from '../../shared/find-program.ts';
@@ -339,6 +341,11 @@ export class RunningBalancer implements RunningPlugin {
   async counts(): Promise<readonly SiteCount[]> {
     if (this.#wanted === null || (await this.#control.running()) === null) return [];
     return await readCounts(this.#control, this.#wanted.sites, this.#applier.counted);
+  }
+
+  async rejectedResponse(site: string): Promise<RejectedResponse | null> {
+    if ((await this.#control.running()) === null) return null;
+    return await readRejectedResponse(this.#control, site);
   }
 
   /** Returns the path and text of the most recently written configuration, or null if there is none. */

@@ -104,6 +104,7 @@ export async function inspectLocalBalancer(
   const balancer = tools.plugin(balancerKey);
   const counts =
     site === undefined ? [] : (await balancer.counts()).filter((one) => one.site === site);
+  const rejected = counts[0] && (await balancer.rejectedResponse(counts[0].site));
   const openings =
     ports.length === 0 ? [] : await queryFirewall(tools, (one) => one.openings(ports));
   return {
@@ -111,6 +112,7 @@ export async function inspectLocalBalancer(
     ...(await balancer.readiness(ports)),
     ...(openings.length === 0 ? {} : { openings }),
     counts,
+    ...(rejected && { rejected }),
   };
 }
 

@@ -1,4 +1,5 @@
-/** Describes certificates and DNS records. Use only type imports, because the CLI and the web UI load this file too. */
+/** Describes the details of a site. Use only type imports, because the CLI and the web UI load this file too. */
+import type { RejectedResponse } from '../schema/balancer-fact.ts';
 import type { CertificateRow, NameInDns } from './site-answers.ts';
 
 export function formatCertificateStatus(
@@ -41,4 +42,8 @@ export function formatDnsStatus({ name, leadsTo, isRight, records }: NameInDns):
       ? ''
       : `; for clients on the internet, use the public address of ${behind.join(', ')} instead`;
   return `${now}. Set these DNS records: ${records.map(({ type, value }) => `${type} ${value}`).join(', ')}${more}`;
+}
+
+export function formatRejectedResponse({ atMs, reason }: RejectedResponse, nowMs: number): string {
+  return `a response was rejected ${formatSpan(Math.max(0, nowMs - atMs))} ago because ${reason}`;
 }

@@ -3,7 +3,7 @@
  * stable API: add fields, but never change or remove one.
  */
 import type { EditAnswer, UnheardHost } from '../../../daemon/sdk/answers.ts';
-import type { RequestCount } from '../schema/balancer-fact.ts';
+import type { RejectedResponse, RequestCount } from '../schema/balancer-fact.ts';
 
 export interface SiteRow {
   readonly name: string;
@@ -52,6 +52,8 @@ export interface SiteDetails extends SiteRow {
   readonly hosts: readonly SiteOnHost[];
   /** The hosts whose instances are failing a load balancer's health check. */
   readonly failing: readonly { readonly host: string; readonly answer: string }[];
+  /** The latest response of the service that a load balancer rejected since its last reload. */
+  readonly rejected?: RejectedResponse;
   /** The certificates for the site's domain and aliases. */
   readonly certificates: readonly CertificateRow[];
   readonly names: readonly NameInDns[];
@@ -161,6 +163,8 @@ export interface BalancerLook {
   /** The ufw or firewalld commands that would open the requested ports. Omitted if none are needed. */
   readonly openings?: readonly string[];
   readonly counts: readonly (RequestCount & { readonly site: string })[];
+  /** The latest response of the site's service that haproxy rejected. */
+  readonly rejected?: RejectedResponse;
 }
 
 export interface CertificatePutAnswer extends EditAnswer {

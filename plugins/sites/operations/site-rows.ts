@@ -136,7 +136,7 @@ export function onHost(
     return down(
       'errors',
       `all recent requests to ${service} failed with a 5xx status`,
-      `check \`trellis logs ${service}\`; if its port does not use ${protocol}, run \`trellis site add '${one.site.name}' --protocol http|https|h2c\``,
+      `check \`trellis logs ${service}\` and \`trellis site show '${one.site.name}'\`; if its port does not use ${protocol}, run \`trellis site add '${one.site.name}' --protocol http|https|h2c\``,
     );
   if (!fact.empty.includes(pool ?? ''))
     return { state: 'serving', cause: null, reason: null, todo: null };

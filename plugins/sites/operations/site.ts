@@ -78,7 +78,11 @@ async function show(
     others.length === balancers.length ? [] : inspectLocalBalancer(node, tools, { site: name }),
     askHosts(context, others, callOf('lb/look', { site: name }), countMsMax),
   ]);
-  const counts = new Map([own, ...answers].flat().map((look) => [look.host, look.counts[0]]));
+  const looks = [own, ...answers].flat();
+  const counts = new Map(looks.map((look) => [look.host, look.counts[0]]));
+  const [rejected] = looks
+    .flatMap((look) => look.rejected ?? [])
+    .toSorted((a, b) => b.atMs - a.atMs);
   const failing = balancers.flatMap(
     ({ fact }) => fact?.down.filter(({ pool }) => pool === poolKey(one)) ?? [],
   );
@@ -102,6 +106,7 @@ async function show(
       return { ...host, count: requests === undefined ? null : { requests, errors, open } };
     }),
     failing: [...new Map(failing.map(({ host, answer }) => [host, { host, answer }])).values()],
+    ...(rejected && { rejected }),
     certificates: [...new Set(ids)].flatMap((id) => certificates.get(id) ?? []),
     names,
     unheard,

@@ -68,6 +68,13 @@ export interface RequestCount {
   readonly open: number;
 }
 
+/** A response of a service that a load balancer replaced with status 502. */
+export interface RejectedResponse {
+  readonly atMs: number;
+  /** Why the response was rejected, and what to do about it. */
+  readonly reason: string;
+}
+
 export function describePortConflict(
   port: number,
   by: string,

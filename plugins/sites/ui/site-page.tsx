@@ -1,5 +1,9 @@
 /** The page of one site, with its load balancers, request counts, certificates and DNS records. */
-import { formatCertificateStatus, formatDnsStatus } from '../operations/format.ts';
+import {
+  formatCertificateStatus,
+  formatDnsStatus,
+  formatRejectedResponse,
+} from '../operations/format.ts';
 import type { CertificateRow, SiteDetails } from '../operations/site-answers.ts';
 import { at, go, nowMs, usePolled } from '../../../daemon/sdk/ui-data.ts';
 import { ActionButton, type Action } from '../../../daemon/sdk/ui-actions.ts';
@@ -93,6 +97,12 @@ function About({ site, tone }: PartProps) {
           <StatusIcon tone="warn" /> Health check failing on {host}: {answer}
         </p>
       ))}
+      {site.rejected && (
+        <p>
+          <StatusIcon tone="warn" /> Status 502:{' '}
+          {formatRejectedResponse(site.rejected, nowMs.value)}
+        </p>
+      )}
     </section>
   );
 }

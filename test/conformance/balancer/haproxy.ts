@@ -137,6 +137,7 @@ function ask(
       host: '127.0.0.1',
       port,
       localAddress: from,
+      maxHeaderSize: 1 << 20,
       agent: agent ?? false,
       headers: { host, ...headers },
       ...more,
