@@ -22,7 +22,7 @@ import type { EnvView } from './model.ts';
 import type { Service } from './objects.ts';
 import { isHostAddress } from './addresses/host-address.ts';
 import { loopbackKey } from './addresses/host-claims.ts';
-import { imagePortsOf } from './containers/image-ports.ts';
+import { sitePortsLevel, unlistedPortsOf } from './containers/image-ports.ts';
 import { firstLevel, narrowPortsLevel, serviceAddressLevel } from './levels.ts';
 import { chosenNumber, freeNumber, resolveNumbers } from './addresses/numbers.ts';
 import { pointerOf } from './document/leaves.ts';
@@ -157,7 +157,7 @@ export class EnvViewCache {
       }),
     ) as ObjectMaps;
     const { services } = objects;
-    const numbers = this.#numbers(services, problems);
+    const numbers = this.#numbers(objects, problems);
     const { needs: level = firstLevel } = this.#settings;
     const isWide = level < narrowPortsLevel;
     checkHostPorts(services, problems, isWide);
@@ -187,10 +187,8 @@ export class EnvViewCache {
     };
   }
 
-  #numbers(
-    services: ReadonlyMap<string, Service>,
-    problems: Problem[],
-  ): ReadonlyMap<string, number> {
+  #numbers(objects: ObjectMaps, problems: Problem[]): ReadonlyMap<string, number> {
+    const { services } = objects;
     const keys: string[] = [];
     const chosen = new Map<string, number>();
     for (const service of services.values()) {
@@ -215,21 +213,23 @@ export class EnvViewCache {
         key,
         `cannot assign a cluster port to ${key}: all ports from 20000 to 29999 are in use`,
       );
-    return this.#withImagePorts(services, numbers);
+    return this.#withUnlistedPorts(objects, numbers);
   }
 
   /**
-   * Assigns cluster port numbers to ports that an image exposes but its service does not list. These numbers are never
-   * stored, and only use what the listed ports leave free.
+   * Assigns cluster port numbers to ports that only an image or a site names. These numbers are never stored, and only
+   * use what the listed ports leave free.
    */
-  #withImagePorts(
-    services: ReadonlyMap<string, Service>,
+  #withUnlistedPorts(
+    { services, sites }: ObjectMaps,
     numbers: ReadonlyMap<string, number>,
   ): ReadonlyMap<string, number> {
+    const { needs = firstLevel, images } = this.#settings;
+    const backends = needs < sitePortsLevel ? [] : [...sites.values()];
     const taken = new Set(numbers.values());
     const all = new Map(numbers);
     for (const service of services.values()) {
-      for (const port of imagePortsOf(service, this.#settings.images.get(service.image))) {
+      for (const port of unlistedPortsOf(service, images.get(service.image), backends)) {
         const key = `${service.name}/${port.name}`;
         const number = freeNumber(key, taken);
         if (number === null) continue;

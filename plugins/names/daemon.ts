@@ -4,7 +4,7 @@ import { definePlugin } from '../../daemon/plugin.ts';
 import { dockerKey } from '../docker/plugin.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { Service, ServicePort } from '../../crdt/objects.ts';
-import { imagePortsOf } from '../../crdt/containers/image-ports.ts';
+import { unlistedPortsOf } from '../../crdt/containers/image-ports.ts';
 import { serviceAddressOf } from '../../crdt/addresses/service-address.ts';
 import { virtualAddressOf } from '../../crdt/addresses/virtual-address.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
@@ -26,6 +26,7 @@ export const namesOperations: readonly Operation[] = [
 
 function nameRows(node: NodeApi): NameRow[] {
   const view = node.envView();
+  const sites = [...view.sites.values()];
   return [...view.services.values()]
     .filter(isRoutable)
     .toSorted((a, b) => compareText(a.name, b.name))
@@ -33,7 +34,10 @@ function nameRows(node: NodeApi): NameRow[] {
       const place = view.addresses?.get(service.name);
       const own =
         place === undefined ? {} : { ownAddress: serviceAddressOf(node.clusterId, place) };
-      const ports = [...service.ports, ...imagePortsOf(service, view.images.get(service.image))];
+      const ports = [
+        ...service.ports,
+        ...unlistedPortsOf(service, view.images.get(service.image), sites),
+      ];
       return ports.map((port) => {
         const number = view.numbers.get(`${service.name}/${port.name}`) ?? null;
         return {

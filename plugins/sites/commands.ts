@@ -55,7 +55,7 @@ const addFlags = [
     "Service that handles the site's requests, or the name for the new service",
     { complete: 'service', isName: true },
   ),
-  stringFlag('port', 'PORT', 'Port that the service listens on (optional if it has only one)'),
+  stringFlag('port', 'PORT', 'Port that the service listens on (optional if it declares only one)'),
   stringFlag('role', 'ROLE', 'Run the new service on hosts with this role', {
     complete: 'role',
     isName: true,

@@ -25,7 +25,7 @@ export function addSiteHints(service: ServiceReading, fields: DesiredFields): vo
     for (const [site, route] of bySite(routes)) {
       const isValid = 'name' in readSiteName(route.site);
       const todo = isValid
-        ? commandFor(service, fields, { ...route, site })
+        ? commandFor(service, { ...route, site })
         : `${JSON.stringify(route.site)} has no direct equivalent: see \`trellis site add --help\``;
       const message = `${service.path}: Trellis does not use ${name} to route traffic; ${todo}`;
       warnAt(service.project.siteHints, at, isValid ? site : '', message);
@@ -68,7 +68,7 @@ function bySite(routes: readonly Route[]): ReadonlyMap<string, Route> {
   return found;
 }
 
-function commandFor(service: ServiceReading, fields: DesiredFields, route: Route): string {
+function commandFor(service: ServiceReading, route: Route): string {
   const { site, port, protocol = 'http', isPlainHttp, allow = [] } = route;
   const untranslated = [
     ...route.untranslated,
@@ -85,12 +85,8 @@ function commandFor(service: ServiceReading, fields: DesiredFields, route: Route
     ...(route.isPrefixStripped === true && site.includes('/') ? ['--strip-prefix'] : []),
     ...allow.flatMap((network) => ['--allow', network]),
   ];
-  const ports = (fields['ports'] ?? []) as readonly { readonly container: number }[];
-  const isDeclared =
-    port === undefined || ports.some(({ container }) => String(container) === port);
   return [
     `to serve ${site}, run \`trellis site add ${command.map(shellQuote).join(' ')}\``,
-    ...(isDeclared ? [] : [`add \`expose: [${port}]\` first, unless the image exposes that port`]),
     ...(untranslated.length === 0 ? [] : [`the command does not cover ${untranslated.join(', ')}`]),
   ].join('; ');
 }

@@ -3,7 +3,7 @@
  * All functions in this module are pure.
  */
 import { compareText } from '../../../crdt/codec.ts';
-import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
+import { unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
 import { serviceAddressOf } from '../../../crdt/addresses/service-address.ts';
 import { leaseNameOfService } from '../leases/leases.ts';
@@ -23,13 +23,14 @@ export function renderRoutes(
   input: RenderInput,
   numbers: ReadonlyMap<string, number>,
 ): readonly ServiceRoute[] {
+  const { images, sites } = input.inputs;
   const taken = portsInHostNetwork(input);
   const byService = Map.groupBy(input.live, ({ service }) => service);
   return input.inputs.services
     .filter(isRoutable)
     .map((service) => ({
       service,
-      all: [...service.ports, ...imagePortsOf(service, imageOf(service, input.inputs.images))],
+      all: [...service.ports, ...unlistedPortsOf(service, imageOf(service, images), sites)],
     }))
     .filter(({ service, all }) => all.length > 0 || hasOtherPorts(service, input))
     .toSorted((a, b) => compareText(a.service.name, b.service.name))

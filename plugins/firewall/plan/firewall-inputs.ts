@@ -2,7 +2,7 @@
  * The inputs for generating one host's firewall, and the service ports that they define. All functions in this module
  * are pure.
  */
-import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
+import { unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { FirewallSettings } from '../schema/settings.ts';
 import type { ClusterId } from '../../../crdt/ids.ts';
 import type { Service, ServicePort } from '../../../crdt/objects.ts';
@@ -36,14 +36,17 @@ export interface NumberedPort {
 }
 
 /**
- * Returns the service ports that have forwarding rules, including ports declared only by an image, sorted by port
- * number.
+ * Returns the service ports that have forwarding rules, including those that only an image or a site names, sorted
+ * by port number.
  */
 export const numberedPorts = memoized((inputs: PlanInputs): readonly NumberedPort[] => {
   const numbers = new Map(inputs.numbers);
   const images = new Map(inputs.images?.map((image) => [image.reference, image]));
   const ports = inputs.services.filter(isRoutable).flatMap((service) =>
-    [...service.ports, ...imagePortsOf(service, images.get(service.image))].flatMap((port) => {
+    [
+      ...service.ports,
+      ...unlistedPortsOf(service, images.get(service.image), inputs.sites),
+    ].flatMap((port) => {
       const key = `${service.name}/${port.name}`;
       const number = numbers.get(key);
       return number === undefined ? [] : [{ service, port, key, number }];

@@ -3,11 +3,18 @@
  * are pure.
  */
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
+import { unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import { formatDuration } from '../../../crdt/durations.ts';
 import { updateDefaults } from '../../../crdt/kinds/update.ts';
 import type { Service } from '../../../crdt/objects.ts';
 import type { PlanHost, PlanInputs } from '../../../crdt/plan.ts';
-import { listenPorts, resolveSites, balancersOf, type ResolvedSite } from '../schema/resolve.ts';
+import {
+  authBackendOf,
+  listenPorts,
+  resolveSites,
+  balancersOf,
+  type ResolvedSite,
+} from '../schema/resolve.ts';
 import { siteTimeoutMsDefault } from '../schema/site.ts';
 import { isEligible } from '../../../daemon/sdk/plan.ts';
 import { listed } from '../../../crdt/listed.ts';
@@ -24,7 +31,27 @@ export function siteWarnings(inputs: PlanInputs): readonly string[] {
       `site ${site.name} uses sticky sessions, which work per host, but a host runs several instances of ${site.service}: set \`count: { perHost: 1 }\` on the service`,
     ];
   });
-  return [...own, ...resolveSites(inputs).flatMap(shortDrain), ...portClashes(inputs)];
+  const sites = resolveSites(inputs);
+  const undeclared = sites
+    .flatMap((one) => [one, authBackendOf(one) ?? []].flat())
+    .flatMap((one) => undeclaredPort(one, inputs));
+  return [...own, ...sites.flatMap(shortDrain), ...undeclared, ...portClashes(inputs)];
+}
+
+/** Warns if a site names a port other than those that its service declares, which may be a typo or out of date. */
+function undeclaredPort(
+  { site, service, port }: ResolvedSite,
+  { images }: PlanInputs,
+): readonly string[] {
+  if (service === null || port === null || service.ports.includes(port)) return [];
+  const image = images?.find(({ reference }) => reference === service.image);
+  const declared = [...service.ports, ...unlistedPortsOf(service, image)].flatMap((one) =>
+    one.protocol === 'tcp' ? one.container : [],
+  );
+  if (declared.length === 0 || declared.includes(port.container)) return [];
+  return [
+    `site ${site.name} uses port ${port.container} of ${service.name}, which declares only ${listed([...new Set(declared)].map(String))}: make sure that the service listens on that port`,
+  ];
 }
 
 /**

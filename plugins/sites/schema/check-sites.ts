@@ -17,6 +17,7 @@ export interface SiteCheckContext {
   readonly services: ReadonlyMap<string, object>;
   readonly images?: ReadonlyMap<string, ImageEntry>;
   readonly siteSettings?: SiteSettings | undefined;
+  readonly needs?: number | undefined;
 }
 
 /** Validates a file's sites. Conflicts with the sites of other files are detected when the file is applied. */
@@ -50,6 +51,7 @@ export function checkSites(
     service: (name) => services.get(name),
     image: (reference) => existing?.images?.get(reference),
     settings: existing?.siteSettings ?? {},
+    level: existing?.needs,
   });
   for (const { site, field, words, ...details } of faults) {
     const where = ['sites', keys.get(site) ?? site, ...(field === null ? [] : [field])];

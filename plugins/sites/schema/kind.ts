@@ -153,7 +153,7 @@ export const siteKind: Kind<Site, SiteSpec, 'sites'> = {
       title: 'port',
       promotion: 'travels',
       about:
-        "The service port to route to. Defaults to the service's only TCP port, or else the one named `http`.",
+        "The service port to route to, by name or number. The service need not declare a number. Defaults to the service's only TCP port, or else the one named `http`.",
       example: 'http',
       form: port,
       ...routingOnly,

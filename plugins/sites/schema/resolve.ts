@@ -1,6 +1,6 @@
 /** Fills in the defaults of sites: the service port, the certificate, and the hosts that serve each site. */
 import { compareText } from '../../../crdt/codec.ts';
-import { imagePortsOf } from '../../../crdt/containers/image-ports.ts';
+import { takesSitePorts, unlistedPortsOf } from '../../../crdt/containers/image-ports.ts';
 import type { Service, ServicePort, ImageEntry } from '../../../crdt/objects.ts';
 import { placeOfSite, type SitePlace } from '../../../crdt/addresses/site-name.ts';
 import { siteTimeoutMsDefault, type Site } from './site.ts';
@@ -40,6 +40,7 @@ export interface SiteInputs {
   readonly services: readonly Service[];
   readonly images?: readonly ImageEntry[];
   readonly hosts: readonly RoleHolder[];
+  readonly numbers?: readonly (readonly [string, number])[];
 }
 
 type RoleHolder = { readonly roles: readonly string[] } & Parameters<typeof isRented>[0];
@@ -61,13 +62,22 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
   const hasBalancers = inputs.hosts.some((host) => balancerRoles(host).includes(balancerRole));
   const sorted = sites.toSorted((a, b) => compareText(a.name, b.name));
   const byDomain = Map.groupBy(sorted, ({ name }) => domainKey(name));
+  const numbers = new Map(inputs.numbers);
+  // Below the feature level for it, a port that only the site names has no cluster port.
+  const portOf = (site: Pick<Site, 'port'>, service: Service): ServicePort | string =>
+    portOfSite(
+      site,
+      service,
+      images.get(service.image),
+      numbers.has(`${service.name}/p${site.port}`),
+    );
   const authOf = ({ forwardAuth }: Site): Partial<Pick<ResolvedSite, 'auth' | 'fault'>> => {
     if (forwardAuth === undefined) return {};
     const url = parseAuthUrl(forwardAuth);
     const service = services.get(url?.service ?? '');
     if (url === null || service === undefined)
       return { fault: `the service in ${forwardAuth} does not exist` };
-    const port = portOfSite(url, service, images.get(service.image));
+    const port = portOf(url, service);
     return typeof port === 'string' ? { fault: port } : { auth: { service, port } };
   };
   return sorted.map((site): ResolvedSite => {
@@ -75,9 +85,7 @@ export const resolveSites = memoized((inputs: SiteInputs): readonly ResolvedSite
     const place = placeOfSite(site.name);
     const service = services.get(site.service) ?? null;
     const port =
-      service === null
-        ? `there is no service named ${site.service}`
-        : portOfSite(site, service, images.get(service.image));
+      service === null ? `there is no service named ${site.service}` : portOf(site, service);
     const ownRole = siblings.flatMap((one) => services.get(one.service)?.role ?? [])[0];
     const role =
       siblings.find(({ lb }) => lb !== undefined)?.lb ??
@@ -116,19 +124,21 @@ export function domainKey(name: string): string {
 
 /**
  * Returns the port that a site routes to, or an error message. Ports that only the image exposes are used by default
- * only if the service lists none.
+ * only if the service lists none. With `mayAddPort`, the site can name any port by its number.
  */
 export function portOfSite(
   site: Pick<Site, 'port'>,
-  service: Pick<Service, 'name' | 'ports' | 'networkMode' | 'internal'> &
+  service: Pick<Service, 'name' | 'image' | 'ports' | 'networkMode' | 'internal'> &
     Partial<Pick<Service, 'source'>>,
   image: Pick<ImageEntry, 'ports'> | undefined,
+  mayAddPort: boolean,
 ): ServicePort | string {
   if (service.networkMode === 'none' || service.internal === true)
     return `service ${service.name} is not on a network that its host can reach`;
   const isTcp = ({ protocol }: ServicePort): boolean => protocol === 'tcp';
   const own = service.ports.filter(isTcp);
-  const all = [...own, ...imagePortsOf(service, image).filter(isTcp)];
+  const sites = mayAddPort ? [{ service: service.name, port: site.port }] : [];
+  const all = [...own, ...unlistedPortsOf(service, image, sites).filter(isTcp)];
   const choices = own.length > 0 ? own : all;
   const usual = choices.length === 1 ? choices[0] : choices.find(({ name }) => name === 'http');
   const found =
@@ -136,8 +146,10 @@ export function portOfSite(
       ? usual
       : all.find(({ name, container }) => name === site.port || String(container) === site.port);
   if (found !== undefined) return found;
+  const orNumber =
+    takesSitePorts(service) && site.port === undefined ? 'set `port` to its number, or ' : '';
   if (all.length === 0)
-    return `service ${service.name} has no TCP port; add one to its file, as in \`${isComposeService({ source: '', ...service }) ? 'expose: [80]' : 'ports: [{ name: http, container: 80 }]'}\``;
+    return `service ${service.name} has no TCP port; ${orNumber}add one to its file, as in \`${isComposeService({ source: '', ...service }) ? 'expose: [80]' : 'ports: [{ name: http, container: 80 }]'}\``;
   const has = all.map(({ name, container }) => `${name} (${container})`).join(', ');
   return site.port === undefined
     ? `service ${service.name} has several ports: ${has}; select one with \`port\``

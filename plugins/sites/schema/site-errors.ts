@@ -1,5 +1,6 @@
 /** Detects sites that are valid individually but conflict with each other or with the rest of the environment. */
 import { isServiceNumber } from '../../../crdt/addresses/numbers.ts';
+import { sitePortsLevel } from '../../../crdt/containers/image-ports.ts';
 import type { Problem } from '../../../crdt/document/problem.ts';
 import type { Service, ImageEntry } from '../../../crdt/objects.ts';
 import { domainKey, portOfSite } from './resolve.ts';
@@ -26,6 +27,8 @@ export interface SiteContext {
   /** Looks up an image. Returns undefined if its exposed ports are not known yet. */
   image(reference: string): Pick<ImageEntry, 'ports'> | undefined;
   readonly settings: SiteSettings;
+  /** The environment's feature level, if it is known. */
+  readonly level: number | undefined;
 }
 
 /** Ports that TCP sites cannot use, each with what it is reserved for. */
@@ -70,11 +73,13 @@ export function siteProblems(view: {
   readonly services: ReadonlyMap<string, Service>;
   readonly images: ReadonlyMap<string, ImageEntry>;
   readonly siteSettings?: SiteSettings;
+  readonly needs?: number;
 }): readonly Problem[] {
   const faults = siteErrors([...view.sites.values()], {
     service: (name) => view.services.get(name),
     image: (reference) => view.images.get(reference),
     settings: view.siteSettings ?? {},
+    level: view.needs,
   });
   return faults.map(({ site, field, words }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
@@ -90,12 +95,22 @@ function serviceError(site: CheckedSite, context: SiteContext): readonly [string
   if (service === undefined && site.service === apiService) return apiError(site, context.settings);
   if (service === undefined) return ['service', `there is no service named ${site.service}`];
   const image = context.image(service.image);
-  const port = portOfSite(site, service, image);
+  const port = portOfSite(
+    site,
+    service,
+    image,
+    (context.level ?? sitePortsLevel) >= sitePortsLevel,
+  );
   // If the service lists no ports and its image has not been inspected yet, accept the site, because the image may
   // expose the port. If it does not, the plan shows a warning later.
   const isOpen = image?.ports === undefined && service.ports.length === 0;
   const field = site.port === undefined ? 'service' : 'port';
-  return [field, typeof port === 'string' && !isOpen ? port : null];
+  if (typeof port !== 'string' || isOpen) return [field, null];
+  if (typeof portOfSite(site, service, image, true) === 'string') return [field, port];
+  return [
+    field,
+    `${port}; to use an undeclared port, upgrade every host and run \`trellis env set level ${sitePortsLevel}\``,
+  ];
 }
 
 function authError({ name, forwardAuth }: CheckedSite, context: SiteContext): string | null {

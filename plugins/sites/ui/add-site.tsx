@@ -22,7 +22,7 @@ const hints = {
   domain: 'May include a path. Use a port such as :5432 for plain TCP.',
   service: 'An existing service, or a name for a new one',
   image: 'Only needed for a new service',
-  port: 'The container port, if the service has more than one',
+  port: 'The container port; optional if the service declares only one',
   role: 'The new service runs on hosts that have this role',
   tls: 'Use acme for an automatic certificate, or off for plain HTTP',
   aliases: 'Other domains that redirect to this site',

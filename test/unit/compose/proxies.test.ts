@@ -76,16 +76,15 @@ test.each([
   expect(commands(fields)).toEqual(expected);
 });
 
-test('mentions an unexposed port and untranslated settings in the hint', () => {
+test('names an unexposed port and untranslated settings in the hint', () => {
   const fields = labels(
     `${router}.rule=Host(\`a.test\`)`,
     `${router}.middlewares=sso@file`,
     `${backend}.port=81`,
   );
   expect(service(fields).hints).toEqual([
-    expect.stringMatching(/^4: .*add `expose: \[81\]`.*does not cover middleware sso@file$/),
+    expect.stringMatching(/^4: .* --port 81`; the command does not cover middleware sso@file$/),
   ]);
-  expect(service(`${fields}\nexpose: [81]`).hints[0]).not.toContain('expose');
 });
 
 test.each([

@@ -73,9 +73,10 @@ test.each([
     'service two has several ports: p81 (81), p82 (82); select one with `port`',
   ],
   [
-    'a.test: { service: shop, port: 80 }',
-    'has no TCP port 80; its ports are http (8080), admin (81)',
+    'a.test: { service: shop, port: web }',
+    'has no TCP port web; its ports are http (8080), admin (81)',
   ],
+  ['a.test: { service: shop, port: 65536 }', 'has no TCP port 65536'],
   ['"*.a.test": { service: shop }', 'trellis env set acme.dnsHook'],
   ['a.test: { service: shop, tls: office }', 'there is no certificate named office'],
   ['":22": { service: shop }', 'port 22 belongs to SSH'],

@@ -1,5 +1,5 @@
 /** Tests site operations: how sites appear in plans and API responses, and what each host serves. */
-import { beforeEach, expect, test } from 'vitest';
+import { beforeEach, describe, expect, test } from 'vitest';
 import { exportFile } from '../../../crdt/file/export-file.ts';
 import { balancerTopic } from '../../../plugins/sites/schema/balancer-fact.ts';
 import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
@@ -21,6 +21,7 @@ import { FakeNode, runOperation, session } from '../operations/fake-node.ts';
 import { siteRequests } from '../../../plugins/sites/plan/render-balancer.ts';
 import { apiDomains } from '../../../crdt/addresses/api-site.ts';
 import { withEditOptions } from '../../../daemon/operations/edit-options.ts';
+import { numberedPorts } from '../../../plugins/firewall/plan/firewall-inputs.ts';
 import { providerKey } from '../../../crdt/rented-hosts.ts';
 
 let node: FakeNode;
@@ -422,6 +423,47 @@ test('lets `site add` take over port 80 from its service, whose file still appli
   await run('site/add', given, { remote });
   expect(published()).toEqual([2222]);
   expect(await applyProject()).toMatchObject({ changed: 0 });
+});
+
+describe('a site that names a port which its service does not declare', () => {
+  const blog = (more = ''): string => `blog-web: { role: web, image: "blog:1"${more} }`;
+  const remote = async () => ({ host: 'h1', isInstalled: true, taken: [], counts: [] });
+  const given = { site: '192.0.2.7', service: 'blog-web', port: 80, tls: 'off', noWait: true };
+  const add = (): Promise<SiteAddAnswer> => run('site/add', given, { remote });
+  const routed = (): string[] => numberedPorts(node.committed!.inputs).map(({ key }) => key);
+
+  test('gets a route to it, which the unchanged service keeps until the site is removed', async () => {
+    await apply('', {}, blog());
+    const before = node.committed?.inputs.services;
+    expect((await add()).warnings).toEqual([]);
+    expect(await row()).toMatchObject({ service: 'blog-web', port: 80 });
+    expect(node.committed?.inputs.services).toEqual(before);
+    expect(await apply('', {}, blog())).toMatchObject({ changed: 0 });
+    expect(routed()).toEqual(['blog-web/p80']);
+    await run('site/rm', { site: given.site });
+    expect(routed()).toEqual([]);
+  });
+
+  test('is accepted in a file, with a warning if the service declares other ports', async () => {
+    const site = 'a.test: { service: blog-web, port: 80, forwardAuth: "http://blog-web:4180/" }';
+    const { plan } = await apply(site, {}, blog(', ports: [22]'));
+    expect(plan?.warnings).toEqual([
+      expect.stringContaining('uses port 80 of blog-web, which declares only 22'),
+      expect.stringContaining('uses port 4180 of blog-web'),
+    ]);
+    expect(routed().toSorted()).toEqual(['blog-web/p22', 'blog-web/p4180', 'blog-web/p80']);
+  });
+
+  test("is refused for a service in the host's network", async () => {
+    await apply('', {}, blog(', networkMode: host, ports: [{ container: 81, host: 81 }]'));
+    await expect(add()).rejects.toThrow('has no TCP port 80; its ports are p81 (81); correct');
+  });
+
+  test('is refused while hosts of the previous release may have to route it', async () => {
+    node.doc.edit(session.id, 'level', [levelPut(8)]);
+    await apply('', {}, blog(', ports: [22]'));
+    await expect(add()).rejects.toThrow('`trellis env set level 9`');
+  });
 });
 
 test('publishes Trellis itself from feature level 7', async () => {
