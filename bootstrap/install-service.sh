@@ -123,11 +123,12 @@ stop_balancer() {
   [ ! -e "$state/plugins/balancer/unit-switched-off" ] || systemctl enable --quiet --now haproxy.service
 }
 
-# Stops the private network, keepalived and the DNS, boot, time, mail and iSCSI servers, which are also independent of the daemon.
+# Stops the private network, the IPv6 proxies, keepalived and the DNS, boot, time, mail and iSCSI servers, which are
+# also independent of the daemon.
 stop_servers() {
-  rm -rf "$run-netboot" "$state/plugins/metal/start.sh" "$state/plugins/address/start.sh" "$state/plugins/block/start.sh" "$state"/plugins/servers/*/start.sh
+  rm -rf "$run-netboot" "$state/plugins/metal/start.sh" "$state/plugins/address/start.sh" "$state/plugins/block/start.sh" "$state/plugins/names/ipv6/start.sh" "$state"/plugins/servers/*/start.sh
   [ ! -e "$state/plugins/network/remove.sh" ] || sh "$state/plugins/network/remove.sh" || true
-  for server in network/wireguard-go address/keepalived dns/dnsmasq netboot/dnsmasq time/chronyd mail/exim iscsi/tgtd; do
+  for server in network/wireguard-go ipv6/ipv6 address/keepalived dns/dnsmasq netboot/dnsmasq time/chronyd mail/exim iscsi/tgtd; do
     unit=trellis-${server%/*}
     if [ -e "$units/$unit.service" ]; then
       remove_systemd_unit "$unit.service"

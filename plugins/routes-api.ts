@@ -45,6 +45,8 @@ export interface RoutePort extends Pick<ServicePort, 'name' | 'protocol' | 'cont
    * then dead or permanently frozen.
    */
   readonly isExclusive?: boolean;
+  /** Set if an operator has stopped the service, so that no instance is expected. */
+  readonly isStopped?: true;
 }
 
 export interface FixedPort {

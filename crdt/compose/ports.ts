@@ -120,7 +120,7 @@ function shortPort(service: ServiceReading, node: FileNode): Published[] {
   const hosts = outside === '' ? null : range(outside);
   // A host range for a single container port means any free port in the range, so use the first.
   if (containers.length === 1 && hosts !== null) hosts.splice(1);
-  if (reach === null || !isSupported(service, node, { reach, protocol })) return [];
+  if (reach === null || !isSupported(service, node, protocol)) return [];
   if (hosts !== null && hosts.length !== containers.length)
     return refuse(`${shown}: the host and container port ranges must be the same size`);
   return containers.map((container, i) => ({
@@ -146,7 +146,7 @@ function longPort(service: ServiceReading, node: FileNode): Published[] {
   }
   if (container === 0) service.error(node, 'ports', 'requires `target`, the container port');
   if (reach === null || container === 0) return [];
-  if (!isSupported(service, node, { reach, protocol })) return [];
+  if (!isSupported(service, node, protocol)) return [];
   const isHostOnly = reach === 'cluster' && of('mode') === 'host';
   return [{ container, host, protocol, reach: isHostOnly ? 'host' : reach }];
 }
@@ -194,21 +194,9 @@ function reachOf(
   return found;
 }
 
-function isSupported(
-  service: ServiceReading,
-  node: FileNode,
-  { reach, protocol }: Pick<Published, 'reach' | 'protocol'>,
-): boolean {
-  if (protocol === 'sctp')
-    return service.unsupported(node, 'ports', 'sctp', 'use `network_mode: host` instead') ?? false;
-  if (protocol !== 'udp' || !isHostAddress(reach) || !reach.includes(':')) return true;
-  service.unsupported(
-    node,
-    'ports',
-    `udp on the IPv6 address ${reach}`,
-    'use an IPv4 address, or omit the address to publish the port on every host',
-  );
-  return false;
+function isSupported(service: ServiceReading, node: FileNode, protocol: string): boolean {
+  if (protocol !== 'sctp') return true;
+  return service.unsupported(node, 'ports', 'sctp', 'use `network_mode: host` instead') ?? false;
 }
 
 /** Expands a port or port range. Returns an empty list if it is invalid. */

@@ -108,7 +108,7 @@ const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
     target: 'container',
     targetPort: 'container',
   },
-  check: ({ expose, reach, protocol }, { fields, path, errors }, node) => {
+  check: ({ expose, reach }, { fields, path, errors }, node) => {
     const report = (words: string): void => errors.add(node, path, `${path}${words}`);
     if (expose === 'public' && !fields.has('host'))
       report(': expose: public requires a published port; set `host` to a port number');
@@ -116,8 +116,6 @@ const port = group<WrittenPort, PortSpec & Pick<WrittenPort, 'reach'>>(parts, {
       report(`: reach: ${reach} requires a published port; set \`host\` to a port number`);
     if ((reach === 'loopback' || isHostAddress(reach)) && expose === 'public')
       report(`: expose: public cannot be combined with reach: ${reach}`);
-    if (isHostAddress(reach) && reach.includes(':') && protocol === 'udp')
-      report(`: udp cannot be published on the IPv6 address ${reach}`);
   },
 });
 

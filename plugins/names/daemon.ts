@@ -1,4 +1,5 @@
 /** Runs name resolution and port forwarding for services on each host, and implements `trellis names show`. */
+import { join } from 'node:path';
 import commands from './commands.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { dockerKey } from '../docker/plugin.ts';
@@ -81,8 +82,8 @@ function targetsOf(
 export default definePlugin({
   operations: () => namesOperations,
   host: (host) => {
-    const { hostsFile } = host;
-    const names = namesPlugin({ hostsFile }, () => host.find(dockerKey)?.sharedBridges() ?? null);
+    const settings = { hostsFile: host.hostsFile, proxyRunDir: join(host.runDir, 'ipv6') };
+    const names = namesPlugin(settings, () => host.find(dockerKey)?.sharedBridges() ?? null);
     return {
       plugin: {
         name: names.name,

@@ -35,6 +35,8 @@ export async function listenerOn(
     const text = await readFile(`/proc/self/net/${protocol}${family}`, 'utf8').catch(emptyOnError);
     for (const one of listeningSockets(text, protocol))
       if (one.port === port) sockets.add(`socket:[${one.inode}]`);
+    // The IPv6 socket beside an IPv4 one may be Trellis's own proxy, which is not the owner to report.
+    if (sockets.size > 0) break;
   }
   if (sockets.size === 0) return null;
   const key = [...sockets].join();

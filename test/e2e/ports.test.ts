@@ -8,7 +8,9 @@ import type { LocalHost } from '../../bootstrap/local-cluster/local-host.ts';
 import type { HostProcess } from '../../bootstrap/local-cluster/local-host.ts';
 import { eventually } from '../await.ts';
 import { TestCluster } from '../testbed/cluster.ts';
-import { webImage } from '../testbed/image.ts';
+import { installCompose } from '../testbed/docker-compose.ts';
+import { echoImage, probeEcho } from '../testbed/echo-server.ts';
+import { makeImage, webImage } from '../testbed/image.ts';
 import { Testbed } from '../testbed/testbed.ts';
 
 /** A cluster whose daemons lack the capability to write firewall rules, as in a container without NET_ADMIN. */
@@ -48,6 +50,20 @@ services:
     stopGrace: 1s
 `;
 
+const echo = (allow?: string): string => `  echo:
+    role: web
+    image: demo/echo:1
+    relocatable: yes
+    ports:
+      - { name: tcp, container: 7, host: 7007, expose: public, reach: cluster }
+      - { name: udp, container: 7, host: 7007, expose: public, reach: cluster, protocol: udp }
+      - { name: one-tcp, container: 7, host: 7008, reach: 'fd44::11' }
+      - { name: one-udp, container: 7, host: 7008, reach: 'fd44::11', protocol: udp }
+    ${allow === undefined ? '' : `allow: ['${allow}']`}
+    stopGrace: 1s
+`;
+const echoed = { connections: 1, afterHalfClose: 'bbye', udp: 'c' };
+
 let cluster: PoorCluster;
 let h1: LocalHost;
 let h2: LocalHost;
@@ -63,6 +79,16 @@ const reached = (from: LocalHost, at: string, withinMs = 30_000) =>
     everyMs: 250,
     what: `${at} from ${from.name}`,
   });
+const echoes = (from: LocalHost, address: string, port = 7007, enter: readonly string[] = []) =>
+  eventually(async () => expect(await probeEcho(from, address, port, 1, enter)).toEqual(echoed), {
+    withinMs: 30_000,
+    everyMs: 500,
+  });
+/** Returns the process IDs of the programs that listen on a port over IPv6, on both hosts. */
+const proxiesOf = async (port: number): Promise<readonly string[]> => {
+  const lists = [h1, h2].map((host) => host.mustExec(`ss -6Hlnptu sport = ${port}`));
+  return ((await Promise.all(lists)).join().match(/pid=\d+/g) ?? []).toSorted();
+};
 const containerOf = async (host: LocalHost, service: string): Promise<string> =>
   (await host.mustExec(`docker ps -q --no-trunc --filter label=trellis.service=${service}`)).trim();
 const inNetworkOf = async (host: LocalHost, service: string): Promise<string> => {
@@ -210,6 +236,90 @@ describe('published ports', { timeout: 240_000 }, () => {
         everyMs: 250,
         what: `open on ${host.name} again`,
       });
+  });
+
+  it('behave over IPv6 as under Docker Compose, through every host, after a move and without daemons', async () => {
+    for (const [index, host] of [h1, h2].entries())
+      await host.mustExec(`ip addr add fd44::${index + 1}/64 dev eth0 nodad`);
+    await echoImage(h1, 'demo/echo:1');
+    await installCompose(h1);
+    const [compose, file] = [['docker', 'compose', '-f'], '/root/echo/compose.yaml'] as const;
+    const ports = `ports: ['7007:7', '7007:7/udp'], stop_grace_period: 0s`;
+    h1.writeFile(file, `services: { echo: { image: 'demo/echo:1', ${ports} } }`);
+    await h1.mustExec([...compose, file, 'up', '-d']);
+    const expected = await probeEcho(h2, 'fd44::1', 7007, 2_000);
+    expect(expected).toEqual({ connections: 2_000, afterHalfClose: 'bbye', udp: 'c' });
+    await h1.mustExec([...compose, file, 'down']);
+
+    await cluster.mustApply(0, `${desired}${echo()}`);
+    const everywhere = async (): Promise<void> => {
+      expect(await probeEcho(h2, 'fd44::1', 7007, 2_000)).toEqual(expected);
+      expect(await probeEcho(h1, 'fd44::2', 7007, 2_000)).toEqual(expected);
+    };
+    await everywhere();
+    const before = await proxiesOf(7007);
+    expect(before).toHaveLength(4);
+    const [home] = await cluster.ps(0, 'echo');
+    await cluster.json(0, ['host', 'drain', home?.host ?? '', '--wait']);
+    await echoes(h2, 'fd44::1');
+    await echoes(h1, 'fd44::2');
+    await cluster.json(0, ['host', 'undrain', home?.host ?? '', '--wait']);
+    for (const index of [0, 1]) await cluster.signalDaemon(index, 'TERM');
+    await everywhere();
+    for (const host of [h1, h2]) expect(await probeEcho(host, '::1', 7007)).toEqual(echoed);
+    for (const index of [0, 1]) await cluster.startDaemon(index);
+    await cluster.waitReady(2);
+    await cluster.login(0);
+    await everywhere();
+    expect(await proxiesOf(7007)).toEqual(before);
+  });
+
+  it('reply over IPv6 from the address that was asked, obey `allow`, and close with their service', async () => {
+    await h1.mustExec('ip addr add fd44::11/64 dev eth0 nodad');
+    for (const address of ['fd44::1', 'fd44::11']) await echoes(h2, address);
+    await echoes(h2, 'fd44::11', 7008);
+    const refused = { connections: 0, afterHalfClose: 'ECONNREFUSED', udp: 'ECONNREFUSED' };
+    expect(await probeEcho(h2, 'fd44::1', 7008)).toEqual(refused);
+    // Cluster members are always allowed, so the client is a network namespace of its own.
+    await h1.mustExec(`
+      ip netns add client && ip link add client type veth peer eth0 netns client
+      ip addr add fd55::1/64 dev client nodad && ip link set client up
+      ip -n client addr add fd55::9/64 dev eth0 nodad && ip -n client link set eth0 up`);
+    const client = ['nsenter', '--net=/run/netns/client'];
+    await echoes(h1, 'fd55::1', 7007, client);
+    await cluster.mustApply(0, `${desired}${echo('fd66::/64')}`);
+    const dropped = { connections: 0, afterHalfClose: 'ABORT_ERR', udp: 'ABORT_ERR' };
+    await eventually(
+      async () => expect(await probeEcho(h1, 'fd55::1', 7007, 1, client)).toEqual(dropped),
+      { withinMs: 45_000 },
+    );
+    await cluster.mustApply(0, `${desired}${echo('fd55::/64')}`);
+    await echoes(h1, 'fd55::1', 7007, client);
+    await cluster.json(0, ['service', 'stop', 'echo', '--wait']);
+    await eventually(async () => (await proxiesOf(7007)).length === 0, { withinMs: 30_000 });
+    await h1.mustExec('ip netns del client; ip addr del fd44::11/64 dev eth0');
+  });
+
+  it('are not needed for a site that names the port, which also passes large cookies', async () => {
+    const cookies = `#!/bin/sh
+      for one in $(seq $QUERY_STRING); do printf 'Set-Cookie: c%s=%04000d\\r\\n' $one 0; done
+      printf '\\r\\nset'`;
+    const files = { '/bin/cookies': cookies, '/www/index.html': 'site' };
+    const serve = 'mkdir /www/cgi-bin; cp /bin/cookies /www/cgi-bin; exec httpd -f -h /www';
+    await makeImage(h1, 'demo/bare:1', { files, command: ['sh', '-c', serve] });
+    const bare = "  bare: { role: web, image: 'demo/bare:1', stopGrace: 1s }\n";
+    await cluster.mustApply(0, `${desired}${bare}`);
+    const containers = () => Promise.all([h1, h2].map((host) => containerOf(host, 'bare')));
+    const before = await containers();
+    await cluster.json(0, `site add ${h1.ip} --service bare --port 80 --tls off --yes`.split(' '));
+    const visit = (host: LocalHost, path: string): Promise<string> =>
+      h2.mustExec(['curl', '-sm5', '-H', `Host: ${h1.ip}`, `http://${host.ip}${path}`]);
+    for (const host of [h1, h2]) expect(await visit(host, '/cgi-bin/cookies?4')).toBe('set');
+    expect(await containers()).toEqual(before);
+    expect(await visit(h2, '/cgi-bin/cookies?30')).toContain('exceed 64 kB');
+    const { stdout } = await cluster.trellis(0, ['site', 'show', h1.ip]);
+    expect(stdout).toMatch(/status 502 +a response was rejected .* its headers exceed 64 kB/);
+    await cluster.json(0, ['site', 'rm', h1.ip, '--yes']);
   });
 
   it('work again after all rules are flushed, and so does outbound traffic from containers', async () => {

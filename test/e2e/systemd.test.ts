@@ -44,6 +44,10 @@ const run = (index: number, command: string): Promise<string> =>
 
 const othersThan = (index: number): number[] => all.filter((other) => other !== index);
 
+/** Returns the response of the counter's published port over IPv6, or '' if there is none. */
+const overIpv6 = async (index: number): Promise<string> =>
+  (await cluster.host(index).exec(['curl', '-sm2', 'http://[::1]:8090/'])).stdout;
+
 /** Expects every run of the counter since the log was cleared to have completed its stop handler. */
 async function expectCleanStops(primary: number): Promise<void> {
   const log = await counter.inContainer(primary, 'cat /data/log; echo started >/data/log');
@@ -107,6 +111,17 @@ describe('an installed host', () => {
     await expect(cluster.ask(1, 'cluster/info')).resolves.toBeDefined();
   });
 
+  test('serves a published port over IPv6 while its daemon stops and starts', long, async () => {
+    const index = othersThan(await counter.settledPrimary())[0]!;
+    const proxy = 'ss -6Hltnp sport = 8090 | grep -o "docker-proxy.,pid=[0-9]*"';
+    const before = await run(index, proxy);
+    await run(index, 'systemctl stop trellis');
+    expect(await overIpv6(index)).toBe('ok\n');
+    await run(index, 'systemctl start trellis');
+    await counter.settledPrimary();
+    expect(await run(index, proxy)).toBe(before);
+  });
+
   test('keeps a project reachable on every host while its guard is stopped', long, async () => {
     const primary = await counter.settledPrimary();
     const { name, epoch } = (await cluster.leaseStatus(primary)).leases.find(({ title }) =>
@@ -151,6 +166,7 @@ describe('no write is lost', () => {
       cluster.host(primary).powerOff(),
     );
     expect(result.lost).toBe(0);
+    for (const index of othersThan(primary)) expect(await overIpv6(index)).toBe('ok\n');
     await cluster.powerOn(primary);
     await expectCleanStops(await counter.settledPrimary());
     const journal = await shutdownJournal(primary);
@@ -248,6 +264,7 @@ describe('uninstalling', () => {
       find / /run -xdev \\( -path /root -o -path /srv \\) -prune -o \\( -name '*trellis*' -o -name .nft.history \\) -print
       systemctl list-units --all --no-legend 'trellis*'
       { nft list ruleset; iptables-save; docker ps -a; } 2>/dev/null | grep -i trellis
+      ss -6Hltn sport = 8090
       pgrep -af '[t]rellis/'`;
     expect((await host.exec(leftovers)).stdout).toBe('');
     await cluster.runInstaller(2, ['--name', 'again']);

@@ -2,11 +2,14 @@ import { connect, createServer, type AddressInfo, type Server } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { FixedPorts } from '../../plugins/names/host/fixed-ports.ts';
+import { Ipv6Ports } from '../../plugins/names/host/ipv6-ports.ts';
 import {
   withoutConflicts,
   ReservedPorts,
   isFree,
 } from '../../plugins/names/host/reserved-ports.ts';
+import { Timers } from '../../plugins/timers.ts';
+import { systemClock } from '../../daemon/clock.ts';
 
 /** Starts a server on a free port of 127.0.0.1 that replies "served" to every client. */
 async function serve(): Promise<{ server: Server; port: number }> {
@@ -49,10 +52,7 @@ test('holds the same port number on loopback and on all other addresses at once'
   expect([await isFree(everywhere), await held.isFree(everywhere)]).toEqual([false, true]);
   expect([held.has(own), held.has(everywhere)]).toEqual([true, false]);
   const both = withoutConflicts([own, everywhere].map((place) => ({ place, targets: [] })));
-  expect(both.map(({ place }) => place)).toEqual([
-    { ...own, address: '::1' },
-    { ...everywhere, isWithoutIpv6: true },
-  ]);
+  expect(both.map(({ place }) => place)).toEqual([everywhere]);
   held.keepOnly(both.map(({ place }) => place));
   for (const { place, targets } of both) expect(await held.hold(place, targets)).toBe(true);
   expect([held.has(own), held.has(everywhere)]).toEqual([true, true]);
@@ -98,7 +98,10 @@ test.each([
       key: `tcp/${number}`,
       targets: [{ address: '192.0.2.1', to: '192.0.2.1:80', isLocal }],
     };
-    const fixed = await FixedPorts.create('false');
+    const fixed = await FixedPorts.create(
+      'false',
+      new Ipv6Ports({ stateDir: '', timers: new Timers(systemClock) }, null),
+    );
     const situation = {
       hostName: 'h2',
       advertise: '192.0.2.2',
@@ -117,20 +120,3 @@ test.each([
     ]);
   },
 );
-
-test('forwards IPv6 connections to a wildcard port, and frees an address that one service binds specifically', async () => {
-  const [service, { server, port }] = [await serve(), await serve()];
-  await new Promise((resolve) => server.close(resolve));
-  const targets = [{ address: '127.0.0.1', to: `127.0.0.1:${service.port}`, isLocal: true }];
-  const everywhere = { protocol: 'tcp', port, address: '0.0.0.0' } as const;
-  const one = { protocol: 'tcp', port, address: '2001:db8::1', isAlone: true } as const;
-  const held = new ReservedPorts();
-  onTestFinished(() => held.keepOnly([]));
-  await held.hold(everywhere, targets);
-  expect(await text(connect(port, '::1'))).toBe('served');
-  expect([held.has(one), await held.isFree(one)]).toEqual([true, true]);
-  const both = withoutConflicts([one, everywhere].map((place) => ({ place, targets })));
-  held.keepOnly(both.map(({ place }) => place));
-  await held.hold(both[1]!.place, targets);
-  expect([held.has(one), await text(connect(port, '::1'))]).toEqual([false, 'served']);
-});

@@ -74,6 +74,7 @@ export function renderRoutes(
             inbound,
             ...(external.length > 0 && { external }),
             ...(isExclusive && { isExclusive }),
+            ...(!service.isEnabled && { isStopped: true }),
             ...fixedOf(service, port, taken),
           },
         ];

@@ -59,7 +59,7 @@ export function entryPointsOf(
       const free = found.own.filter((own) => !others.some((one) => addressOf(one.fixed) === own));
       entryPoints.push({ ...published, key: String(number), addresses: free });
     }
-    // IPv6 addresses are skipped, because the daemon proxies those connections itself.
+    // IPv6 addresses are skipped, because their proxies connect to the cluster port.
     else if (isIpv4(only))
       entryPoints.push({ ...published, key: `${only}:${number}`, addresses: [only] });
     return entryPoints;

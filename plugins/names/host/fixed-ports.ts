@@ -7,7 +7,8 @@
  */
 import type { ItemFailure } from '../../api.ts';
 import { isHere } from '../../shared/addresses.ts';
-import { addressOf, isOnLoopback, openKey } from './fixed-rules.ts';
+import { bindingOf, isOnLoopback, openKey } from './fixed-rules.ts';
+import type { Ipv6Ports } from './ipv6-ports.ts';
 import { withoutConflicts, ReservedPorts, type PortBinding } from './reserved-ports.ts';
 import { contains } from './host-network.ts';
 import { ownerOf, type PortOwner } from '../../shared/port-owner.ts';
@@ -36,6 +37,7 @@ export interface PortCheck {
 
 export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'> {
   readonly reserved = new ReservedPorts();
+  readonly ipv6: Ipv6Ports;
   /** The ports that other programs were using at the last check. */
   readonly #taken = new Map<string, PortBinding>();
   /** Addresses that ports are configured on but that this host does not currently have. */
@@ -45,16 +47,17 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
   readonly hasRules: boolean;
   readonly isLoopbackLed: boolean;
 
-  private constructor(hasRules: boolean) {
+  private constructor(hasRules: boolean, ipv6: Ipv6Ports) {
+    this.ipv6 = ipv6;
     this.hasRules = hasRules;
     // In a container, the sysctls of interfaces are read-only.
     this.isLoopbackLed = hasRules && isWritable('/proc/sys/net/ipv4/conf/lo/route_localnet');
   }
 
-  static async create(program: string): Promise<FixedPorts> {
+  static async create(program: string, ipv6: Ipv6Ports): Promise<FixedPorts> {
     // A daemon in a container may have NET_ADMIN but no nat table.
     const args = ['-t', 'nat', '-S', 'PREROUTING'];
-    return new FixedPorts(hasNetAdmin() && (await runTool(program, args)).code === 0);
+    return new FixedPorts(hasNetAdmin() && (await runTool(program, args)).code === 0, ipv6);
   }
 
   canForward(port: FixedPort, advertise: string): boolean {
@@ -66,7 +69,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     { protocol, advertise }: { protocol: 'tcp' | 'udp'; advertise: string },
   ): Promise<string | null> {
     const place = bindingOf(port, protocol, advertise);
-    if (await this.reserved.isFree(place)) return null;
+    if (await this.#isFree(place)) return null;
     this.#taken.set(openKey(port, protocol), place);
     return (await ownerOf(protocol, port.number)).name;
   }
@@ -82,7 +85,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
       const { route, fixed, key } = port;
       const { protocol } = route.port;
       const place = bindingOf(fixed, protocol, context.advertise);
-      const isOpen = await this.reserved.isFree(place);
+      const isOpen = await this.#isFree(place);
       const owner = isOpen ? null : await ownerOf(protocol, fixed.number);
       // Forward the port if it is free, or if Docker holds it for a Trellis container. An earlier release, or a Docker
       // daemon that was killed, may have left it published.
@@ -105,8 +108,7 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
   async isAnyFreed(): Promise<boolean> {
     if (this.#awaited.some(isHere)) return true;
     const before = this.#taken.size;
-    for (const [key, place] of this.#taken)
-      if (await this.reserved.isFree(place)) this.#taken.delete(key);
+    for (const [key, place] of this.#taken) if (await this.#isFree(place)) this.#taken.delete(key);
     return this.#taken.size < before;
   }
 
@@ -116,10 +118,10 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
    */
   async hold(ports: readonly OpenPort[], advertise: string): Promise<void> {
     const places = withoutConflicts(
-      ports.map(({ route, fixed, targets }) => ({
-        place: bindingOf(fixed, route.port.protocol, advertise),
-        targets,
-      })),
+      ports.flatMap(({ route, fixed, targets }) => {
+        const place = bindingOf(fixed, route.port.protocol, advertise);
+        return place.address.includes(':') ? [] : { place, targets };
+      }),
     );
     this.reserved.keepOnly(places.map(({ place }) => place));
     this.#awaited = places.flatMap(({ place }) =>
@@ -127,6 +129,16 @@ export class FixedPorts implements Pick<PortForwarding, 'canForward' | 'takenBy'
     );
     // If another program takes the port first, the next check finds it.
     for (const { place, targets } of places) await this.reserved.hold(place, targets);
+  }
+
+  /** Whether a forwarded port could not be reserved, as when Docker still publishes it, and then also over IPv6. */
+  isLeftToOther({ route, fixed }: OpenPort, advertise: string): boolean {
+    const place = bindingOf(fixed, route.port.protocol, advertise);
+    return !place.address.includes(':') && !this.reserved.has(place);
+  }
+
+  async #isFree(place: PortBinding): Promise<boolean> {
+    return this.ipv6.has(place) || (await this.reserved.isFree(place));
   }
 }
 
@@ -155,11 +167,4 @@ function portConflict(
     'stop that program, or move one of them to a different port',
   );
   return { ...failure, details: { ...failure.details, isDisputed: !isServed } };
-}
-
-function bindingOf(fixed: FixedPort, protocol: 'tcp' | 'udp', advertise: string): PortBinding {
-  const { number: port, isPublic } = fixed;
-  const only = addressOf(fixed);
-  if (only !== null) return { protocol, port, address: only, isAlone: true };
-  return { protocol, port, address: isPublic ? '0.0.0.0' : advertise };
 }

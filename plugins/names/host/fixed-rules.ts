@@ -9,6 +9,7 @@
 import { isHostAddress } from '../../../crdt/addresses/host-address.ts';
 import { balance, inboundTargetsOf, targetsOf, type Target, type Entrance } from './balance.ts';
 import type { OpenPort, RuleInputs, ChainRules } from './rule-inputs.ts';
+import type { PortBinding } from './reserved-ports.ts';
 import { isIpv4, type UsableRoute, isLoopback } from './usable-routes.ts';
 import { isPort } from '../../shared/network-rules.ts';
 import type { RoutePort, FixedPort } from '../../routes-api.ts';
@@ -37,6 +38,18 @@ export function openPortsOf(routes: readonly UsableRoute[]): readonly OpenPort[]
 export function addressOf({ reach }: FixedPort): string | null {
   if (reach === 'loopback') return '127.0.0.1';
   return isHostAddress(reach) ? reach : null;
+}
+
+/** Returns the socket address that a published port occupies. */
+export function bindingOf(
+  fixed: FixedPort,
+  protocol: 'tcp' | 'udp',
+  advertise: string,
+): PortBinding {
+  const { number: port, isPublic } = fixed;
+  const only = addressOf(fixed);
+  if (only !== null) return { protocol, port, address: only, isAlone: true };
+  return { protocol, port, address: isPublic ? '0.0.0.0' : advertise };
 }
 
 /** Returns a port's key, such as 'tcp/8080', or 'tcp/8080 at 192.168.1.5' for a specific address. */
@@ -89,7 +102,7 @@ function entrancesOf(
   { advertise, isAdvertiseLocal, isLoopbackLed, tunnel }: RuleInputs,
 ): FixedEntrance[] {
   const toLocal = { match: '-m addrtype --dst-type LOCAL', targets };
-  // Only IPv4 addresses get rules; the daemon proxies IPv6 (see `reserved-ports.ts`). The address may move between
+  // Only IPv4 addresses get rules; IPv6 is relayed (see `ipv6-ports.ts`). The address may move between
   // hosts, so the rule matches only while it is local.
   if (isHostAddress(reach))
     return isIpv4(reach) ? [{ ...toLocal, destination: `-d ${reach}/32` }] : [];

@@ -247,8 +247,8 @@ const shareMax = 0.01;
 
 /**
  * Polls until the plugin stops for changes that produce no event: a firewall reload that removed Trellis or Docker
- * rules, Docker restoring its rules, a port being released, or the host's DNS servers changing. Call it once, after the
- * first rules are applied.
+ * rules, Docker restoring its rules, a port being released, or the host's DNS servers or IPv6 addresses changing.
+ * Call it once, after the first rules are applied.
  */
 function watchHost(context: PluginContext, iptables: string, fixed: FixedPorts): void {
   const { clock, timers } = context;
@@ -276,6 +276,7 @@ function watchHost(context: PluginContext, iptables: string, fixed: FixedPorts):
     if (lastResolver !== null && lastResolver !== resolver)
       context.requestReconcile("the host's DNS servers changed");
     lastResolver = resolver;
+    if (fixed.ipv6.isOutdated()) context.requestReconcile('an IPv6 address or proxy changed');
     const restMs = Math.max(pollMs, (clock.monotonicMs() - startMs) / shareMax);
     const delayMs = timers.aligned(Math.min(pollMsMax, restMs));
     timers.after(delayMs, () => poll(table === 'nat' ? 'filter' : 'nat'));

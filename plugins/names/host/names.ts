@@ -37,6 +37,7 @@ import {
   setHairpin,
   addressesIn,
 } from './host-network.ts';
+import { Ipv6Ports } from './ipv6-ports.ts';
 import { purgeRules, readTables } from './iptables.ts';
 import { byAddress } from './service-address-rules.ts';
 import { chainsOf } from './rules.ts';
@@ -63,18 +64,21 @@ export interface NamesConfig {
   readonly iptables: string;
   /** The host's hosts file, or null to resolve service names only inside containers. */
   readonly hostsFile: string | null;
+  /** The run directory of the IPv6 proxies, or null to start none. */
+  readonly proxyRunDir: string | null;
 }
 
 export function namesPlugin(
   settings: Partial<NamesConfig> = {},
   projectBridges: ProjectBridges = () => [],
 ): Plugin<RunningNames> {
-  const config = { iptables: 'iptables', hostsFile: '/etc/hosts', ...settings };
+  const config = { iptables: 'iptables', hostsFile: '/etc/hosts', proxyRunDir: null, ...settings };
   return {
     name: portForwarder,
     async start(context) {
       const state = new StateFile<NamesState>(namesState, context);
-      const fixed = await FixedPorts.create(config.iptables);
+      const ipv6 = new Ipv6Ports(context, config.proxyRunDir);
+      const fixed = await FixedPorts.create(config.iptables, ipv6);
       return new RunningNames({ ...config, context, state, fixed, projectBridges });
     },
   };
@@ -155,6 +159,12 @@ export class RunningNames implements RunningPlugin {
     if (kept !== null) this.#leads = leadsOf(view);
     run.changes.push(...(kept?.changes ?? []));
     run.failures.push(...(kept?.failures ?? []));
+    if (kept !== null)
+      await run.step('ipv6', async () => {
+        const { fixed } = this.#parts;
+        const open = kept.open.filter((port) => !fixed.isLeftToOther(port, view.advertise));
+        run.failures.push(...(await fixed.ipv6.keep(view, { routes, open }, signal)));
+      });
     await run.step('hairpin', async () => {
       const changed = await setHairpin(bridgesOf(interfaces, containers), signal);
       if (changed.length > 0) run.changes.push(`enabled hairpin mode for ${changed.join(', ')}`);
@@ -191,11 +201,13 @@ export class RunningNames implements RunningPlugin {
    */
   async stop(): Promise<void> {
     this.#parts.fixed.reserved.keepOnly([]);
+    this.#parts.fixed.ipv6.stop();
   }
 
   async purge(signal: AbortSignal): Promise<void> {
     const run = new Run([], this.#parts.fixed.hasRight);
     await this.stop();
+    await run.step('ipv6', () => this.#parts.fixed.ipv6.purge());
     await run.step('rules', () => this.#rules.purge(signal));
     await run.step('address', () => this.#dropAddress(signal));
     await run.step('hosts-file', () => this.#keepHostsBlock(run, ''));

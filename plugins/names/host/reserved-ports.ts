@@ -2,12 +2,14 @@
  * Reserves forwarded ports by listening on them. Another program that tries to bind one gets "address in use", as with
  * Docker's published ports, instead of waiting for connections that never arrive.
  *
- * Connections only reach these sockets over IPv6, or through 127.0.0.1 on a host where the service does not run. The
- * rules can forward neither, so the daemon proxies them while it runs.
+ * Connections only reach these sockets through 127.0.0.1 on a host where the service does not run, or over IPv6 on a host
+ * without docker-proxy. The rules can forward neither, so the daemon proxies TCP while it runs.
  */
 import { createSocket } from 'node:dgram';
 import { connect, createServer, type Socket } from 'node:net';
-import type { Target } from './balance.ts';
+
+/** A destination as 'address:port'. */
+type Target = { readonly to: string };
 
 export interface PortBinding {
   readonly protocol: 'tcp' | 'udp';
@@ -16,10 +18,6 @@ export interface PortBinding {
   readonly address: string;
   /** Set if the port is reserved only on this address, alongside other addresses with the same port number. */
   readonly isAlone?: true | undefined;
-  /** Set if another service uses this port on ::1. */
-  readonly isWithoutIpv6?: true;
-  /** Set if another service uses this port on a different IPv6 address, so that only ::1 is available. */
-  readonly isIpv6Shared?: true;
 }
 
 export interface ReservationRequest {
@@ -27,52 +25,30 @@ export interface ReservationRequest {
   readonly targets: readonly Target[];
 }
 
-/**
- * Removes port reservations that would conflict: a socket on 0.0.0.0 cannot coexist with one on a specific address. A
- * port that is published on loopback is then still reserved on ::1, because no iptables rule forwards that address.
- */
+/** Removes port reservations that would conflict: a socket on 0.0.0.0 cannot coexist with one on a specific address. */
 export function withoutConflicts(
   all: readonly ReservationRequest[],
 ): readonly ReservationRequest[] {
-  const placesOf = ({ protocol, port }: PortBinding): readonly PortBinding[] =>
-    all.flatMap(({ place }) => (place.protocol === protocol && place.port === port ? [place] : []));
-  return all.flatMap(({ place, targets }): readonly ReservationRequest[] => {
-    const others = placesOf(place);
-    if (place.isAlone !== true) {
-      if (others.some(({ address }) => address === loopback))
-        return [{ place: { ...place, isWithoutIpv6: true }, targets }];
-      const isShared = others.some(({ address }) => address.includes(':'));
-      return [{ place: isShared ? { ...place, isIpv6Shared: true } : place, targets }];
-    }
-    if (place.address.includes(':') || !others.some(isEverywhere)) return [{ place, targets }];
-    const isPassedOn = place.address === loopback && place.protocol === 'tcp';
-    return isPassedOn ? [{ place: { ...place, address: '::1' }, targets }] : [];
-  });
+  const wide = new Set(all.flatMap(({ place }) => (isEverywhere(place) ? keyOf(place) : [])));
+  return all.filter(
+    ({ place }) => place.isAlone !== true || !wide.has(keyOf({ ...place, isAlone: undefined })),
+  );
 }
-
-const loopback = '127.0.0.1';
 
 function isEverywhere({ address }: PortBinding): boolean {
   return address === '0.0.0.0';
-}
-
-/** Returns the IPv6 address on which a port is also reserved, or null if there is none. */
-function ipv6Of(place: PortBinding): '::' | '::1' | null {
-  if (place.protocol !== 'tcp' || place.isWithoutIpv6 === true) return null;
-  if (isEverywhere(place)) return place.isIpv6Shared === true ? '::1' : '::';
-  return place.address === loopback ? '::1' : null;
 }
 
 type Close = () => void;
 
 interface Reservation {
   readonly place: PortBinding;
-  readonly sockets: Close[];
+  readonly close: Close;
   targets: readonly Target[];
 }
 
 /** The maximum number of proxied connections across all ports. Further connections are reset. */
-const proxiedMax = 256;
+const proxiedMax = 2_048;
 
 export class ReservedPorts {
   /** The reserved ports by protocol and port number, and also by address for those on a specific address. */
@@ -80,11 +56,14 @@ export class ReservedPorts {
   /** The clients of proxied connections, each with its target ('address:port'). */
   readonly #proxied = new Map<Socket, string>();
 
+  get places(): readonly PortBinding[] {
+    return [...this.#held.values()].map(({ place }) => place);
+  }
+
   has(place: PortBinding): boolean {
     if (this.#held.has(keyOf(place))) return true;
     const all = this.#held.get(keyOf({ ...place, isAlone: undefined }))?.place;
-    if (all === undefined || !isEverywhere(all)) return false;
-    return !place.address.includes(':') || ipv6Of(all) === '::';
+    return all !== undefined && isEverywhere(all) && !place.address.includes(':');
   }
 
   /** Whether no other program uses the port. Trellis's own single-address sockets are closed briefly for the test. */
@@ -113,28 +92,18 @@ export class ReservedPorts {
       known.targets = targets;
       return true;
     }
-    const held: Reservation = { place, sockets: [], targets };
-    const pass = (client: Socket): void => this.#proxy(client, held.targets);
-    const address = ipv6Of(place);
-    const others = address === null ? [] : [{ ...place, address }];
-    for (const one of [place, ...others]) {
-      const first = await open(one, pass);
-      // If binding all IPv6 addresses fails because another program uses the port on one of them, try ::1 alone.
-      const isCrowded = first === 'EADDRINUSE' && one !== place && one.address === '::';
-      const opened = isCrowded ? await open({ ...one, address: '::1' }, pass) : first;
-      if (typeof opened === 'function') held.sockets.push(opened);
-      else if (one === place) return opened !== 'EADDRINUSE';
-    }
-    this.#held.set(key, held);
+    const close = await open(place, (client) =>
+      this.#proxy(client, this.#held.get(key)?.targets ?? []),
+    );
+    if (typeof close === 'string') return close !== 'EADDRINUSE';
+    this.#held.set(key, { place, close, targets });
     return true;
   }
 
   keepOnly(places: readonly PortBinding[]): void {
     const wanted = new Map(places.map((place) => [keyOf(place), place]));
     for (const held of this.#held.values()) {
-      const place = wanted.get(keyOf(held.place));
-      const isSame = place?.address === held.place.address && ipv6Of(place) === ipv6Of(held.place);
-      if (!isSame) this.#drop(held);
+      if (wanted.get(keyOf(held.place))?.address !== held.place.address) this.#drop(held);
     }
   }
 
@@ -144,9 +113,9 @@ export class ReservedPorts {
       if (to === target && !client.destroyed) client.resetAndDestroy();
   }
 
-  #drop({ place, sockets }: Reservation): void {
+  #drop({ place, close }: Reservation): void {
     this.#held.delete(keyOf(place));
-    for (const close of sockets) close();
+    close();
   }
 
   #proxy(client: Socket, [target]: readonly Target[]): void {
@@ -191,14 +160,17 @@ async function open(
 function bind(place: PortBinding, onClient: (client: Socket) => void): Promise<Close | string> {
   const { protocol, port, address } = place;
   const options = { allowHalfOpen: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
+  const ipv6Only = address === '::';
   return new Promise((resolve) => {
-    const socket = protocol === 'tcp' ? createServer(options, onClient) : createSocket('udp4');
+    const type = address.includes(':') ? 'udp6' : 'udp4';
+    const socket =
+      protocol === 'tcp' ? createServer(options, onClient) : createSocket({ type, ipv6Only });
     socket.unref();
     socket.on('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
     // Closing the listener does not interrupt proxied connections.
     const done = (): void => resolve(() => void socket.close());
     if ('bind' in socket) socket.bind({ port, address, exclusive: true }, done);
-    else socket.listen({ port, host: address, exclusive: true, ipv6Only: address === '::' }, done);
+    else socket.listen({ port, host: address, exclusive: true, ipv6Only }, done);
   });
 }
 

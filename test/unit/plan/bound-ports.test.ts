@@ -59,11 +59,15 @@ describe('bound ports in a Compose file', () => {
     expect(service(long).a['ports']).toEqual([{ name: 'p8080', ...port, reach: '192.168.1.5' }]);
   });
 
-  test.each([
-    ['192.168.1.500:80:80', 'is not a host IP address'],
-    ['[2001:db8::5]:53:53/udp', 'udp on the IPv6 address 2001:db8::5'],
-  ])('rejects %s', (port, words) => {
-    expect(service(`ports: ["${port}"]`).errors.join()).toContain(words);
+  test('rejects an invalid address', () => {
+    const { errors } = service('ports: ["192.168.1.500:80:80"]');
+    expect(errors.join()).toContain('is not a host IP address');
+  });
+
+  test('accepts UDP on an IPv6 address', () => {
+    expect(service('ports: ["[2001:db8::5]:53:53/udp"]').a['ports']).toMatchObject([
+      { host: 53, protocol: 'udp', reach: '2001:db8::5' },
+    ]);
   });
 });
 
