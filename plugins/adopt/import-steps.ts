@@ -15,7 +15,7 @@ import { bytesIn } from '../shared/disk-usage.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { resolveLinks } from '../shared/resolve-links.ts';
 import { mustRunTool } from '../shared/tools.ts';
-import { primariesOf, Subvolumes, whileSpaceLasts } from '../storage/service.ts';
+import { backingPathOf, primariesOf, whileGrowing } from '../storage/service.ts';
 import type { CopyStepAnswer } from './answers.ts';
 import { copyLastChanges, copyWhileRunning, requireSpace, type Sources } from './copy.ts';
 import { servicesOf } from './journal.ts';
@@ -80,9 +80,8 @@ export async function runStep(context: OperationContext, given: Step): Promise<C
   }
 }
 
-/** A btrfs image file grows on the disk that contains the storage's mount point. */
 async function measure(root: string, sources: Sources): Promise<number> {
-  return await requireSpace(sources, (await Subvolumes.find(root)) === null ? root : dirname(root));
+  return await requireSpace(sources, await backingPathOf(root));
 }
 
 interface Places {
@@ -100,9 +99,8 @@ async function copy(
   for (const name of await readdir(root))
     if (name.startsWith(stagingPrefix)) await rm(join(root, name), { recursive: true });
   const bytes = await measure(root, sources);
-  await (await Subvolumes.find(root))?.reserve(bytes);
   await mkdir(target, { mode: 0o700 });
-  const sinceMs = await whileSpaceLasts(context.timers, target, context.signal, (signal) =>
+  const sinceMs = await whileGrowing(context, { root, bytes }, (signal) =>
     copyWhileRunning(context, { sources, target, signal }),
   );
   return { sinceMs };
@@ -115,7 +113,7 @@ async function finish(
 ): Promise<CopyStepAnswer> {
   if (!existsSync(target)) refuse('another import has replaced the copy', 'try again');
   await assertNoWriter(paths, sources);
-  await whileSpaceLasts(context.timers, target, context.signal, (signal) =>
+  await whileGrowing(context, { root, bytes: 0 }, (signal) =>
     copyLastChanges(context, { sources, target, signal }, sinceMs),
   );
   await assertNoWriter(paths, sources);

@@ -1,4 +1,5 @@
 /** What the storage plugin offers to the backups plugin. */
+import { dirname } from 'node:path';
 import type { HostView } from '../../crdt/model.ts';
 import type { Storage } from '../../crdt/objects.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
@@ -10,6 +11,9 @@ import {
   storageLease,
 } from '../../daemon/sdk/storage.ts';
 import type { PluginKey } from '../api.ts';
+import type { Timers } from '../timers.ts';
+import { Subvolumes } from './host/btrfs/subvolumes.ts';
+import { whileSpaceLasts } from './host/disk-space.ts';
 import { storageKey, type RunningStorage } from './host/running-storage.ts';
 import { intervalMsOf } from './host/storage-status.ts';
 import { lagMsMax } from './host/version-tracker.ts';
@@ -26,8 +30,6 @@ import { commandSource, objectToLeaves } from '../../crdt/kinds/object.ts';
 import type { StorageSpec } from '../../crdt/kinds/storage.ts';
 import { awaitingRestore } from '../../crdt/restored-storage.ts';
 
-export { Subvolumes } from './host/btrfs/subvolumes.ts';
-export { whileSpaceLasts } from './host/disk-space.ts';
 export type { StorageView } from './host/backup-view.ts';
 export type { KeptData } from './host/replicator.ts';
 
@@ -164,4 +166,19 @@ export async function replicateReplaced(
       `warning: ${reasonOf(error)}; the replicas of ${storage.name} have the previous data until \`trellis storage ls\` shows them in sync`,
     );
   }
+}
+
+/** Returns a path on the disk that limits a storage's size. A btrfs image file grows next to the mount point. */
+export async function backingPathOf(root: string): Promise<string> {
+  return (await Subvolumes.find(root)) === null ? root : dirname(root);
+}
+
+/** Runs `work`, which adds about `bytes` to the storage at `root`, and aborts it before the disk is full. */
+export async function whileGrowing<T>(
+  { timers, signal }: { readonly timers: Timers; readonly signal: AbortSignal },
+  { root, bytes }: { readonly root: string; readonly bytes: number },
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  if (bytes > 0) await (await Subvolumes.find(root))?.reserve(bytes);
+  return await whileSpaceLasts(timers, root, signal, work);
 }

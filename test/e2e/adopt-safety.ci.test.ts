@@ -165,6 +165,36 @@ describe('a host directory', { timeout: 240_000 }, () => {
     expect(await cluster.json(0, ['apply', '-f', '/root/media'])).toMatchObject({ changed: 0 });
     await run('trellis down media --yes');
   });
+
+  test.each(['CLI', 'daemon'])(
+    'loses no write if the %s is killed during its import',
+    async (victim) => {
+      const name = victim.toLowerCase();
+      await start(name);
+      expect(await adopt(name)).toContain(
+        `trellis project import-dir ${name} /srv/witness/${name}`,
+      );
+      const cli = await host.spawn(['trellis', 'project', 'import-dir', name, '--yes'], {
+        label: `import-${name}`,
+      });
+      await eventually(() => cli.log().includes('copying the last'), { ...patience, everyMs: 2 });
+      if (victim === 'CLI') await cli.signal('KILL');
+      else {
+        await cluster.signalDaemon(0, 'KILL').then(() => cluster.startDaemon(0));
+        await cluster.login(0);
+        await run(`trellis project start ${name} --yes`);
+      }
+      const before = witnessed(name).length;
+      await eventually(async () => {
+        const read = (path: string) =>
+          run(`docker exec $(docker ps -qf name=${name}-app) cat ${path}`);
+        const mounted = await read('/witness/log');
+        expect((await read('/named/log')).slice(0, mounted.length)).toBe(mounted);
+        return mounted.length > before;
+      }, patience);
+      await run(`trellis down ${name} --overwrite --yes`);
+    },
+  );
 });
 
 describe('an interrupted adoption', { timeout: 240_000 }, () => {

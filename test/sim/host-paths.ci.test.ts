@@ -152,6 +152,7 @@ describe('a host path whose disk is not mounted', () => {
     expect(code).not.toBe(0);
     expect(text).toContain('was on the disk at /mnt/disk, which is not mounted');
     expect(text).toContain('`trellis host accept-paths h1`');
+    expect(text).not.toContain('force-active');
   });
 
   test.each(['disk returns', 'accepted'] as const)('lets it start after: %s', (phase) => {
@@ -159,7 +160,9 @@ describe('a host path whose disk is not mounted', () => {
   });
 
   test('makes a standby unfit until it is mounted, even if it has never been', () => {
-    expect(textOf('share missing', 'status')).toMatch(/share cannot fail over.*\/etc\/fstab/);
+    expect(textOf('share missing', 'status')).toMatch(
+      /share cannot fail over.*\/etc\/fstab.*accept-paths h2/,
+    );
     expect(textOf('share returns', 'project')).toMatch(/(?<!un|not )protected/);
   });
 });
