@@ -79,6 +79,25 @@ const failedRevisionShape = z.object({
   change: optional(z.number()),
 });
 
+/** What the kernel does to a container that keeps running. */
+export interface KernelProblem {
+  /** 'frozen', 'stopped', 'read-only', 'pids', 'memory' or 'cpu'. A later release may report others. */
+  readonly code: string;
+  /** Completes a sentence such as 'db-0 on h1 is running, but …'. */
+  readonly text: string;
+  /** Set if the container cannot do its work. Otherwise the problem is a warning. */
+  readonly isBlocking?: true;
+  /** A command that ends the problem, to be run as root on the host. */
+  readonly command?: string;
+}
+
+const kernelProblemShape = z.object({
+  code: z.string(),
+  text: z.string(),
+  isBlocking: optionalFlag,
+  command: optionalText,
+});
+
 const portShape = z.object({
   name: z.string(),
   container: z.number(),
@@ -152,6 +171,8 @@ const instanceShape = z.object({
    * its TCP ports. Omitted if it listens, has a health check, or this is unknown.
    */
   idlePort: optionalText,
+  /** Omitted if there is none, or the daemon does not report it. */
+  kernelProblem: optional(kernelProblemShape),
   /** Set if the process exited successfully and will not be restarted. */
   isDone: optionalFlag,
   /**

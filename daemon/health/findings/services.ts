@@ -59,23 +59,24 @@ function blockedFinding(
 }
 
 /**
- * Creates findings for two service warnings that raise no alert: nothing listens on a published port, or a job runs so
- * long that it misses scheduled runs.
+ * Creates findings for the service warnings that raise no alert: nothing listens on a published port, a job runs so
+ * long that it misses scheduled runs, or the kernel limits a container.
  */
 export function idleFindings(seen: Situation): Draft[] {
   return seen.services
     .filter(({ row }) => hasWarning(row))
-    .map(({ row: { name, cause, todo } }) => {
+    .map(({ row: { name, cause, todo }, judged }) => {
+      const isLimited = judged.code === 'kernel';
       const own = seen.instances.filter((one) => one.service === name && one.state === 'running');
       return {
-        id: `${isJob(seen, name) ? 'long-run' : 'idle-port'}:${name}`,
+        id: `${isLimited ? 'kernel-limit' : isJob(seen, name) ? 'long-run' : 'idle-port'}:${name}`,
         kind: 'service',
         subject: name,
         objects: objectRefs('service', [name]),
         text: cause ?? '',
         todo: todo ?? '',
         // Use the start time of the oldest running instance as the time when the problem began.
-        since: own.flatMap(({ since }) => since ?? []).toSorted()[0] ?? null,
+        since: isLimited ? null : (own.flatMap(({ since }) => since ?? []).toSorted()[0] ?? null),
       };
     });
 }

@@ -17,6 +17,7 @@ import { withoutStartPrefix } from '../../../crdt/older-reasons.ts';
 import {
   afterEnd,
   fieldNamesFor,
+  kernelTodo,
   portTodo,
   runDoctor,
   startFailureOf,
@@ -106,6 +107,10 @@ function evaluate(seen: SeenInstance): Verdict {
   }
   if (seen.awaitedSecrets !== undefined) return evaluateSecrets(seen, name, seen.awaitedSecrets);
   if (seen.state === 'running') return evaluateRunning(seen, name);
+  if (instanceReason(seen)?.code === 'paused') {
+    const cause = `${name} is paused, and Trellis is resuming it`;
+    return { state: 'unhealthy', code: 'kernel', cause, todo: runDoctor(seen), isLasting: false };
+  }
   const refusal = startFailureOf(seen);
   if (refusal !== null) {
     const words = withoutStartPrefix(refusal.words);
@@ -169,6 +174,13 @@ function evaluateSecrets(
 }
 
 function evaluateRunning(seen: SeenInstance, name: string): Verdict {
+  const { kernelProblem: problem } = seen;
+  const kernel = problem && {
+    code: 'kernel' as const,
+    cause: `${name} is running, but ${problem.text}`,
+    todo: kernelTodo(seen, problem),
+  };
+  if (kernel && problem.isBlocking) return { ...kernel, state: 'unhealthy', isLasting: true };
   if (seen.isDue) return evaluateOutdated(seen, name);
   // A job that exited with code 0 counts as done, although its state is still 'running' for a moment after the exit is
   // reported.
@@ -182,14 +194,15 @@ function evaluateRunning(seen: SeenInstance, name: string): Verdict {
   const todo = `check \`trellis logs ${seen.service}\`, and \`${fieldNamesFor(seen).health}\` in its file`;
   if (seen.health === 'unhealthy') {
     const cause = `the health check of ${name} is failing${answer}`;
-    return { state: 'unhealthy', code: 'health', cause, todo, isLasting: true };
+    const more = kernel && { cause: `${cause}; ${problem.text}`, todo: `${kernel.todo}; ${todo}` };
+    return { state: 'unhealthy', code: 'health', cause, todo, isLasting: true, ...more };
   }
   if (seen.closedPort !== null) {
     const cause = `${name} is running, but ${seen.closedPort}`;
     return { state: 'outdated', code: 'port', cause, todo: portTodo, isLasting: 'perhaps' };
   }
   if (seen.health !== 'starting')
-    return seen.idlePort === undefined ? running : evaluateIdle(seen, name);
+    return seen.idlePort === undefined ? { ...running, ...kernel } : evaluateIdle(seen, name);
   const cause = `the health check of ${name} has not passed yet${answer}`;
   return { state: 'starting', code: 'health', cause, todo: null, isLasting: false };
 }

@@ -3,6 +3,7 @@ import { logLocation } from '../alerts/log-location.ts';
 import { registrySecretNames } from '../../../crdt/containers/registries.ts';
 import type { CauseCode, InstanceRow } from '../../operations/services/service-answers.ts';
 import { instanceReason, problemOf } from '../../../crdt/facts/instance-reason.ts';
+import type { KernelProblem } from '../../../crdt/facts/instances-fact.ts';
 import type { StartProblem } from '../../../crdt/reason.ts';
 
 /** An instance as reported by its host, with the service settings needed to evaluate it. */
@@ -24,10 +25,24 @@ export interface SeenInstance extends Omit<
 }
 
 /** Field names to use in messages, for Trellis files and for Compose files. */
-export function fieldNamesFor(seen: SeenInstance): Record<'health' | 'memory' | 'mayEnd', string> {
+export function fieldNamesFor(
+  seen: SeenInstance,
+): Record<'health' | 'memory' | 'cpu' | 'pids' | 'mayEnd', string> {
   return seen.isOfCompose === true
-    ? { health: 'healthcheck', memory: 'mem_limit', mayEnd: 'restart: on-failure' }
-    : { health: 'health', memory: 'resources.memory', mayEnd: 'restart: on-error' };
+    ? {
+        health: 'healthcheck',
+        memory: 'mem_limit',
+        cpu: 'cpus',
+        pids: 'pids_limit',
+        mayEnd: 'restart: on-failure',
+      }
+    : {
+        health: 'health',
+        memory: 'resources.memory',
+        cpu: 'resources.cpu',
+        pids: 'pidsMax',
+        mayEnd: 'restart: on-error',
+      };
 }
 
 export function afterEnd(seen: SeenInstance): string {
@@ -42,6 +57,19 @@ export function afterEnd(seen: SeenInstance): string {
   return hasRun(seen)
     ? `check \`trellis logs ${service}\``
     : `${runDoctor(seen)} to check the host and its container engine; if the error is about a setting, \`trellis service show ${service}\` lists them`;
+}
+
+export function kernelTodo(seen: SeenInstance, { code, command }: KernelProblem): string {
+  const { host, service } = seen;
+  const { memory, cpu, pids } = fieldNamesFor(seen);
+  const restart = `run \`trellis service restart ${service}\``;
+  if (command !== undefined) return `run \`${command}\` as root on ${host}`;
+  if (code === 'memory') return `increase \`${memory}\` if it is set, or free memory on ${host}`;
+  if (code === 'cpu') return `increase \`${cpu}\` if it is too slow`;
+  if (code === 'pids') return `increase \`${pids}\`, or ${restart} if it has leaked processes`;
+  return code === 'read-only'
+    ? `check \`dmesg\` on ${host} for disk errors, remount the disk read-write, and ${restart}`
+    : restart;
 }
 
 /** Whether the process ever started. If not, it has no logs, and the engine's error explains the failure. */

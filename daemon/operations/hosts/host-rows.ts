@@ -406,6 +406,7 @@ function instanceRow(
     lastEnd: fact.lastEnd ?? null,
     healthAnswer: fact.healthAnswer ?? null,
     ...(fact.healthOutput === undefined ? {} : { healthOutput: fact.healthOutput }),
+    ...(!seen.isGone && fact.kernelProblem && { kernelProblem: fact.kernelProblem }),
     isDue: fact.isDue === true,
     ...(fact.isLeaving === true ? { isLeaving: true as const } : {}),
     condition: 'unknown',

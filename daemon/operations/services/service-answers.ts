@@ -2,7 +2,7 @@
  * Response types for services and instances, shared with the CLI. These types are public API: add fields, but never
  * change or remove one.
  */
-import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
+import type { InstanceExit, KernelProblem } from '../../../crdt/facts/instances-fact.ts';
 import type { JobRow } from '../jobs/job-answers.ts';
 import type { ChangeAnswer } from './rollout-answers.ts';
 import type { Reason } from '../../../crdt/reason.ts';
@@ -64,6 +64,8 @@ export interface InstanceRow extends ReasonFields {
   readonly closedPort: string | null;
   /** Set when the process is running but not listening on any of its ports, for example 'nothing listens on port 8081'. */
   readonly idlePort?: string;
+  /** Set when the process is running, but the kernel has frozen, stopped or limited it. */
+  readonly kernelProblem?: KernelProblem;
   /** Set while the instance cannot start or be updated because its host lacks secrets. */
   readonly awaitedSecrets?: AwaitedSecrets;
   /** The overall condition of the instance, as shown by `status`, `apply --wait` and alerts. */
@@ -116,6 +118,7 @@ export type CauseCode =
   | 'plan'
   | 'health'
   | 'exit'
+  | 'kernel'
   | 'start'
   | 'rollout'
   | 'stop'
@@ -176,7 +179,7 @@ export interface NameRow {
  * - `starting`: it is being created, or has not passed its health check yet.
  * - `waiting-secrets`: it cannot start or be updated until its host receives secrets.
  * - `outdated`: it is running with an old configuration.
- * - `unhealthy`: its health check fails.
+ * - `unhealthy`: its health check fails, or the kernel keeps it from working.
  * - `failing`: its process exits or cannot start.
  * - `down`: no host runs it.
  * - `degraded`: some instances are ready and others are down.

@@ -2,7 +2,7 @@
 import type { ContainerInfo, ContainerInspectInfo } from 'dockerode';
 import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
 import { parseTimestamp } from '../../shared/timestamps.ts';
-import { describeExit } from '../status/exit-reasons.ts';
+import { describeExit, isOomExit } from '../status/exit-reasons.ts';
 import { withoutMountOptions } from '../engine/errors.ts';
 import type { Reason } from '../../../crdt/reason.ts';
 
@@ -169,7 +169,7 @@ function stateOf({ State: state, HostConfig, Created }: ContainerInspectInfo): S
   const ended = describeExit({
     atMs: timeOf(state.FinishedAt) || timeOf(Created),
     exitCode: isStarted ? state.ExitCode : null,
-    isOutOfMemory: state.OOMKilled,
+    isOutOfMemory: isOomExit(state),
     memoryBytes: HostConfig.Memory || undefined,
     said: withoutMountOptions(state.Error),
   });

@@ -5,7 +5,7 @@
 import type { ContainerInspectInfo } from 'dockerode';
 import type { DesiredInstance } from '../../api.ts';
 import type { Engine } from '../engine/engine.ts';
-import { describeExit } from '../status/exit-reasons.ts';
+import { describeExit, isOomExit } from '../status/exit-reasons.ts';
 import { runProbe } from '../status/health.ts';
 import { describeProblem, listenMsMax, portsToServe } from '../status/listeners.ts';
 import { healthCheckOutput, summarizeOutput } from '../containers/container-state.ts';
@@ -152,7 +152,7 @@ export async function describeContainerExit(
   const end = describeExit({
     atMs: 0,
     exitCode: State.ExitCode,
-    isOutOfMemory: State.OOMKilled,
+    isOutOfMemory: isOomExit(State),
     memoryBytes: HostConfig.Memory || undefined,
     said,
   });

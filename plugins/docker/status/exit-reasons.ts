@@ -5,6 +5,7 @@
  * start at all is free text, either in the engine's start error or, with an init process or an older runtime, in the
  * container's output.
  */
+import type { ContainerInspectInfo } from 'dockerode';
 import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 import { inMiB } from '../../../crdt/mebibytes.ts';
 
@@ -29,6 +30,21 @@ const signalNames: Readonly<Record<number, string>> = {
   13: 'SIGPIPE',
   15: 'SIGTERM',
 };
+
+/** An exit only counts as out of memory if it happens within this time after an OOM kill in the container. */
+export const memoryCountsMs = 10_000;
+/** The exit code of a process killed by SIGKILL. */
+export const killed = 137;
+
+/**
+ * Whether a container exited for lack of memory, judging by the engine's record alone. The engine sets `OOMKilled` for
+ * the rest of the run when any process is killed, even one that the application replaced days before it exited.
+ */
+export function isOomExit(state: ContainerInspectInfo['State']): boolean {
+  const ranMs = Date.parse(state.FinishedAt) - Date.parse(state.StartedAt);
+  const { OOMKilled, ExitCode } = state;
+  return OOMKilled && (ExitCode === killed || (ExitCode !== 0 && ranMs < memoryCountsMs));
+}
 
 export function describeExit(how: {
   readonly atMs: number;

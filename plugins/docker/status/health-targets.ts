@@ -6,6 +6,7 @@ import type { DesiredInstance } from '../../api.ts';
 import type { ContainerSpecs } from '../containers/container-specs.ts';
 import { reasonOf } from '../engine/errors.ts';
 import { Prober, type Target } from './health.ts';
+import { KernelProblems } from './kernel-problems.ts';
 import { label } from '../labels.ts';
 import { Listeners, type Process, type Program, portsToServe } from './listeners.ts';
 import { replacementRoleOf } from '../network/address-keys.ts';
@@ -25,6 +26,7 @@ export class HealthTargets {
   readonly #parts: Parts;
   readonly prober: Prober;
   readonly listeners: Listeners;
+  readonly kernel: KernelProblems;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -32,6 +34,7 @@ export class HealthTargets {
     this.prober = new Prober(context, onChange);
     const processOf = (id: string) => this.#processOf(id);
     this.listeners = new Listeners({ ...context, onChange, processOf });
+    this.kernel = new KernelProblems({ ...context, onChange });
   }
 
   /**
@@ -63,6 +66,10 @@ export class HealthTargets {
     }
     this.prober.watch(targets);
     this.listeners.watch(programs);
+    const running = this.#parts.seen
+      .all()
+      .filter(({ isRunning, labels }) => isRunning && !this.#parts.gates.mayBeFrozen(labels));
+    this.kernel.watch(new Map(running.map(({ id, startedMs }) => [id, startedMs])));
   }
 
   /**

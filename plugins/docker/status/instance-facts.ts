@@ -2,7 +2,11 @@
  * Builds the status that this host publishes for each of its instances, from the desired state, the observed state and
  * recent results. No side effects.
  */
-import type { InstanceExit, InstanceFact } from '../../../crdt/facts/instances-fact.ts';
+import type {
+  InstanceExit,
+  InstanceFact,
+  KernelProblem,
+} from '../../../crdt/facts/instances-fact.ts';
 import type { DesiredInstance, DesiredView } from '../../api.ts';
 import type { ContainerSpecs } from '../containers/container-specs.ts';
 import { replacementRoleOf, servingNameOf } from '../network/address-keys.ts';
@@ -34,7 +38,7 @@ const terminated = 143;
 
 type Parts = Pick<BaseParts, 'trials' | 'lastExits'> &
   Pick<Containers, 'tracker' | 'incoming' | 'inPlace'> &
-  Pick<HealthTargets, 'prober' | 'listeners'>;
+  Pick<HealthTargets, 'prober' | 'listeners' | 'kernel'>;
 
 export interface InstanceFactSources extends Parts {
   readonly view: DesiredView;
@@ -159,6 +163,8 @@ function factOf(
   const isWorkOver = isDone || (isJobOver && desired.whenEnded === 'never');
   const probe = seen.isRunning ? known.prober.of(seen.id) : null;
   const idlePort = seen.isRunning ? known.listeners.faultOf(instance) : null;
+  const kernelProblem = seen.isRunning ? known.kernel.of(seen.id) : null;
+  const health = isHalted(kernelProblem) ? 'unhealthy' : (probe?.health ?? seen.engineHealth);
   const made = known.specs.of(seen.labels);
   const loaded = isDue ? known.files.takenBy(specKeyOf(seen)) : null;
   const revision = isDue ? (loaded?.revision ?? made?.revision) : desired?.revision;
@@ -173,7 +179,7 @@ function factOf(
     address: seen.address,
     // A failed replacement does not mark the instance as failed while its old container is still running.
     state: known.engineFault !== null ? 'unknown' : hasFailed ? 'failed' : state,
-    health: seen.isRunning ? healthOf(instance, probe?.health ?? seen.engineHealth, known) : 'none',
+    health: seen.isRunning ? healthOf(instance, health, known) : 'none',
     image: (isCurrent ? desired?.image : known.imageOf(seen.id)) ?? seen.image,
     spec: seen.labels[label.spec] ?? '',
     ports: desired === undefined ? [] : portsOf({ ...desired, ...made }, known.view),
@@ -189,7 +195,10 @@ function factOf(
     ...(refused === null ? {} : { refused }),
     ...(lastEnd === null ? {} : { lastEnd }),
     ...healthResultFields(answer),
-    ...(idlePort === null ? {} : { idlePort }),
+    ...definedFields({
+      idlePort: idlePort ?? undefined,
+      kernelProblem: kernelProblem ?? undefined,
+    }),
     ...(isDone || isReadyJob(seen, desired) ? { isDone: true as const } : {}),
     ...(label.run in seen.labels && { run: Number(seen.labels[label.run]) }),
     ...(isWorkOver && desired?.work !== undefined ? { endedWork: desired.work } : {}),
@@ -206,6 +215,11 @@ function lastExitOf(
   if (end === null || desired?.exclusive === undefined || desired.run !== undefined) return end;
   const mayBeResult = desired.whenEnded !== undefined && end.exitCode !== terminated;
   return !mayBeResult && lastExits.isUnwatched(id) ? null : end;
+}
+
+/** The kernel still accepts connections for a frozen or stopped process, so a health check may pass. */
+function isHalted(problem: KernelProblem | null): boolean {
+  return problem?.isBlocking === true && ['frozen', 'stopped'].includes(problem.code);
 }
 
 /**
@@ -307,7 +321,13 @@ function portsOf(
 }
 
 const textFields = ['reason', 'engineSaid', 'healthAnswer', 'healthOutput'] as const;
-const messageFields = [...textFields, 'reasonDetails', 'lastEnd', 'refused'] as const;
+const messageFields = [
+  ...textFields,
+  'reasonDetails',
+  'lastEnd',
+  'refused',
+  'kernelProblem',
+] as const;
 
 /** Truncates messages if there are so many that this host's published status would become too large. */
 function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
@@ -317,6 +337,12 @@ function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
   const charsMax = Math.min(textCharsMax, Math.floor(allTextsCharsMax / Math.max(1, count)));
   const cut = (text: string): string =>
     text.length <= charsMax ? text : `${text.slice(0, charsMax - 1)}…`;
+  // A truncated command would be wrong, so it is left out instead.
+  const cutProblem = ({ command = '', ...rest }: KernelProblem): KernelProblem => ({
+    ...rest,
+    text: cut(rest.text),
+    ...(command !== '' && command.length + rest.text.length <= charsMax && { command }),
+  });
   return facts.map((fact) => ({
     ...fact,
     ...Object.fromEntries(textFields.flatMap((one) => (fact[one] ? [[one, cut(fact[one])]] : []))),
@@ -324,6 +350,7 @@ function truncateMessages(facts: readonly InstanceFact[]): InstanceFact[] {
       reasonDetails: { ...fact.reasonDetails, resource: cut(fact.reasonDetails['resource']) },
     }),
     ...(fact.lastEnd && { lastEnd: { ...fact.lastEnd, text: cut(fact.lastEnd.text) } }),
+    ...(fact.kernelProblem && { kernelProblem: cutProblem(fact.kernelProblem) }),
     ...(fact.refused && { refused: { ...fact.refused, reason: cut(fact.refused.reason) } }),
   }));
 }

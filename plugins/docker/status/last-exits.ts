@@ -5,7 +5,7 @@
  */
 import type { InstanceExit } from '../../../crdt/facts/instances-fact.ts';
 import type { InstanceRun } from '../../container-runtime.ts';
-import { describeExit, mayBeStartFailure } from './exit-reasons.ts';
+import { describeExit, killed, mayBeStartFailure, memoryCountsMs } from './exit-reasons.ts';
 import type { EngineEvent } from '../engine/engine.ts';
 import type { IntendedStops } from '../containers/intended-stops.ts';
 import { Limiter } from '../queues.ts';
@@ -13,15 +13,13 @@ import { Limiter } from '../queues.ts';
 const readsMax = 2;
 /** An event and the engine's record describe the same exit if their times differ by less than this. */
 const sameEndMs = 2_000;
-/** An exit only counts as out of memory if it happens within this time after an OOM kill in the container. */
-const memoryCountsMs = 10_000;
-/** The exit code of a process killed by SIGKILL. */
-const killed = 137;
 /**
  * The exit code that the engine assigns to containers that it finds dead on startup, as after a power failure. A
  * process can also exit with this code itself.
  */
 const lost = 255;
+/** SIGINT, SIGQUIT, SIGKILL and SIGTERM. Others, such as SIGHUP, usually reload the configuration. */
+const endingSignals = new Set(['2', '3', '9', '15']);
 /** The number of recent run durations reported per container. */
 const runsMax = 3;
 
@@ -85,12 +83,15 @@ export class LastExits {
   ): void {
     const atMs = this.#options.wallMs();
     if (action === 'oom') this.#oomKillMs.set(id, atMs);
+    // After `docker kill` or `docker stop`, the signal explains the exit.
+    if (action === 'kill' && endingSignals.has(labels['signal'] ?? '')) this.#oomKillMs.delete(id);
     if (action === 'start') {
       this.intended.started(id);
       this.#startedMs.set(id, atMs);
     }
     if (action !== 'die') return;
-    const isOutOfMemory = atMs - (this.#oomKillMs.get(id) ?? 0) < memoryCountsMs;
+    const isOutOfMemory =
+      labels['exitCode'] !== '0' && atMs - (this.#oomKillMs.get(id) ?? 0) < memoryCountsMs;
     if (now.isGateClosed || this.intended.isExpected(id)) return this.#markIntended(id);
     const previous = this.#ends.get(id);
     this.forget(id);

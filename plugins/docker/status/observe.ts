@@ -144,6 +144,7 @@ export class Observer {
       return;
     }
     if (!relevant.test(event.action)) return;
+    if (event.action === 'oom') this.#health.kernel.noteOomKill(event.id);
     this.#parts.lastExits.onEvent(event, {
       isBusy: this.#parts.containers.isBusy(event.labels['name'] ?? ''),
       isGateClosed: this.#parts.gates.mayBeFrozen(event.labels),
@@ -287,6 +288,7 @@ export class Observer {
       inPlace: containers.inPlace,
       prober: this.#health.prober,
       listeners: this.#health.listeners,
+      kernel: this.#health.kernel,
       specs: this.#specs,
       files: resources.files,
       isBusy: (container) => containers.isBusy(container),
@@ -315,7 +317,13 @@ const relevant = /^(create|start|die|stop|kill|oom|pause|unpause|restart|rename|
 
 const unhealthy = 'health_status: unhealthy';
 /** Whether a container is running after each kind of event. */
-const outcomeOf: Readonly<Record<string, boolean>> = { start: true, die: false, stop: false };
+const outcomeOf: Readonly<Record<string, boolean>> = {
+  start: true,
+  die: false,
+  stop: false,
+  pause: false,
+  unpause: true,
+};
 
 /** Extracts the health from a status such as 'Up 3 minutes (healthy)', ignoring the uptime, which always changes. */
 function healthIn(status: string): string {

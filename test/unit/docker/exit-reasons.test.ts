@@ -18,7 +18,7 @@ import type { InstanceFactSources } from '../../../plugins/docker/status/instanc
 import { LastExits } from '../../../plugins/docker/status/last-exits.ts';
 import { Lifecycle } from '../../../plugins/docker/containers/lifecycle.ts';
 import { IntendedStops } from '../../../plugins/docker/containers/intended-stops.ts';
-import { deadReason } from '../../../plugins/docker/containers/container-state.ts';
+import { deadReason, fromInspection } from '../../../plugins/docker/containers/container-state.ts';
 import type { ContainerState } from '../../../plugins/docker/containers/container-state.ts';
 import { eventually } from '../../await.ts';
 import { dependencyWait } from '../../../plugins/docker/containers/start-order.ts';
@@ -147,6 +147,41 @@ test('keeps the last exit during the next run, and explains it from the output',
   ends.onEvent(event('oom'), now);
   ends.onEvent(event('die', '137'), now);
   expect(ends.of('c')?.why).toBe('memory');
+});
+
+describe('after the OOM killer has ended a child process', () => {
+  const kill = (signal: string) => ({ ...event('kill'), labels: { signal } });
+
+  test.each([
+    ['a failure right afterward', 1_000, [event('die', '1')], 'memory'],
+    ['a failure after a reload', 1_000, [kill('1'), event('die', '137')], 'memory'],
+    ['a successful exit', 1_000, [event('die', '0')], undefined],
+    ['`docker kill`', 1_000, [kill('9'), event('die', '137')], undefined],
+    ['a later failure', 11_000, [event('die', '137')], undefined],
+  ])('the cause of %s is judged on its own', (_, laterMs, events, why) => {
+    let atMs = 50_000;
+    const parts = { lastOutput: async () => '', onChange: () => {}, own: ownEnds() };
+    const ends = new LastExits({ ...parts, wallMs: () => atMs });
+    ends.onEvent(event('oom'), now);
+    expect(ends.of('c')).toBeNull();
+    atMs += laterMs;
+    for (const one of events) ends.onEvent(one, now);
+    expect(ends.of('c')).toMatchObject({ atMs });
+    expect(ends.of('c')?.why).toBe(why);
+  });
+
+  test.each([
+    [3, '01:00:00', 'exit code 3'],
+    [0, '00:00:02', 'exit code 0'],
+    [1, '00:00:02', 'out of memory'],
+    [137, '01:00:00', 'out of memory'],
+  ])("the engine's record of exit code %i after %s reads '%s'", (ExitCode, ran, text) => {
+    const times = { StartedAt: '2026-01-01T00:00:00Z', FinishedAt: `2026-01-01T${ran}Z` };
+    const State = { Status: 'exited', Error: '', OOMKilled: true, ExitCode, ...times };
+    const rest = { Name: '/db', Config: {}, HostConfig: {}, NetworkSettings: { Networks: {} } };
+    const info = { State, ...rest } as Parameters<typeof fromInspection>[0];
+    expect(fromInspection(info, 'net', '').ended?.text).toBe(text);
+  });
 });
 
 test('keeps the cause of a repeated exit until its output has been read', async () => {
@@ -350,6 +385,7 @@ const factsOf = (known: Known): InstanceFact[] =>
     inPlace: { isStarting: known.isOnTrial ?? (() => false) },
     prober: { of: () => null },
     listeners: { faultOf: () => null },
+    kernel: { of: () => null },
     lastExits: { of: known.lastEndOf ?? (() => null), count: () => 0 },
     endOf: () => null,
     imageOf: () => null,

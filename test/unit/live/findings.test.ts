@@ -290,6 +290,38 @@ describe('a process that listens on none of its declared ports', () => {
   });
 });
 
+describe('a container that the kernel holds up', () => {
+  const kernelProblem = { code: 'pids', text: 'it is at its limit' };
+
+  test('causes only a warning while it can work', () => {
+    world.say('site', { kernelProblem });
+    expect(statusIn(world.look())).toMatchObject({ ok: true, differences: [] });
+    expect(findings()).toMatchObject([
+      { id: 'kernel-limit:site', severity: 'warn', todo: expect.stringContaining('`pidsMax`') },
+    ]);
+  });
+
+  test.each([
+    { kernelProblem: { ...kernelProblem, isBlocking: true as const } },
+    { kernelProblem, health: 'unhealthy' as const },
+  ])('makes status fail and names the cause with %j', (fields) => {
+    world.say('site', fields);
+    expect(statusIn(world.look()).ok).toBe(false);
+    expect(findings()).toMatchObject([
+      {
+        text: expect.stringContaining(kernelProblem.text),
+        todo: expect.stringContaining('`pidsMax`'),
+      },
+    ]);
+  });
+
+  test('is not said to have exited while it is paused', () => {
+    world.say('site', { state: 'exited', reason: 'PAUSED', reasonCode: 'paused' });
+    expect(statusIn(world.look()).ok).toBe(false);
+    expect(findings()[0]?.text).toMatch(/site-\d on h\d is paused/);
+  });
+});
+
 test('no project counts as protected while the protection hook of a plugin throws', async () => {
   const text = `apiVersion: trellis/v1
 roles: { web: {}, db: {} }
