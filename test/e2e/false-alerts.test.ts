@@ -200,11 +200,14 @@ secrets: { key: { file: ./key } }`;
     await cluster.signalDaemon(2, 'TERM');
     await host.mustExec('docker run -d --name other -p 8080:80 demo/web:1');
     await cluster.startDaemon(2);
-    const reason = async () => (await h3()).reasons.find(({ remedy }) => remedy) ?? null;
-    expect(await eventually(reason, patiently)).toMatchObject({
+    const reason = {
       text: 'port 8080 is in use by container other',
       remedy: 'stop the container or program that uses the port on h3',
-    });
+    };
+    await eventually(async () => {
+      expect((await h3()).reasons).toMatchObject([reason]);
+      return true;
+    }, patiently);
     await host.mustExec('docker rm -f other');
     await untilReady();
     await move('h3');

@@ -53,11 +53,14 @@ export function watchedServices(
       ...(!problem.isTrying && {
         deadlineMs: problem.isLasting && status.judged.awaits === undefined ? 0 : failureDeadlineMs,
       }),
-      // The container engine may only be restarting.
-      ...(status.judged.state === 'unknown' &&
-        status.judged.code === 'engine' && { deadlineMs: engineAbsentMs }),
+      ...(awaitsEngine(status) && { deadlineMs: engineAbsentMs }),
     })),
   );
+}
+
+/** Whether the service's container engine does not respond, which may only be restarting. */
+function awaitsEngine({ judged }: ServiceStatus): boolean {
+  return judged.state === 'unknown' && judged.code === 'engine';
 }
 
 /** Whether the service is on its way to its desired state, and within its deadline. */
@@ -82,7 +85,7 @@ export function problemsIn(statuses: readonly ServiceStatus[]): ServiceProblem[]
     // Leave time for the alert about the secrets, which covers all services that wait for them.
     if (row.condition === 'waiting-secrets') return { ...problem, isLasting: false };
     if (judged.state !== 'starting' && !isInProgress(status))
-      return { ...problem, isLasting: judged.isLasting !== false };
+      return { ...problem, isLasting: judged.isLasting !== false && !awaitsEngine(status) };
     // A rollout is not stalled while a new container starts, because the container has its own time limit.
     const isStarting = slots.some(({ instances }) =>
       instances.some(({ state, health }) => state === 'running' && health === 'starting'),

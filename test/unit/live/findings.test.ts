@@ -237,6 +237,8 @@ services:
     expect(others).toEqual([]);
     expect(first).toMatchObject({ id: `host-fault:engine on ${home}`, subject: home });
     expect(names(first, 'service')).toEqual(['agent', 'site']);
+    // The engine may only be restarting.
+    expect(world.look().alerts).toEqual([]);
   });
 
   test('rank an exclusive service that runs nowhere first, identified by its lease and with the cause', () => {
