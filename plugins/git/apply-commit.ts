@@ -29,6 +29,8 @@ const temporaryCodes = new Set([
 
 interface Checkout {
   readonly directory: string;
+  /** Outlives the checkout, and records what builds have left in Docker. */
+  readonly stateDir: string;
   readonly commit: string;
   readonly socket: string;
   readonly token: string;
@@ -38,7 +40,7 @@ interface Checkout {
 /** Returns the warnings once the configuration has changed. Throws BadCommit unless the obstacle is temporary. */
 export async function applyCommit(
   { project, source }: GitProject,
-  { directory, commit, socket, token, signal }: Checkout,
+  { directory, stateDir, commit, socket, token, signal }: Checkout,
 ): Promise<readonly string[]> {
   const tree = join(directory, 'tree');
   const missing = [...source.paths, ...source.envFiles].find(
@@ -62,6 +64,7 @@ export async function applyCommit(
     TRELLIS_TOKEN: token,
     TRELLIS_HOST: '',
     HOME: directory,
+    XDG_STATE_HOME: stateDir,
     DOCKER_CONFIG: join(directory, '.docker'),
   };
   const { code, stdout, stderr } = await runTool(

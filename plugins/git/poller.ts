@@ -173,7 +173,15 @@ export class Poller {
           commit = await new Remote(options).checkOut(directory, head);
           step('building and applying');
           const known = this.#node.committedPlan()?.plan.warnings ?? [];
-          const all = await applyCommit(git, { directory, commit, socket, token, signal });
+          const stateDir = this.#context.store.pluginDir('git');
+          const all = await applyCommit(git, {
+            directory,
+            stateDir,
+            commit,
+            socket,
+            token,
+            signal,
+          });
           warnings = all.filter((warning) => !known.includes(warning));
         });
       }

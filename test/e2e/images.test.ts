@@ -236,6 +236,70 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     expect(await apply('PATH=/usr/bin:$PATH')).toContain('no changes needed');
   });
 
+  it.each([
+    ['legacy', 'DOCKER_BUILDKIT=0', 'Using cache', 'images -qf dangling=true -f label=stage=one'],
+    [
+      'buildkit',
+      'DOCKER_BUILDKIT=1',
+      'CACHED',
+      "system df -v --format '{{range .BuildCache}}{{println .ID .Description}}{{end}}' | grep 'exec.*compile' | cut -c1-12",
+    ],
+  ])(
+    "the %s builder keeps the last two builds, the cache of unchanged steps, and all of the user's",
+    async (name, choice, cached, listing) => {
+      const host = cluster.bed.host(0);
+      const run = (command: string): Promise<string> =>
+        host.mustExec(
+          `cd /root/${name}; export PATH=/usr/bin:$PATH ${choice}; { ${command}; } 2>&1`,
+          { timeoutMs: 120_000 },
+        );
+      const stages = async (): Promise<string[]> =>
+        (await run(`docker ${listing}`)).trim().split('\n');
+      const deploy = (text: string): Promise<string> =>
+        run(`echo ${text} >text; trellis apply --wait; echo exit $?`);
+      const deployed = async (): Promise<string> => {
+        const at = (await cluster.ps(0, `${name}-web`)).find(({ state }) => state === 'running');
+        const index = cluster.bed.hosts.findIndex((one) => one.name === at?.host);
+        return (await textOn(index, `${name}-web`, '/out')).trim();
+      };
+      host.writeFile(
+        `/root/${name}/Dockerfile`,
+        `FROM demo/base:1 AS one
+LABEL stage=one
+RUN head -c 9 /dev/urandom >/dependencies
+COPY text /text
+RUN cp /text /out && echo compile
+FROM demo/base:1
+COPY --from=one /out /out
+RUN ! grep broken /out`,
+      );
+      host.writeFile(
+        `/root/${name}/compose.yaml`,
+        'services: { web: { build: { context: ., network: none }, stop_grace_period: 1s } }',
+      );
+      await run(
+        "echo own >text; sed 's/-c 9/-c 8/' Dockerfile | docker build --network none -f - .",
+      );
+      const [own, ownImages] = [await stages(), await run('docker images -qf dangling=true')];
+      for (const text of ['v1', 'v2', 'v3']) expect(await deploy(text)).toContain('exit 0');
+      expect(await deploy('v3')).toContain('no changes needed');
+      for (const text of ['broken1', 'broken2', 'broken3'])
+        expect(await deploy(text)).toContain('exit 1');
+      expect((await stages()).length).toBeLessThanOrEqual(own.length + 3);
+      expect(await run('docker ps -a --no-trunc')).not.toContain('grep broken');
+
+      const output = await deploy('v4');
+      expect(output).toMatch(new RegExp(`/dependencies\\n(.*\\n)?.*${cached}`));
+      expect(output).not.toContain('were not removed');
+      await deploy('v5');
+      const left = await stages();
+      expect([left.length, left]).toEqual([own.length + 2, expect.arrayContaining(own)]);
+      await run(`docker image inspect ${ownImages.replaceAll('\n', ' ')}`);
+      await run(`trellis service rollback ${name}-web --wait`);
+      expect(await deployed()).toBe('v4');
+    },
+  );
+
   it('an image that is rebuilt under the same tag replaces the old one on all hosts', async () => {
     for (const text of ['one', 'two']) {
       await makeImage(cluster.bed.host(0), 'demo/again:1', { files: { '/text': text } });

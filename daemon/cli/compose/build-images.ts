@@ -11,6 +11,7 @@ import type { Run } from '../spec.ts';
 import { ClusterError, reasonOf } from '../../errors.ts';
 import type { ApplyNotes, ImageToBuild } from '../../operations/desired/apply-answers.ts';
 import type { ProjectImages } from '../../compose/file-input.ts';
+import { trackLeftovers } from './build-leftovers.ts';
 import { findImages, localImage } from './local-images.ts';
 import { spawn, spawnSync } from 'node:child_process';
 import type { Terminal } from '../terminal.ts';
@@ -193,16 +194,22 @@ async function buildImage(
   engine: Terminal['env'],
 ): Promise<void> {
   const { terminal, options } = run;
-  // On a terminal, Docker draws its own progress display. Otherwise its output is relayed line by line.
-  const isDrawn = terminal.isOutTty && process.stderr.isTTY;
-  const child = spawn('docker', buildArguments(build), {
+  const env = { ...environment(terminal.env), ...engine };
+  const isLegacy = usesLegacyBuilder(env);
+  const leftovers = await trackLeftovers(build, env, isLegacy);
+  // On a terminal, BuildKit draws its own progress display. Otherwise the output is relayed line by line.
+  const isDrawn = !isLegacy && terminal.isOutTty && process.stderr.isTTY;
+  // The legacy builder would keep the container of a failed step.
+  const flags = isLegacy ? ['--force-rm', ...build.flags] : build.flags;
+  const child = spawn('docker', buildArguments({ ...build, flags }), {
     cwd: directory,
-    env: { ...environment(terminal.env), ...engine, ...build.secrets },
+    env: { ...env, ...build.secrets },
     stdio: ['pipe', isDrawn ? 2 : 'pipe', isDrawn ? 2 : 'pipe'],
   });
   const last: string[] = [];
   const report = (line: string): void => {
     terminal.note(line);
+    leftovers.read(line);
     if (line.trim() === '') return;
     last.push(line.slice(0, lineCharsMax));
     if (last.length > lastLinesMax) last.shift();
@@ -216,7 +223,16 @@ async function buildImage(
     child.once('close', resolve);
   });
   await Promise.all(ends);
+  await leftovers.removeOutdated(code === 0).catch((error: unknown) => {
+    terminal.note(`note: the leftovers of earlier builds were not removed: ${reasonOf(error)}`);
+  });
   if (code !== 0) throw failed(build, code, { last, isSeen: !options.isJson });
+}
+
+function usesLegacyBuilder(env: Terminal['env']): boolean {
+  const choice = env['DOCKER_BUILDKIT'];
+  if (choice) return /^(0|f|false)$/i.test(choice);
+  return spawnSync('docker', ['buildx', 'version'], { env, stdio: 'ignore' }).status !== 0;
 }
 
 function environment(own: Terminal['env']): Terminal['env'] {

@@ -36,9 +36,12 @@ afterEach(() => rmSync(path.dirname(dir), { recursive: true, force: true }));
 
 const write = (name: string, text: string): void => writeFileSync(path.join(dir, name), text);
 
-/** Installs a stub `docker` command. It also handles `docker --version`, which the CLI runs first. */
+/** Installs a stub `docker` command. It has BuildKit, and neither images nor a build cache. */
 function command(build: string, version = '20.10.24+dfsg1'): void {
-  const script = `#!/bin/sh\n[ "$1" = --version ] && echo "Docker version ${version}, build x" && exit\n${build}\n`;
+  const script = `#!/bin/sh\n[ "$1" = --version ] && echo "Docker version ${version}, build x" && exit
+[ "$1" = system ] && printf 'HTTP/1.0 200 OK\\r\\n\\r\\n{}'
+[ "$1" = build ] || exit 0
+${build}\n`;
   writeFileSync(path.join(bin, 'docker'), script);
   chmodSync(path.join(bin, 'docker'), 0o755);
 }
@@ -46,7 +49,7 @@ function command(build: string, version = '20.10.24+dfsg1'): void {
 async function run(argv: readonly string[], more: Readonly<Record<string, Answer>> = {}) {
   const calls = path.join(path.dirname(dir), 'calls');
   rmSync(calls, { force: true });
-  const env = { PATH: bin, CALLS: calls };
+  const env = { PATH: bin, CALLS: calls, HOME: path.dirname(dir) };
   const terminal = fakeTerminal({ env });
   const host = {
     name: 'h1',

@@ -33,7 +33,7 @@ const newer = 'sha256:b 2026-07-01T00:00:00Z';
 function laptop(text: string, env: Record<string, string>, found?: object) {
   const file = path.join(dir, 'compose.yaml');
   writeFileSync(file, text);
-  const terminal = fakeTerminal({ env: { PATH: dir, ...env } });
+  const terminal = fakeTerminal({ env: { PATH: dir, HOME: dir, ...env } });
   const unseen = { image: 'app:1', services: ['web'], waiting: [], isLookedFor: true };
   const client = fakeClient({
     'project/ground': () => ({ project: null, roles: [], hosts: [] }),
@@ -61,7 +61,7 @@ describe('a new CI runner, when the cluster has the image of an earlier commit,'
     const { images } = await desiredInput(run, { isNeeded: true });
     writeFileSync(path.join(dir, 'calls'), '');
     const built = await buildImages(run, images!, []);
-    const calls = readFileSync(path.join(dir, 'calls'), 'utf8').match(/pull|build/g) ?? [];
+    const calls = readFileSync(path.join(dir, 'calls'), 'utf8').match(/^(pull|build)$/gm) ?? [];
     return [...calls, ...built];
   };
 
