@@ -90,6 +90,13 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     isCopied: true,
     ...(next === undefined && confinement !== null && { confinement }),
   };
+  const drained = members.find(
+    (host) =>
+      host.isDrained &&
+      usable.some((copy) => copy.host === host.id) &&
+      mayRunStorage(node, storage, { ...host, isDrained: false }),
+  );
+  if (drained !== undefined) return { ...found, host: drained.name, absence: 'drained' };
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
   const silent = members.filter(
     ({ id, roles }) => roles.includes(storage.role) && !barred.has(id) && !reports(id),

@@ -294,7 +294,7 @@ export interface AwaitedFiles {
   /** The host that has the latest data. */
   readonly host: string;
   /** Set if that host is not unreachable, but has been removed or may not run the service. */
-  readonly absence?: 'removed' | 'ineligible';
+  readonly absence?: 'removed' | 'drained' | 'ineligible';
   /** Set if no online host may run the service, such as 'shop stays on h1 because it mounts /srv/media'. */
   readonly confinement?: string;
   /** The role that the host needs before its files can be used. */
@@ -368,9 +368,12 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     const todo = `bring ${host} back online; if that host is lost, ${change}`;
     return { ...down, cause, todo, awaits: host };
   }
+  const only = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host`;
+  if (files.absence === 'drained')
+    return { ...down, cause: `${only} is drained`, todo: `run \`trellis host undrain ${host}\`` };
   if (files.absence === 'ineligible') {
-    const cause = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host is drained, lacks the role or is not allowed by the placement`;
-    const todo = `if it is drained, run \`trellis host undrain ${host}\`; otherwise start it there, after which it moves to an eligible host: \`${force} ${host}\``;
+    const cause = `${only} lacks the role or is not allowed by the placement`;
+    const todo = `start it there, after which it moves to an eligible host: \`${force} ${host}\``;
     return { ...down, cause, todo };
   }
   if (files.absence === 'removed') {
