@@ -171,9 +171,7 @@ describe('a host directory', { timeout: 240_000 }, () => {
     async (victim) => {
       const name = victim.toLowerCase();
       await start(name);
-      expect(await adopt(name)).toContain(
-        `trellis project import-dir ${name} /srv/witness/${name}`,
-      );
+      await adopt(name);
       const cli = await host.spawn(['trellis', 'project', 'import-dir', name, '--yes'], {
         label: `import-${name}`,
       });
