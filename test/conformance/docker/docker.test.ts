@@ -215,8 +215,8 @@ describe('containers', { timeout: 60_000 }, () => {
     // Like a standby container, this one is created but never started.
     const ready = instance({ service: 'ready', isEnabled: false });
     await reconcile([ready]);
-    await host.docker.pruneNetworks();
     const { requested } = await plugin.call.counts();
+    await host.docker.pruneNetworks();
     await eventually(async () => (await plugin.call.counts()).requested > requested, {
       withinMs: 15_000,
     });
