@@ -395,6 +395,12 @@ export const budgets: readonly Budget[] = [
     budget: 'within 10% of the last release',
   },
   {
+    id: 'release-idle',
+    what: 'CPU of an idle host with eleven projects, including Docker, compared with the last release',
+    unit: '%',
+    budget: 'within 10% of the last release',
+  },
+  {
     id: 'storage-tps',
     what: 'maximum pgbench throughput with a replica, relative to a plain volume',
     unit: '%',

@@ -1,8 +1,11 @@
-/** Compares the failover and the planned move of PostgreSQL with those of the last release, in alternating rounds. */
+/** Compares the failover and the planned move of PostgreSQL, and the CPU time of idle hosts, with the last release. */
 import { chmod, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
+import { measureFor } from '../await.ts';
 import { layOutCommit, releasedCommits } from '../testbed/bundled-cluster.ts';
+import { makeImage } from '../testbed/image.ts';
 import type { BenchContext, BenchGroup } from './context.ts';
+import { cpuSecondsOf } from './cpu-time.ts';
 import { BundleCluster } from './daemons.ts';
 import { figureOf, isWithin } from './row.ts';
 import { databaseHosts, move, powerCut, prepare, start, type Server } from './storage-database.ts';
@@ -19,7 +22,7 @@ const measurements: Readonly<Record<string, (database: Database) => Promise<numb
 };
 
 export const storageReleasesFamily: BenchGroup = {
-  ids: Object.keys(measurements),
+  ids: [...Object.keys(measurements), 'release-idle'],
   run: async (context) => {
     const clusters: BundleCluster[] = [];
     const database = async (release: { readonly command?: string }): Promise<Database> => {
@@ -44,11 +47,53 @@ export const storageReleasesFamily: BenchGroup = {
           ok: isWithin(figureOf(now), 1.1 * (figureOf(before).median ?? 0)),
         });
       }
+      if (context.wants('release-idle')) await measureIdle(context, ours.cluster, last.cluster);
     } finally {
       for (const cluster of clusters) await cluster.destroy();
     }
   },
 };
+
+const idleProjects = 10;
+const idleWindowMs = 60_000;
+
+/** Measures both clusters in the same minutes. Docker's time counts too, because Trellis causes it. */
+async function measureIdle(
+  context: BenchContext,
+  ours: BundleCluster,
+  last: BundleCluster,
+): Promise<void> {
+  for (const cluster of [ours, last]) await addIdleProjects(cluster);
+  await measureFor(idleWindowMs);
+  const seconds = ({ bed }: BundleCluster): number => {
+    const { own, docker } = cpuSecondsOf(bed.hosts);
+    return (own + docker) / bed.hosts.length;
+  };
+  const [now, before]: [number[], number[]] = [[], []];
+  for (let round = 0; round < context.pick(5, 3); round++) {
+    const [oursFrom, lastFrom] = [seconds(ours), seconds(last)];
+    await measureFor(idleWindowMs);
+    now.push(((seconds(ours) - oursFrom) * 100_000) / idleWindowMs);
+    before.push(((seconds(last) - lastFrom) * 100_000) / idleWindowMs);
+  }
+  context.report('release-idle', {
+    ours: figureOf(now),
+    peers: { 'the last release': figureOf(before) },
+    ok: isWithin(figureOf(now), 1.1 * (figureOf(before).median ?? 0)),
+  });
+}
+
+async function addIdleProjects(cluster: BundleCluster): Promise<void> {
+  const host = cluster.bed.host(0);
+  await cluster.login(0);
+  await makeImage(host, 'demo/idle:1');
+  for (let number = 1; number <= idleProjects; number++) {
+    const service = `{ image: 'demo/idle:1', volumes: ['data:/data'], ports: ['${9_000 + number}:80'] }`;
+    const file = `/root/idle${number}/compose.yaml`;
+    host.writeFile(file, `services: { app: ${service} }\nvolumes: { data: }\n`);
+    await cluster.json(0, ['apply', '-f', file, '--role', 'db', '--wait', '--watch', '0s']);
+  }
+}
 
 async function lastRelease(context: BenchContext): Promise<{ readonly command: string }> {
   const dir = join(await context.dir(), 'last-release');
