@@ -16,6 +16,9 @@ const files = {
   '/root/notes/compose.yaml': `services:
   app: { image: '${image}', restart: always, volumes: ['/srv/media:/media'] }`,
   '/srv/media/photo': 'photo',
+  '/root/share/compose.yaml': `x-trellis: { paths: { /srv/share: shared } }
+services:
+  app: { image: '${image}', restart: always, volumes: ['/srv/share:/share'] }`,
   '/root/a/compose.yaml': large,
   '/root/b/compose.yaml': large,
   '/root/c/compose.yaml': large,
@@ -61,6 +64,12 @@ const phases = {
   ],
   'too little memory': [`${apply('b')} --init-on h1`, 'wait: 60s', 'h3: status', 'h3: alert ls'],
   'less memory needed': ['h1: down b --yes', 'wait: 20s', 'h3: status'],
+  'missing path': [
+    `${apply('share')} --init-on h1`,
+    'wait: 10s',
+    'h3: project show share',
+    'h1: down share --yes',
+  ],
   'lost standby': ['h2: power off', 'wait: 20s', ...views('shop')],
 } satisfies Record<string, readonly string[]>;
 
@@ -143,6 +152,12 @@ describe('a project', () => {
     expect(outputOf('too little memory', 'alert ls').text).toContain('no-failover');
     expect(outputOf('less memory needed', 'status').text).toContain('4 projects: 3 protected');
     expect(outputOf('less memory needed', 'status').code).toBe(0);
+  });
+
+  test('is not protected if its standby lacks a path', () => {
+    expect(outputOf('missing path', 'project show').text).toMatch(
+      /^share cannot fail over from h1 .*h2 has no \/srv\/share/m,
+    );
   });
 
   test('whose standby is off is unprotected in every view', () => {
