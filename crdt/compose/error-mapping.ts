@@ -41,6 +41,7 @@ export const origins: Readonly<Record<string, readonly string[]>> = {
   noNewPrivileges: ['security_opt'],
   pathScopes: ['volumes'],
   pidMode: ['pid'],
+  memoryReservation: ['mem_reservation', 'deploy'],
   pidsMax: ['pids_limit', 'deploy'],
   placement: ['deploy'],
   ports: ['ports', 'expose'],
