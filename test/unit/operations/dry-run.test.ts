@@ -279,6 +279,7 @@ services:
       state: 'down',
       hosts: [],
       services: ['shop-db', 'shop-web'].map((name) => ({ name, condition: 'starting' })),
+      protection: { project: '/srv/shop.yaml', state: 'protected', standbys: [], reasons: [] },
     });
     await run('service/stop', { service: 'shop-db' });
     const placed = node.committed?.plan.placements.find((one) => one.serviceName === 'shop-web');
