@@ -198,7 +198,7 @@ secrets: { key: { file: ./key } }`;
     const host = cluster.bed.host(2);
     // A running daemon reserves the port.
     await cluster.signalDaemon(2, 'TERM');
-    await host.mustExec('docker run -d --name other -p 8080:80 demo/web:1');
+    await host.mustExec('docker run -d --name other -p 0.0.0.0:8080:80 demo/web:1');
     await cluster.startDaemon(2);
     const reason = {
       text: 'port 8080 is in use by container other',

@@ -35,7 +35,10 @@ export function hostFaults({ failures, disabled }: PluginStatus): readonly Sympt
     .map((one) => ({
       subject: one.item,
       ...describeFailure(one),
-      ...(one.code === 'ENGINE_UNREACHABLE' && { holdMs: engineAbsentMs }),
+      ...(one.code === 'ENGINE_UNREACHABLE' && {
+        holdMs: engineAbsentMs,
+        stage: String(one.details?.['outage']),
+      }),
       ...(one.isTransient ? holdsUp : {}),
     }));
   return [...off, ...found];

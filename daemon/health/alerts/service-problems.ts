@@ -53,7 +53,11 @@ export function watchedServices(
       ...(!problem.isTrying && {
         deadlineMs: problem.isLasting && status.judged.awaits === undefined ? 0 : failureDeadlineMs,
       }),
-      ...(awaitsEngine(status) && { deadlineMs: engineAbsentMs }),
+      // Each restart of the engine gets its own time if the service has started in between.
+      ...(awaitsEngine(status) && {
+        deadlineMs: engineAbsentMs,
+        stages: (byService.get(status.row.name) ?? []).map(({ since }) => `since ${since}`),
+      }),
     })),
   );
 }

@@ -22,7 +22,14 @@ export function toFailure(parts: ReconcilerParts, item: string, error: unknown):
   context.log.debug('docker.item-failed', { item, failure: code, reason: message, ...said });
   if (item !== 'engine')
     tracker.settle(item, { state: 'failed', reason: failureReason(coded), ...said });
-  return { item, code, message, details, isTransient: !permanentCodes.has(code) };
+  const outage = code === 'ENGINE_UNREACHABLE' && { outage: parts.engine.returns };
+  return {
+    item,
+    code,
+    message,
+    details: { ...details, ...outage },
+    isTransient: !permanentCodes.has(code),
+  };
 }
 
 /** Reports the instances that an unmanaged or manually renamed container keeps Trellis from managing. */

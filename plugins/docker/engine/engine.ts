@@ -84,6 +84,8 @@ export class Engine {
   #listener: EngineListener | null = null;
   state: EngineState = 'absent';
   reason = notContacted;
+  /** How often the engine has become available, which tells one outage from the next. */
+  returns = 0;
   #version: EngineVersion | null = null;
   #info: EngineInfo | null = null;
   /** The time of the newest event, in seconds with nanoseconds, used as `since` when reconnecting. */
@@ -226,6 +228,7 @@ export class Engine {
     this.state = state;
     this.reason = reason;
     if (!isNew) return;
+    if (state === 'ok') this.returns++;
     // Clear the cache, because the engine may come back with a different configuration.
     this.#info = null;
     this.#context.log.info('docker.engine', { state, reason });
