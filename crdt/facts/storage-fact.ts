@@ -107,6 +107,8 @@ const row = version.extend({
   diskProblem: text,
   /** On a standby, the storage's path if its disk is too full to receive writes or to start the services. */
   fullDisk: text,
+  /** Set on a replica that has finished its initial copy, and has not been in sync since. */
+  isNew: mark,
   /** The progress of a long-running transfer, such as 'initial copy: 1.2 GB of about 3 GB'. */
   progress: text,
   /** Set on a primary that took over without a final transfer from the previous primary. */

@@ -256,7 +256,8 @@ function replicaProblem(world: LeaseWorld, storage: string, host: HostView): str
 function isCatchingUp({ node, view }: LeaseWorld, name: string, host: HostView): boolean {
   const copy = storageFactOf(node, host)?.storage.find((one) => one.name === name);
   if (copy === undefined || copy.progress !== undefined) return true;
-  const isRecent = (copy.lagMs ?? 0) < replicaLagMsMax(view.storage.get(name) ?? {});
+  const lagMsMax = replicaLagMsMax(view.storage.get(name) ?? {});
+  const isRecent = copy.isNew === true || (copy.lagMs ?? 0) < lagMsMax;
   return copy.state !== 'failed' && copy.reason === null && isRecent;
 }
 

@@ -69,6 +69,8 @@ export class StorageStatus {
   /** The versions that this host has assigned as the primary. */
   #assigned: { readonly epoch: number; readonly times: VersionTimes } = { epoch: 0, times: [] };
   readonly #known: VersionTracker;
+  /** True from the start of an initial copy until the replica is first in sync. */
+  #isNew = false;
 
   constructor(options: { self: HostId; desired: DesiredStorage; state: StorageState }) {
     this.#self = options.self;
@@ -141,6 +143,7 @@ export class StorageStatus {
     if (driver === 'local') return localRow(name, id, this.desired.epoch);
     const { role, epoch, version, since, from, past = [], inherited, failover } = this.state;
     const { isFit } = this.fitness();
+    this.#isNew = role === 'none' || (this.#isNew && role === 'copy' && !isFit);
     const { receivedAtMs, quarantined } = this;
     const { newest } = this.#known;
     const hasNewest = epoch > newest.epoch || (epoch === newest.epoch && version >= newest.version);
@@ -159,7 +162,7 @@ export class StorageStatus {
       version,
       lagMs: lagMs === null ? null : Math.round(lagMs / 100) * 100,
       isInSync: isFit,
-      ...(role === 'copy' && { hasReplica: true }),
+      ...(role === 'copy' && { hasReplica: true, ...(this.#isNew && { isNew: true }) }),
       ...(isResting && receivedAtMs !== null && { receivedAtMs }),
       ...(!isFit && quarantined !== null && { quarantined }),
       // If an up-to-date replica has not been measured since the daemon started, report the primary's size for it.

@@ -22,7 +22,7 @@ import { isOnline } from '../../../crdt/model.ts';
  * Why a replica cannot take over.
  * - `behind`: it lags or is offline.
  * - `stuck`: replication failed.
- * - `rejoining`: it has just got a new primary, restarted or caught up, and is not confirmed yet.
+ * - `rejoining`: it has just got a new primary or its initial copy, restarted or caught up, and is not confirmed yet.
  * - `initial`: its initial copy has not reported progress yet.
  * - `copying`: its initial copy is in progress.
  */
@@ -91,6 +91,10 @@ function causeOf(others: readonly Replica[]): Pick<Symptom, 'cause'> {
 
 function holdOf(others: readonly Replica[]): Pick<Symptom, 'holdMs'> {
   if (others.some(({ obstacle }) => obstacle === 'rejoining')) return { holdMs: rejoinMs };
+  // An initial copy takes the primary's disk and network, so the other replicas fall behind for a while.
+  const isCopying = others.some(({ obstacle }) => obstacle === 'copying');
+  if (isCopying && others.every(({ obstacle, isDead }) => obstacle !== 'stuck' && isDead !== true))
+    return { holdMs: rejoinMs };
   const holds = others.flatMap(({ obstacle = 'behind' }) => holdsMs[obstacle] ?? []);
   return holds.length === 0 ? {} : { holdMs: Math.min(...holds) };
 }
@@ -151,6 +155,9 @@ function replicaState({ host, row }: HostReport, epoch: number, storage: Storage
     return { name, why, obstacle: 'stuck', fullDisk };
   }
   if (row?.isInSync === true && row.epoch >= epoch) return { name, why: '' };
+  // An initial copy is as old as its transfer took.
+  if (row?.isNew === true && row.reason === null)
+    return { name, why: `${whyNot(row)} after its initial copy`, obstacle: 'rejoining' };
   if (row !== undefined && isRejoining(row, epoch, replicaLagMsMax(storage)))
     return { name, why: 'has not confirmed its replica with the primary', obstacle: 'rejoining' };
   return { name, why: whyNot(row), obstacle: obstacleOf(row) };

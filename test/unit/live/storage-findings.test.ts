@@ -43,7 +43,7 @@ describe('when no replica can take over', () => {
   const absent = { state: 'absent', epoch: 0, lagMs: null, isInSync: false };
   const behind = { lagMs: 10_100, isInSync: false };
   /** Makes all standbys report `row` for `seconds`. Returns whether `status` showed no missing replica during that time. */
-  let isOkFor: (seconds: number, row: object) => boolean;
+  let isOkFor: (seconds: number, row: object, first?: object) => boolean;
 
   beforeEach(() => {
     const { node, leases } = world;
@@ -51,8 +51,8 @@ describe('when no replica can take over', () => {
     const now = (): number => node.wallMs;
     const clock = { monotonicMs: now, wallMs: now, setTimer: () => ({ cancel: () => undefined }) };
     const watch = new AlertWatch({ node, leases, clock, version: '', faults: () => [] });
-    isOkFor = (seconds, row) => {
-      for (const host of standbys) reportStorage(host, row);
+    isOkFor = (seconds, row, first = row) => {
+      for (const host of standbys) reportStorage(host, host === standbys[0] ? first : row);
       let isOk = true;
       for (let second = 0; second < seconds; second++) {
         watch.look();
@@ -73,10 +73,16 @@ describe('when no replica can take over', () => {
     ['follows a new primary', { epoch: 3, lagMs: null }],
     ['has restarted', { lagMs: null }],
     ['has caught up', { lagMs: 0 }],
+    ['has just finished its initial copy', { lagMs: 25_000, isNew: true }],
   ])('waits 40 s for a replica that %s, even while another one is offline', (_, row) => {
     world.node.kill(standbys[0]!);
     const rejoining = { ...row, isInSync: false };
     expect([isOkFor(40, rejoining), isOkFor(1, rejoining)]).toEqual([true, false]);
+  });
+
+  test('waits 40 s for a replica that falls behind during the initial copy of another', () => {
+    const copying = { ...absent, progress: 'initial copy: 1 GB of about 9 GB' };
+    expect([isOkFor(40, copying, behind), isOkFor(1, copying, behind)]).toEqual([true, false]);
   });
 
   test('raises an alert within 15 s if the initial copy fails', () => {

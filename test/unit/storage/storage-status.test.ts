@@ -106,3 +106,21 @@ test('confirms a standby up to the last moment at which its version had every wr
   expect(confirm(6, 54_000, { version: 6, epoch: 2 })).toEqual([]);
   expect(confirm(6, 54_000, { version: 6, state: 'absent' })).toEqual([]);
 });
+
+test('marks a replica as new from its initial copy until it is first in sync', () => {
+  const { status, hear } = replica();
+  const copied = status.state;
+  status.state = { ...copied, role: 'none' };
+  hear(5, 0);
+  status.row(0);
+  hear(6, 1_000);
+  hear(9, 20_000);
+  status.state = copied;
+  expect(status.row(20_000)).toMatchObject({ isInSync: false, isNew: true });
+  status.state = { ...copied, version: 9 };
+  expect(status.row(20_000).isInSync).toBe(true);
+  hear(10, 21_000);
+  hear(12, 40_000);
+  expect(status.row(40_000).isInSync).toBe(false);
+  expect(status.row(40_000)).not.toHaveProperty('isNew');
+});
