@@ -40,7 +40,7 @@ export default definePlugin({
     }),
     handle(commands['project copy-dir'], {
       params: {
-        step: z.enum(['measure', 'copy', 'finish', 'measure-original', 'set-aside']),
+        step: z.enum(['measure', 'copy', 'finish', 'measure-original', 'quarantine']),
         paths: z.array(z.string().max(4_096)).max(100),
         run: z.string().regex(/^\w{1,40}$/),
         sinceMs: z.number().optional(),

@@ -79,7 +79,7 @@ export async function importDirectories(
     running: services.filter((one) => one.isEnabled && mounts.some((put) => put.object === one.id)),
     step: (step, sinceMs) => {
       const call = callOf('project/copy-dir', { project, paths: [...paths], step, run, sinceMs });
-      return runOn(step === 'set-aside' ? detached(context) : context, host, call);
+      return runOn(step === 'quarantine' ? detached(context) : context, host, call);
     },
   };
   return await (undo ? restoreOriginals : importCopies)(context, work, given.dryRun);
@@ -194,7 +194,7 @@ async function copyAndSwitch(
   } catch (error) {
     await start({ message: `${message}: start the services again` });
     if (importedDirectories(servicesOf(node, project)).includes(paths[0]!)) throw error;
-    await work.step('set-aside').catch((cause: unknown) => {
+    await work.step('quarantine').catch((cause: unknown) => {
       context.progress(`warning: the unused copy is still in ${storage.path}: ${reasonOf(cause)}`);
     });
     refuse(`cannot ${message}: ${reasonOf(error)}`, 'it continues with the original');
@@ -240,7 +240,7 @@ async function restoreOriginals(
       `run \`trellis project start ${project}\``,
     );
   }
-  const { kept = [] } = await work.step('set-aside');
+  const { kept = [] } = await work.step('quarantine');
   const done = `${project} mounts ${what} of ${host.name} again`;
   await awaitStart(context, names, { done, todo: `\`trellis ps --project ${project}\`` });
   const result = [

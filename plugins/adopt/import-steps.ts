@@ -24,7 +24,7 @@ import { inspectContainers, isManaged, type Container } from './originals.ts';
 import { assertUnshared } from './survey.ts';
 
 export interface Step {
-  readonly step: 'measure' | 'copy' | 'finish' | 'measure-original' | 'set-aside';
+  readonly step: 'measure' | 'copy' | 'finish' | 'measure-original' | 'quarantine';
   readonly project: string;
   readonly paths: readonly string[];
   /** Identifies one run of the command. */
@@ -45,7 +45,7 @@ export async function runStep(context: OperationContext, given: Step): Promise<C
   const target = join(root, stagingPrefix + given.run);
   const isMounted = (): boolean =>
     importedDirectories(servicesOf(node, project)).some((one) => paths.includes(one));
-  if (step === 'set-aside') {
+  if (step === 'quarantine') {
     // A canceled step may still be ending, and this host may not have the caller's edit yet.
     const isIdle = (): boolean => !busy.has(root) && !isMounted();
     if (!(await context.timers.poll({ everyMs: 200, timeoutMs: 30_000 }, isIdle)))
