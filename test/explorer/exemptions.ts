@@ -35,7 +35,7 @@ export const exemptions: readonly (readonly [reason: string, commands: readonly 
     ],
   ],
   [
-    'It needs a host directory, which pins a project, so `../sim/host-paths.ci.test.ts` runs it',
+    'It needs a pinned project. The setup runs it for the feature `imported`, and `../sim/host-paths.ci.test.ts` does the rest',
     ['project import-dir', 'host accept-paths'],
   ],
   ['It runs an arbitrary program', ['exec', 'shell', 'console', 'task *', 'job run']],

@@ -70,9 +70,11 @@ export class Generator {
       const own = random.fork(name);
       const isTiered = own.chance(0.08);
       const isChosen = (one: Feature): boolean =>
-        (one === 'secret' && seed % 7 === 0) ||
-        (isTiered && tiers.includes(one)) ||
-        own.chance(one === 'shared-network' ? 0.3 : 0.06);
+        one === 'imported'
+          ? seed > lastFixedSeed && extra === undefined && own.chance(0.25)
+          : (one === 'secret' && seed % 7 === 0) ||
+            (isTiered && tiers.includes(one)) ||
+            own.chance(one === 'shared-network' ? 0.3 : 0.06);
       // Docker Compose refuses to wait for the health of a service without a health check.
       const isAllowed = (one: Feature): boolean => extra !== 'adopted' || one !== 'dependency';
       return { name, features: features.filter(isChosen).filter(isAllowed) };

@@ -81,6 +81,9 @@ export class Operator {
     for (const project of setup.projects.filter((one) => !isAdopted(setup, one))) {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.must(host!.name, `apply -f ${composePath(project)} ${images} --yes`);
+      if (!project.features.includes('imported')) continue;
+      await this.must(host!.name, `apply -f ${composePath(project)} ${images} --wait --yes`);
+      await this.must(host!.name, `project import-dir ${project.name} --yes`);
     }
     for (const line of preparationOf(setup).laterCommands) await this.must('h1', line);
   }

@@ -9,6 +9,7 @@ export const features = [
   'second-volume',
   'proxy',
   'shared-network',
+  'imported',
 ] as const;
 export type Feature = (typeof features)[number];
 
@@ -42,7 +43,11 @@ export function filesOf(project: Project, settings: object = {}): Readonly<Recor
     ...common,
     environment: { PROJECT: name },
     ports: [`${portOf(project)}:80`],
-    volumes: [`data:${dataPath}`, `${hostFile}:/host:ro`],
+    volumes: [
+      `data:${dataPath}`,
+      `${hostFile}:/host:ro`,
+      ...(has('imported') ? [`/srv/${name}-media:/media`] : []),
+    ],
     ...(has('secret') && { secrets: ['password'] }),
     ...(has('shared-network') && { networks: ['default', 'shared'] }),
   };
@@ -54,7 +59,9 @@ export function filesOf(project: Project, settings: object = {}): Readonly<Recor
     ...(has('site') && { expose: [80] }),
   };
   const proxy = { ...common, depends_on: { web: { condition: 'service_started', restart: true } } };
-  const hasWeb = project.features.some((one) => one !== 'secret' && one !== 'shared-network');
+  const hasWeb = project.features.some(
+    (one) => !['secret', 'shared-network', 'imported'].includes(one),
+  );
   const compose = {
     services: { db, ...(hasWeb && { web }), ...(has('proxy') && { proxy }) },
     ...(has('shared-network') && { networks: { shared: { name: 'shared' } } }),
@@ -68,5 +75,9 @@ export function filesOf(project: Project, settings: object = {}): Readonly<Recor
       }),
     },
   };
-  return { [composePath(project)]: stringify(compose), [`/root/${name}/password`]: firstPassword };
+  return {
+    [composePath(project)]: stringify(compose),
+    [`/root/${name}/password`]: firstPassword,
+    ...(has('imported') && { [`/srv/${name}-media/photo`]: 'photo' }),
+  };
 }
