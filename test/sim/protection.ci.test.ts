@@ -18,7 +18,8 @@ const files = {
   '/srv/media/photo': 'photo',
   '/root/share/compose.yaml': `x-trellis: { paths: { /srv/share: shared } }
 services:
-  app: { image: '${image}', restart: always, volumes: ['/srv/share:/share'] }`,
+  app: { image: '${image}', restart: always, volumes: ['/srv/share:/share'] }
+  db: { image: '${image}', restart: always }`,
   '/root/a/compose.yaml': large,
   '/root/b/compose.yaml': large,
   '/root/c/compose.yaml': large,
@@ -64,9 +65,19 @@ const phases = {
   ],
   'too little memory': [`${apply('b')} --init-on h1`, 'wait: 60s', 'h3: status', 'h3: alert ls'],
   'less memory needed': ['h1: down b --yes', 'wait: 20s', 'h3: status'],
-  'missing path': [
+  'path missing everywhere': [
     `${apply('share')} --init-on h1`,
     'wait: 10s',
+    'h3: project show share',
+  ],
+  'path missing on the standby': [
+    'h1: write /srv/share/file text',
+    'wait: 40s',
+    'h3: project show share',
+  ],
+  'path provided': [
+    'h2: write /srv/share/file text',
+    'wait: 40s',
     'h3: project show share',
     'h1: down share --yes',
   ],
@@ -154,10 +165,12 @@ describe('a project', () => {
     expect(outputOf('less memory needed', 'status').code).toBe(0);
   });
 
-  test('is not protected if its standby lacks a path', () => {
-    expect(outputOf('missing path', 'project show').text).toMatch(
-      /^share cannot fail over from h1 .*h2 has no \/srv\/share/m,
-    );
+  test('is not protected until its standby has a path that it needs', () => {
+    for (const phase of ['path missing everywhere', 'path missing on the standby'] as const)
+      expect(outputOf(phase, 'project show').text, phase).toMatch(
+        /^share cannot fail over from h1 .*h2 has no \/srv\/share/m,
+      );
+    expect(outputOf('path provided', 'project show').text).toContain('protected; ready on h2');
   });
 
   test('whose standby is off is unprotected in every view', () => {

@@ -157,6 +157,15 @@ export class ContainerEngine implements Freezer {
       .find((idOrName) => this.findNetwork(idOrName) === undefined);
   }
 
+  #assertSources(mounts: readonly Pick<Mount, 'Type' | 'Source'>[]): void {
+    const { files } = this.#machine;
+    const missing = mounts.find(
+      ({ Type, Source }) => Type === 'bind' && files.find(Source) === null,
+    );
+    if (missing !== undefined)
+      throw engineError(400, `bind source path does not exist: ${missing.Source}`);
+  }
+
   find(idOrName: string): Container {
     const found =
       this.containers.get(idOrName) ??
@@ -171,6 +180,7 @@ export class ContainerEngine implements Freezer {
     if (this.containers.values().some((one) => one.name === name))
       throw engineError(409, `Conflict. The container name "/${name}" is already in use`);
     if (files.isFull) throw engineError(500, 'no space left on device');
+    this.#assertSources(options.HostConfig?.Mounts ?? []);
     const container: Container = {
       id: Buffer.from(kernel.random.bytes(32)).toString('hex'),
       name,
@@ -209,9 +219,7 @@ export class ContainerEngine implements Freezer {
     for (const bind of container.options.HostConfig?.Binds ?? [])
       files.makeDirectories(bind.split(':')[0]!);
     const binds = container.mounts.filter(({ Type }) => Type === 'bind');
-    const missing = binds.find(({ Source }) => files.find(Source) === null);
-    if (missing !== undefined)
-      throw engineError(400, `bind source path does not exist: ${missing.Source}`);
+    this.#assertSources(binds);
     container.mounted = new Map(binds.map((one) => [one.Destination, files.get(one.Source)]));
     for (const { Type, Source } of container.mounts)
       if (Type === 'volume' && !files.isFull)
