@@ -194,6 +194,22 @@ secrets: { key: { file: ./key } }`;
     await move('h2');
   });
 
+  it('makes a standby unfit only while another network has the name of its own', async () => {
+    const host = cluster.bed.host(2);
+    const name = (
+      await host.mustExec("docker network ls -f name=-shop --format '{{.Name}}'")
+    ).trim();
+    // The daemon would recreate the network at once.
+    await cluster.signalDaemon(2, 'TERM');
+    await host.mustExec(`docker network rm ${name} && docker network create ${name}`);
+    await cluster.startDaemon(2);
+    const advice = async () => /`(docker network rm \w+)`/.exec(JSON.stringify(await h3()))?.[1];
+    const command = await eventually(advice, patiently);
+    expect((await h3()).mayTake).toBe(false);
+    await host.mustExec(command);
+    await untilReady();
+  });
+
   it('makes a standby unfit only while another container has its port', async () => {
     const host = cluster.bed.host(2);
     // A running daemon reserves the port.

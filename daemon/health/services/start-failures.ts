@@ -56,7 +56,7 @@ export function afterEnd(seen: SeenInstance): string {
     return `if it is meant to exit, set \`${mayEnd}\` in its file`;
   return hasRun(seen)
     ? `check \`trellis logs ${service}\``
-    : `${runDoctor(seen)} to check the host and its container engine; if the error is about a setting, \`trellis service show ${service}\` lists them`;
+    : `fix that on ${seen.host}, where Trellis keeps retrying; if the error is about a setting, \`trellis service show ${service}\` lists them`;
 }
 
 export function kernelTodo(seen: SeenInstance, { code, command }: KernelProblem): string {

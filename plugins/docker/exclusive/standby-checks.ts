@@ -9,7 +9,7 @@ import { orNull } from '../../shared/system-calls.ts';
 import { type Observed, indexByName, isActive } from '../containers/diff.ts';
 import { missingDevice } from '../containers/host-resources.ts';
 import type { ReconcilerParts } from '../containers/reconciler-parts.ts';
-import { listNetworks } from '../network/bridges.ts';
+import { isForeignNetwork, listNetworks } from '../network/bridges.ts';
 
 export type Obstacle = Reason<'port-taken' | 'disk-full' | 'missing-device'>;
 
@@ -83,13 +83,16 @@ export class StandbyChecks {
     const { engine, network, images } = this.#parts;
     const networks = await listNetworks(engine);
     const existing = new Set(networks.flatMap(({ Id, Name }) => [Id, Name]));
+    const taken = new Set(networks.filter(isForeignNetwork).map(({ Name }) => Name));
     const withImage = this.#withImage;
     const check = async ({ id, networkIds = {}, imageId }: Observed): Promise<void> => {
       // A container that has run looks for its networks by ID, so a new network of the same name does not help it.
       const [lost] = Object.entries(networkIds).flatMap(([name, networkId]) =>
-        name.startsWith(network.name) && !existing.has(networkId || name) ? name : [],
+        name.startsWith(network.name) && (taken.has(name) || !existing.has(networkId || name))
+          ? name
+          : [],
       );
-      if (lost !== undefined) return this.addDefect(id, `network ${lost} was removed`);
+      if (lost !== undefined) return this.addDefect(id, `network ${lost} was removed or replaced`);
       if (imageId === undefined || withImage.has(id)) return;
       if ((await images.local.inspect(imageId)) !== null) withImage.add(id);
       else this.addDefect(id, 'its image was removed');

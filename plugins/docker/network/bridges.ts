@@ -28,11 +28,31 @@ export function listNetworks(engine: Engine, host?: Self): Promise<NetworkInspec
   );
 }
 
+/** Whether the network was created by something other than Trellis. */
+export function isForeignNetwork({ Labels }: NetworkInspectInfo): boolean {
+  return Labels?.[label.cluster] === undefined;
+}
+
+export function foreignNetworkError({ Name, Id }: NetworkInspectInfo): Error {
+  const todo = `remove it with \`docker network rm ${Id.slice(0, 12)}\``;
+  return conflict(`another program has created a network named ${Name}; ${todo}`, todo);
+}
+
 /** Returns null if the network does not exist. */
-export function inspectNetwork(engine: Engine, name: string): Promise<NetworkInspectInfo | null> {
-  return unlessMissing(
-    engine.call(`inspect network ${name}`, () => engine.docker.getNetwork(name).inspect()),
-  );
+export async function inspectNetwork(
+  engine: Engine,
+  name: string,
+): Promise<NetworkInspectInfo | null> {
+  try {
+    return await unlessMissing(
+      engine.call(`inspect network ${name}`, () => engine.docker.getNetwork(name).inspect()),
+    );
+  } catch (error) {
+    // Docker before 25 allows two networks with one name, and then refuses to use either by that name.
+    const networks = statusIn(error) === 400 ? await listNetworks(engine) : [];
+    const foreign = networks.find((one) => one.Name === name && isForeignNetwork(one));
+    throw foreign === undefined ? error : foreignNetworkError(foreign);
+  }
 }
 
 export async function removeNetwork(engine: Engine, name: string, id = name): Promise<void> {

@@ -23,6 +23,8 @@ import {
   usedSubnets,
   listNetworks,
   inspectNetwork,
+  isForeignNetwork,
+  foreignNetworkError,
   removeNetwork,
   createBridge,
   tryFreeSubnets,
@@ -241,6 +243,7 @@ export class SharedNetworks {
 
   async #findOrCreate({ name, range }: SharedNetwork): Promise<void> {
     const found = await inspectNetwork(this.#engine, name);
+    if (found !== null && isForeignNetwork(found)) throw foreignNetworkError(found);
     // Record the bridge of an existing network too, because Docker may have created the network after our request timed
     // out.
     if (found !== null) {

@@ -6,6 +6,7 @@ import type { Observed } from '../../../plugins/docker/containers/diff.ts';
 import type { ReconcilerParts } from '../../../plugins/docker/containers/reconciler-parts.ts';
 import { Gates } from '../../../plugins/docker/exclusive/gates.ts';
 import { StandbyChecks } from '../../../plugins/docker/exclusive/standby-checks.ts';
+import { label } from '../../../plugins/docker/labels.ts';
 import { Timers } from '../../../plugins/timers.ts';
 
 const db = {
@@ -29,7 +30,11 @@ function standby() {
     context: { timers },
     network: { name: 'trellis' },
     engine: {
-      call: () => Promise.resolve([{ Id: 'new', Name: 'trellis-shop' }]),
+      call: () =>
+        Promise.resolve([
+          { Id: 'new', Name: 'trellis-shop', Labels: { [label.cluster]: 'cluster' } },
+          { Id: 'foreign', Name: 'trellis-wiki', Labels: {} },
+        ]),
       setup: () => Promise.resolve({ DockerRootDir: '/nowhere' }),
     },
     images: { local: { inspect } },
@@ -50,8 +55,9 @@ test.each([
   // Podman reports the name as the ID.
   [{ 'trellis-shop': 'trellis-shop' }, null],
   [{ host: 'other' }, null],
-  [{ 'trellis-shop': 'old' }, 'network trellis-shop was removed'],
-  [{ 'trellis-blog': '' }, 'network trellis-blog was removed'],
+  [{ 'trellis-shop': 'old' }, 'network trellis-shop was removed or replaced'],
+  [{ 'trellis-wiki': '' }, 'network trellis-wiki was removed or replaced'],
+  [{ 'trellis-blog': '' }, 'network trellis-blog was removed or replaced'],
 ])('a prepared container on the networks %j has the defect %s', async (networkIds, defect) => {
   expect(await standby().check({ networkIds })).toBe(defect);
 });
