@@ -6,6 +6,7 @@ import { listed } from '../../../crdt/listed.ts';
 import type { OperationContext } from '../operation.ts';
 import { reportStep } from '../progress.ts';
 import { until } from '../until.ts';
+import { warningMark } from '../wire.ts';
 import type { MoveAnswer } from './lease-answers.ts';
 import { findLease, leaseWorld, type LeaseParams } from './lease-commands.ts';
 import { candidateRows } from './lease-rows.ts';
@@ -35,17 +36,43 @@ export function withArrival<Given extends MoveParams>(
   { isRetried = false } = {},
 ): typeof move {
   return async (context, given) => {
+    const isAwaited = !given.here && !given.dryRun && !given.noWait;
+    const ended = isAwaited ? failedJobs(leaseWorld(context, given)) : [];
     const answer = await move(context, given);
     const { from, to: host, epoch, name } = answer;
-    if (given.here || given.dryRun || given.noWait || host === null) return answer;
+    if (!isAwaited || host === null) return answer;
     if (host === from && !isRetried) return answer;
     const movedMs = context.clock.monotonicMs();
     const subject = findLease(leaseWorld(context, given), name);
     if (subject.services.length === 0) return answer;
     const { timeoutMs } = given;
-    const readyMs = await waitForArrival(context, subject, { host, epoch, timeoutMs });
-    return { ...answer, tookMs: Math.round(answer.tookMs + readyMs - movedMs), isReady: true };
+    const skipped = subject.services.filter((one) => ended.includes(one));
+    if (skipped.length > 0)
+      context.progress(
+        `${warningMark}not waiting for ${listed(skipped)}: a job had already failed before the move; see \`trellis status\``,
+      );
+    const services = subject.services.filter((one) => !skipped.includes(one));
+    const arrival = { host, epoch, timeoutMs };
+    const readyMs = await waitForArrival(context, { ...subject, services }, arrival);
+    const tookMs = Math.round(answer.tookMs + readyMs - movedMs);
+    return { ...answer, tookMs, ...(skipped.length === 0 && { isReady: true }) };
   };
+}
+
+/** Returns the jobs that have failed, and the services that wait for them. A move is not to blame for those. */
+function failedJobs(world: LeaseWorld): readonly string[] {
+  const all = serviceStates(world);
+  const jobs = all.flatMap(({ row, slots }) =>
+    slots
+      .flatMap(({ instances }) => instances)
+      .some(({ isOnce, state, lastEnd }) => isOnce && state !== 'running' && lastEnd?.exitCode)
+      ? row.name
+      : [],
+  );
+  const blocked = all.flatMap(({ row, waitsFor = '' }) =>
+    jobs.includes(waitsFor) ? row.name : [],
+  );
+  return [...jobs, ...blocked];
 }
 
 /**
