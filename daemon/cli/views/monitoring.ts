@@ -18,6 +18,7 @@ import {
 import { shellQuote } from '../../../crdt/text.ts';
 
 const projectsShownMax = 20;
+const replicationShownMax = 2;
 
 export function statusReport(data: StatusAnswer, { style, params }: ViewContext): string {
   const shown = params['all'] === true ? data.services : [];
@@ -47,7 +48,7 @@ export function statusReport(data: StatusAnswer, { style, params }: ViewContext)
       params['all'] === true ? Infinity : projectsShownMax,
     ),
     ...data.services.filter(hasWarning).map(({ cause }) => cause ?? ''),
-    ...(data.replication ?? []),
+    ...(params['all'] === true ? (data.replication ?? []) : replicationLines(data)),
     ...(params['all'] === true || data.quarantined === undefined
       ? (data.setAside ?? [])
       : [
@@ -95,6 +96,14 @@ function protectionLines(
         : `${project}: ${reason.subject}`;
     return formatReason({ ...reason, subject });
   });
+}
+
+/** A failover adds a line for each project of the lost host, so only the first ones are shown. */
+function replicationLines({ replication = [] }: StatusAnswer): readonly string[] {
+  if (replication.length <= replicationShownMax + 1) return replication;
+  const more = replication.length - replicationShownMax;
+  const rest = `${more} more notes on replication; \`trellis status --all\` lists them`;
+  return [...replication.slice(0, replicationShownMax), rest];
 }
 
 /** Returns the hosts that have yielded, and everything from an older daemon, which reports no verdicts. */

@@ -5,6 +5,7 @@ import { listed } from '../../../crdt/listed.ts';
 import { memoized } from '../../../crdt/memoized.ts';
 import { isOnline } from '../../../crdt/model.ts';
 import { instancesOf } from '../../operations/hosts/host-rows.ts';
+import { reportsOn } from '../../operations/data/replicas.ts';
 import { quorumOf } from '../../operations/environments/quorum.ts';
 import type { CandidateRow } from '../../operations/leases/lease-answers.ts';
 import { candidateRows, isFrozen } from '../../operations/leases/lease-rows.ts';
@@ -137,8 +138,18 @@ function reasonOf(
   const rows = all.filter(
     ({ place, reasons }) => place !== null || reasons.some(({ code }) => code !== 'unfit'),
   );
-  if (rows.length === 0) return noOtherHost(host, formatRefusals(all));
-  return refusal(world, subject, rows, host);
+  if (rows.length > 0) return refusal(world, subject, rows, host);
+  return all.some((row) => lacksReplica(world, subject, row.host))
+    ? preparing('is waiting for its first copy')
+    : noOtherHost(host, formatRefusals(all));
+}
+
+/** Until a standby has heard of the primary's first version, it does not report that its replica is missing. */
+function lacksReplica({ node, view }: LeaseWorld, subject: LeaseSubject, name: string): boolean {
+  const storage = view.storage.get(subject.storage ?? '');
+  if (storage?.driver !== 'sync') return false;
+  const { row } = reportsOn(node, storage).find(({ host }) => host.name === name) ?? {};
+  return row === undefined || row.state === 'absent' || row.epoch === 0;
 }
 
 function isPreparing({ reasons }: CandidateRow): boolean {

@@ -39,6 +39,13 @@ beforeEach(async () => {
   for (const host of standbys) reportStorage(host, {});
 });
 
+test('a new storage is preparing while its standbys have not heard of its first version', () => {
+  const verdicts = () => world.look().protection.map(({ state }) => state);
+  expect(verdicts()).toEqual(['protected']);
+  for (const host of standbys) reportStorage(host, { state: 'absent', epoch: 0, version: 0 });
+  expect(verdicts()).toEqual(['preparing']);
+});
+
 describe('when no replica can take over', () => {
   const absent = { state: 'absent', epoch: 0, lagMs: null, isInSync: false };
   const behind = { lagMs: 10_100, isInSync: false };
@@ -155,6 +162,16 @@ test('status has one short line for all quarantined data, unless everything is r
       .filter((line) => /quarantined|aside-/.test(line));
   expect(lines({})).toEqual(['shop: some data is quarantined; see `trellis storage quarantined`']);
   expect(lines({ all: true }).join()).toContain('trellis storage discard shop aside-');
+});
+
+test('status shortens the notes on a failover of many projects, unless everything is requested', () => {
+  const style = { good: String, bad: String, warn: String, dim: String, bold: String };
+  const replication = Array.from({ length: 30 }, (_, index) => `storage s${index}: failed over`);
+  const report = (params: Record<string, boolean>): string =>
+    statusReport({ ...statusIn(world.look()), replication }, { style, params });
+  expect(report({}).match(/failed over/g)).toHaveLength(2);
+  expect(report({})).toContain('28 more notes on replication; `trellis status --all` lists them');
+  expect(report({ all: true }).match(/failed over/g)).toHaveLength(30);
 });
 
 test("reports only the primary's old files after a storage conversion", () => {
