@@ -57,6 +57,7 @@ export async function readParams(
     'log/search': [{ tail: 10_000 }],
     'plan/show': [{}, file, { ...file, overwrite: true }],
     'project/ground': [{ project: 'shop' }],
+    'project/host-dirs': [{ project: 'shop' }],
     'project/show': [{ project: 'shop' }],
     'project/variables': [{ source: 'shop' }],
     'project/versions': versions.map(({ version }) => ({ project: 'shop', version })),
