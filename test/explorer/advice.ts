@@ -111,7 +111,8 @@ async function follow(run: Run, host: HostState, finding: Finding): Promise<bool
   const untilMs = run.cluster.nowMs() + startMsMax;
   for (const { client, kept } of down) {
     const { name } = client.project;
-    const mustStart = first.startsWith(`lease force-active ${name} `);
+    // If the command failed, only the prerequisite that its error named has run.
+    const mustStart = result.code === 0 && first.startsWith(`lease force-active ${name} `);
     while (!client.isServed && run.cluster.nowMs() < untilMs) await run.wait(1_000);
     if (client.isServed) {
       const missing = kept.filter((id) => client.lastReply?.writes.includes(id) !== true);

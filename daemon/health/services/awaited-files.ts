@@ -104,7 +104,10 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
   const dead =
     current[0] ??
     (listed.length > 0 ? undefined : silent.find(({ liveness }) => liveness === 'dead'));
-  const unreported = silent.flatMap(({ name }) => (name === dead?.name ? [] : name));
+  const offline = copies.filter(({ isAlive }) => !isAlive);
+  const unreported = [...new Set([...silent, ...offline].map(({ name }) => name))].filter(
+    (name) => name !== dead?.name,
+  );
   if (dead !== undefined) return { ...found, host: dead.name, unreported };
   // Without a set of current copies, a host that has just started may still report the latest writes.
   if (listed.length === 0 && silent.some(({ id }) => eligible.includes(id))) return null;

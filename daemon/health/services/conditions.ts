@@ -308,7 +308,7 @@ export interface AwaitedFiles {
   /** An online host that may run the service, if one is known to have no copy. */
   readonly spareHost?: string | undefined;
   readonly hasBackups?: boolean;
-  /** The other hosts that may have a replica, but are offline or starting and have not reported it. */
+  /** The other hosts that may have a replica, but are offline, or are starting and have not reported it. */
   readonly unreported?: readonly string[];
   /** Whether the storage is replicated, so that an operator can force another host to take over. */
   readonly isCopied: boolean;
