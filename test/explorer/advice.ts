@@ -66,6 +66,9 @@ export async function checkAdvice(
     const isQuery = 'isMutation' in definition && !definition.isMutation;
     // Simulated machines have no logs, and little for `doctor` to probe.
     if (!isQuery || / [A-Z]+( |$)|^(logs|doctor) /.test(line)) continue;
+    // Another finding says how to bring that host back.
+    const target = run.state.host(/--host (\S+)/.exec(line)?.[1] ?? host.name);
+    if (target?.hasDaemon === false || target?.isIsolated === !host.isIsolated) continue;
     const output = outputOf(await run.operator.run(host.name, line));
     if (/^error [A-Z_]+/m.test(output)) throw fail(line, output);
   }

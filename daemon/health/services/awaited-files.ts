@@ -97,6 +97,9 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
       mayRunStorage(node, storage, { ...host, isDrained: false }),
   );
   if (drained !== undefined) return { ...found, host: drained.name, absence: 'drained' };
+  // A takeover cannot start services that the plan has no host for. That has advice of its own.
+  if (usable[0] !== undefined && !members.some(({ roles }) => roles.includes(storage.role)))
+    return null;
   if (usable[0] !== undefined) return { ...found, host: usable[0].name, absence: 'ineligible' };
   const silent = members.filter(
     ({ id, roles }) => roles.includes(storage.role) && !barred.has(id) && !reports(id),
