@@ -33,9 +33,9 @@ export function isForeignNetwork({ Labels }: NetworkInspectInfo): boolean {
   return Labels?.[label.cluster] === undefined;
 }
 
-export function foreignNetworkError({ Name, Id }: NetworkInspectInfo): Error {
-  const todo = `remove it with \`docker network rm ${Id.slice(0, 12)}\``;
-  return conflict(`another program has created a network named ${Name}; ${todo}`, todo);
+export function foreignNetworkError({ Id }: NetworkInspectInfo): Error {
+  const todo = `run \`docker network rm ${Id.slice(0, 12)}\``;
+  return conflict(`another network has its network's name; ${todo}`, todo);
 }
 
 /** Returns null if the network does not exist. */
