@@ -191,6 +191,10 @@ it('a failover reports the missing writes and their host, which keeps them when 
   expect(lostWrites).toMatchObject({ dataAt: expect.any(String), missingMs: expect.any(Number) });
   expect(hosts.map(({ state }) => state)).not.toContain('failed');
   expect(await output(1, 'findings')).toMatch(/missing[^]*h1|h1[^]*missing/);
+  // Chromium aborts its requests when a starting container adds a network interface to its host.
+  const isRunning = async (): Promise<boolean> =>
+    (await cluster.ps(1)).some(({ host, state }) => host !== 'h1' && state === 'running');
+  await eventually(isRunning, { withinMs: 60_000, everyMs: 200 });
   const card = (await openStorageView()).getByRole('region', { name: 'notes' });
   await card.getByText(lostWrites!.text).waitFor();
 
