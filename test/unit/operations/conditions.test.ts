@@ -236,9 +236,7 @@ describe('instance condition', () => {
     const todo = (changes: Partial<SeenInstance>) =>
       evaluateInstance(seen({ state: 'failed', ...changes })).todo;
     const failed = 'START_FAILED: site-0 did not start: ';
-    const show = expect.stringMatching(
-      /^run `trellis doctor --host h1` .*container engine.*`trellis service show site`/,
-    );
+    const show = expect.stringMatching(/^fix that on h1, .*`trellis service show site`/);
     expect(todo({ reason: `${failed}no such device` })).toEqual(show);
     expect(todo({ lastEnd: { ...end('exit code unknown'), exitCode: null } })).toEqual(show);
     const logs = 'check `trellis logs site`';
