@@ -36,6 +36,21 @@ export async function hasEntries(path: string): Promise<boolean> {
   return false;
 }
 
+/**
+ * Empties a directory if it holds nothing but directories. Docker creates such directories for the mounts of a container
+ * that is started by hand on a standby, and they are not data.
+ */
+export async function removeBareDirectories(path: string): Promise<void> {
+  const found = [path];
+  for (const directory of found)
+    for await (const entry of (await orNull(opendir(directory))) ?? []) {
+      if (!entry.isDirectory() || found.length > entriesMax) return;
+      if (entry.name !== 'lost+found') found.push(join(directory, entry.name));
+    }
+  for (const directory of found.slice(1).toReversed())
+    await orNull(rmdir(directory), ['ENOENT', 'ENOTEMPTY', 'EBUSY']);
+}
+
 export async function inspectPath(path: string): Promise<PathContents> {
   return { hasFiles: await hasEntries(path), full: await fullDirectories(path) };
 }

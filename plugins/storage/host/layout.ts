@@ -19,7 +19,14 @@ import type { InheritedVersion, StorageVersion } from '../../../crdt/facts/stora
 import { missingDirectoryMessage } from '../../../crdt/storage-path.ts';
 import { Quarantine, previousReplicaName, isQuarantineName } from './quarantine.ts';
 import { Subvolumes } from './btrfs/subvolumes.ts';
-import { bootId, hasEntries, exists, makeMovable, workDirectory } from './files.ts';
+import {
+  bootId,
+  hasEntries,
+  exists,
+  makeMovable,
+  removeBareDirectories,
+  workDirectory,
+} from './files.ts';
 import { oneAtATime } from '../../shared/one-at-a-time.ts';
 import { hasReplacedRoot, rootsOf, withoutRoot, type Roots } from './roots.ts';
 import type { Basis } from './rsync/copy.ts';
@@ -304,6 +311,7 @@ export class Layout {
 
   async #finishPromotion(state: StorageState): Promise<StorageState> {
     if (await exists(this.copy)) {
+      await removeBareDirectories(this.path);
       await this.setAside(`before-${state.epoch}`);
       await rm(this.path, { recursive: true, force: true });
       await rename(this.copy, this.path);

@@ -1,7 +1,7 @@
 /** Tests replication with btrfs snapshots between storage plugins, using real pools. */
 import { randomBytes } from 'node:crypto';
 import { readFileSync, readdirSync } from 'node:fs';
-import { writeFileSync } from 'node:fs';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { measureFor } from '../../await.ts';
@@ -50,8 +50,11 @@ test('lets the old primary keep and restore its unreplicated writes after a fail
   rig.cut.add(a.id);
   put(a, 'mark', 'unreplicated');
 
+  // Docker creates the directories of a container's mounts when someone starts it on a standby.
+  mkdirSync(join(b.path, 'volumes/data'), { recursive: true });
   await rig.promote(b, 2);
   expect(get(b, 'mark')).toBe('replicated');
+  expect(quarantinedDirs(b)).toEqual([]);
   expect(b.row()?.failover).toMatchObject({ host: a.id, epoch: 1, missingMs: expect.any(Number) });
   put(b, 'mark', 'after');
 

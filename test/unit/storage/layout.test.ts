@@ -413,3 +413,18 @@ test('quarantines files in the way when a replica is promoted, instead of overwr
   expect(readFileSync(join(work, 'aside-before-2', 'row'), 'utf8')).toBe('in the way');
   expect(existsSync(layout.copy)).toBe(false);
 });
+
+test('quarantines no directories that Docker created on a standby, but keeps them beside a file', async () => {
+  const layout = new Layout(path, 'x');
+  await layout.open();
+  put(layout.copy, 'copied');
+  mkdirSync(join(path, 'volumes/data'), { recursive: true });
+  const active = await layout.promote(state({}), 2);
+  expect(await layout.quarantined.list()).toEqual([]);
+
+  const replica = await layout.demote(await layout.leave(active), true);
+  mkdirSync(join(path, 'volumes/empty'), { recursive: true });
+  put(join(path, 'volumes/data'), 'in the way');
+  await layout.promote(replica, 3);
+  expect(readdirSync(join(work, 'aside-before-3/volumes')).toSorted()).toEqual(['data', 'empty']);
+});

@@ -19,7 +19,13 @@ import { basename, join } from 'node:path';
 import { runTool } from '../../../shared/tools.ts';
 import { Quarantine } from '../quarantine.ts';
 import { mountAt } from '../../../shared/disks.ts';
-import { hasEntries, exists, removeIfEmpty, workDirectory } from '../files.ts';
+import {
+  hasEntries,
+  exists,
+  removeBareDirectories,
+  removeIfEmpty,
+  workDirectory,
+} from '../files.ts';
 import { assertFreeSpace } from '../disk-space.ts';
 import { deleteSubvolumes, isSubvolume, run, snapshot, snapshotsDiffer } from './commands.ts';
 import { setFstabEntry } from '../../../shared/fstab.ts';
@@ -125,6 +131,7 @@ export class Subvolumes {
     await mkdir(this.path, { recursive: true, mode: 0o700 });
     if (await this.#isMounted()) return;
     await this.unmount();
+    await removeBareDirectories(this.path);
     if (await hasEntries(this.path)) {
       await this.#quarantined.add(this.path, name);
       await mkdir(this.path, { mode: 0o700 });
