@@ -12,9 +12,13 @@ import type { AnswerTo } from '../operations/call.ts';
 
 /**
  * Lists the consequences and asks for confirmation. Throws REFUSED_UNCONFIRMED if the user declines or standard input
- * is not a terminal.
+ * is not a terminal. `flags` are the flags that skip all of the command's prompts, if `--yes` is not enough.
  */
-export async function askForConfirmation(run: Run, losses: readonly string[]): Promise<void> {
+export async function askForConfirmation(
+  run: Run,
+  losses: readonly string[],
+  flags?: string,
+): Promise<void> {
   if (losses.length === 0 || run.options.isConfirmed) return;
   const action = `\`trellis ${run.command.words.join(' ')}\``;
   for (const line of losses) run.terminal.note(`  ${plainText(line)}`);
@@ -22,7 +26,11 @@ export async function askForConfirmation(run: Run, losses: readonly string[]): P
     ? await run.terminal.ask(`Continue${await placeOf(run)}? [y/N] `)
     : 'no';
   if (!/^y(es)?$/i.test(answer.trim()))
-    throw new ClusterError('REFUSED_UNCONFIRMED', { action, plan: losses });
+    throw new ClusterError('REFUSED_UNCONFIRMED', {
+      action,
+      plan: losses,
+      ...(flags && { flags }),
+    });
 }
 
 /** Returns ' in ENV' if the command names an environment or the cluster has several. */

@@ -13,9 +13,10 @@ export async function run(run: Run): Promise<void> {
   const preview = await dryRun(run);
   if (params['dryRun'] === true) return show(run, preview);
   const { plan = [], from } = preview;
-  await askForConfirmation(run, plan);
   const { name, confirm } = params;
   const expected = Array.isArray(name) ? name.join(' ') : null;
+  const argument = expected === null ? 'ENV' : JSON.stringify(expected);
+  await askForConfirmation(run, plan, `--yes --confirm ${argument}`);
   const what = expected === null ? 'the environment name' : `"${expected}"`;
   const given =
     typeof confirm === 'string'
@@ -27,7 +28,7 @@ export async function run(run: Run): Promise<void> {
     throw new ClusterError('CONFIRMATION_NEEDED', {
       action: `\`trellis ${command.words.join(' ')}\``,
       risk: plan[1] ?? 'two hosts may run the same workload at once',
-      confirm: expected === null ? 'ENV' : JSON.stringify(expected),
+      confirm: argument,
       plan,
     });
   }

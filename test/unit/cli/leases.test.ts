@@ -193,6 +193,7 @@ test('force-active requires two confirmations, given as flags or at prompts', as
   const nobody = await cli(argv, answers);
   expect([nobody.exit, nobody.asked.length]).toEqual([3, 1]);
   expect(nobody.stderr).toContain('REFUSED_UNCONFIRMED');
+  expect(nobody.stderr).toContain('run it again with --yes --confirm "db"');
   const once = await cli([...argv, '--yes'], answers);
   expect([once.exit, once.asked.length]).toEqual([3, 1]);
   expect(once.stderr).toContain('CONFIRMATION_NEEDED');
