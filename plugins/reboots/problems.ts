@@ -68,7 +68,8 @@ function rebooted(node: NodeApi, nowMs: number): readonly Symptom[] {
     const [first, last] = [group[0]!, group.at(-1)!];
     const names = group.map(({ status }) => status.host.name);
     const unclean = group.flatMap(({ status, reboot }) => (reboot.isClean ? [] : status.host.name));
-    const how = unclean.length === 0 ? 'all after' : `${listed(unclean)} without`;
+    const isSame = unclean.length === 0 || unclean.length === group.length;
+    const how = `${isSame ? 'each' : listed(unclean)} ${unclean.length === 0 ? 'after' : 'without'}`;
     const together = {
       text: `${listed(names)} rebooted between ${utcSecond(first.reboot.atMs)} and ${utcSecond(last.reboot.atMs)}, ${how} a clean shutdown`,
       todo: `run \`trellis alert ack host-rebooted:${names[0]}\` if the cause is known`,

@@ -133,6 +133,7 @@ test('a project that is tied to a failed host says why it stays there', () => {
   const { text } = stepsOf('pinned', 'status')[0]!;
   expect(text).toContain('notes stays on h1 because it mounts /srv/media');
   expect(text).toContain('bring h1 back online; if that host is lost, let another host run fast');
+  expect(text.match(/bring h1 back online/g)).toHaveLength(1);
   expect(text).not.toMatch(/force-active|replica on/);
   const causes = stepsOf('pinned', 'service ls')[0]?.text;
   expect(causes).toMatch(/waiting for h1[^"]*notes stays on h1 because it mounts \/srv\/media/);

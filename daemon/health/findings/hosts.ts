@@ -65,21 +65,13 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     ...services.flatMap(({ alert }) => alert ?? []),
     ...[...leases].flatMap((title) => host.alerts.get(`${leaseAlertKind}:${title}`) ?? []),
   ];
-  const steps = new Set(
-    still.flatMap(({ judged, exclusive }) =>
-      (judged.awaits === name || (judged.code === 'copy' && judged.awaits === undefined)) &&
-      (still.length === 1 || exclusive !== null)
-        ? (judged.todo ?? [])
-        : [],
-    ),
-  );
+  const steps = stepsFor(name, still);
   const isManual = seen.world.view.failover === 'manual' && services.length > 0;
   const todo = isManual
     ? `failover is manual: bring the host back, or move its services with \`trellis host drain ${name}\``
-    : steps.size > 0
-      ? withMore([...steps], stepsMax).join('; ')
-      : (own?.todo ??
-        `check its power and network${still.length > 0 ? '; its services recover when it is back' : ''}. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
+    : (steps ??
+      own?.todo ??
+      `check its power and network${still.length > 0 ? '; its services recover when it is back' : ''}. If it is permanently lost: ${hostRemovalAdvice(seen.world, name)}`);
   const roles = seen.roles.filter(
     (role) => role.hosts.includes(name) && isShortByDeath(role, host.dead),
   );
@@ -106,6 +98,23 @@ function unreachableHostFinding(seen: Situation, host: UnreachableHost): Draft {
     alerts: still.flatMap(({ alert }) => alert ?? []),
     isMore: true,
   };
+}
+
+/** Returns the advice of the services that are down, which asks only once to bring the host back. */
+function stepsFor(host: string, down: readonly UnhealthyService[]): string | null {
+  const judged = down.flatMap(({ judged: one, exclusive }) =>
+    (one.awaits === host || (one.code === 'copy' && one.awaits === undefined)) &&
+    (down.length === 1 || exclusive !== null)
+      ? one
+      : [],
+  );
+  const [first = null, second] = new Set(judged.flatMap(({ todo }) => todo ?? []));
+  if (second === undefined) return first;
+  const steps = judged.flatMap(
+    ({ awaits, ifLost, todo }) => (awaits === undefined ? todo : ifLost) ?? [],
+  );
+  const listed = withMore([...new Set(steps)], stepsMax).join('; ');
+  return `bring ${host} back online; if that host is lost, ${listed}`;
 }
 
 function describeImpact(

@@ -54,6 +54,8 @@ export interface Evaluation {
   readonly isOfPast?: true;
   /** The name of an unreachable host, if that is the only problem. */
   readonly awaits?: string;
+  /** The part of `todo` that applies if that host does not return. */
+  readonly ifLost?: string;
   /** The ID of an alert that already reports the cause, so that the service needs no alert of its own. */
   readonly reportedBy?: string;
 }
@@ -366,7 +368,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     const cause = `${instance} is waiting for ${host}, which is ${isRemoved ? 'gone' : 'unreachable'}: ${files.confinement}`;
     if (isRemoved) return { ...down, cause, todo: change };
     const todo = `bring ${host} back online; if that host is lost, ${change}`;
-    return { ...down, cause, todo, awaits: host };
+    return { ...down, cause, todo, awaits: host, ifLost: change };
   }
   const only = `${instance} cannot start: only ${host} has the latest writes to ${path}, but that host`;
   if (files.absence === 'drained')
@@ -385,6 +387,7 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
     cause: `${instance} is waiting for ${host}, which is unreachable and has its data (${path}); ${others}`,
     todo: `bring ${host} back online, or ${instead}`,
     awaits: host,
+    ifLost: instead,
   };
 }
 

@@ -89,8 +89,12 @@ function withCauses(
 function reasonOf({ row, judged }: ServiceStatus): Reason<CauseCode> {
   if (!row.enabled) return { code: 'stop', text: `${row.name} is ${row.condition}` };
   if (row.condition === 'running') return { code: 'start', text: `${row.name} is still running` };
-  const { code = 'unknown', cause, details } = judged;
-  const text = cause ?? `${row.name} is not ready, and the cause is unknown`;
+  const { code = 'unknown', cause, details, state, host } = judged;
+  const text =
+    cause ??
+    (state === 'starting' && host !== null
+      ? `${row.name} has not started on ${host} yet`
+      : `${row.name} is not ready, and the cause is unknown`);
   return { code, text, ...(details && { details }) };
 }
 

@@ -41,6 +41,7 @@ describe('a service without a ready instance', () => {
   test('is down at once, and raises an alert after 40 s even if the cause is unknown', () => {
     world.say('db', { state: 'created' });
     expect(rowOf('db')).toMatchObject({ state: 'down', causes: [{ code: 'unknown' }] });
+    expect(rowOf('db')?.causes?.[0]?.text).toMatch(/^db has not started on h\d yet$/);
     expect(status().findings?.[0]?.todo).not.toContain('no action');
     expect([after(39), after(1)]).toEqual([[], ['db']]);
     expect(status().findings).toMatchObject([{ severity: 'bad', down: ['db'] }]);

@@ -60,6 +60,14 @@ describe('a reboot', () => {
     ]);
   });
 
+  it('of several hosts in a power cut names each host once', async () => {
+    const cluster = await BootCluster.create(3);
+    for (const name of ['h2', 'h3']) await cluster.boot(name);
+    expect(await cluster.alerts()).toMatchObject([
+      { text: expect.stringMatching(/^h2 and h3 rebooted .* UTC, each without a clean shutdown$/) },
+    ]);
+  });
+
   it('is expected once during `host drain --until-boot`', async () => {
     const cluster = await BootCluster.create(3, 'volatile');
     await cluster.run('host/drain', { host: 'h2', untilBoot: true });
