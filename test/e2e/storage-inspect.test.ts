@@ -170,7 +170,9 @@ it('writes that a failover lost can be listed, read and served by a scratch proj
 
 it('the web UI verifies replicas and downloads a quarantined file', async () => {
   await untilReplicated();
-  const browser = await browserOn(cluster.bed, host(1), [host(1)]);
+  // Chromium aborts its requests when a network interface changes, as those of a host with containers do.
+  const laptop = await cluster.bed.grow({ engine: false });
+  const browser = await browserOn(cluster.bed, laptop, [host(1)]);
   onTestFinished(() => browser.close());
   const { page } = await openPage(browser);
   const click = (name: string) => page.getByRole('button', { name, exact: true }).click();
