@@ -342,6 +342,27 @@ describe('a database on replicated storage', { timeout: 240_000 }, () => {
     await waitInSync(90_000);
   });
 
+  it('resets a waiting client on the host that was isolated and fenced', async () => {
+    await waitInSync();
+    const { index } = await holder();
+    const host = cluster.bed.host(index);
+    const psql = ['psql', '-h', server.name, '-p', String(server.port), '-U', 'postgres', '-Atc'];
+    const waiting = await host.spawn([...psql, 'select pg_sleep(600)']);
+    const sleepers = "select count(*) from pg_stat_activity where wait_event = 'PgSleep'";
+    await expect.poll(() => host.mustExec([...psql, sleepers]), { timeout: 30_000 }).toBe('1\n');
+    await cluster.bed.switch.partition([[index], indexes.filter((other) => other !== index)]);
+    await eventually(
+      async () => (await cluster.holders('storage dbdata')).some((one) => one.index !== index),
+      { withinMs: 40_000, everyMs: 200, what: 'another host holds the lease' },
+    );
+    await cluster.bed.switch.healAll();
+    await cluster.waitReady(4);
+    await expect.poll(() => waiting.log(), { timeout: 40_000 }).toMatch(/connection/);
+    await waitCommitted(Date.now());
+    forgetBefore = loop!.inserts().at(-1)?.number ?? 0;
+    await waitInSync(90_000);
+  });
+
   it('fails over to a stale replica only after an operator confirms twice', async () => {
     await waitInSync();
     await moveFromClient();

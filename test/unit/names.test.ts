@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it, onTestFinished, test } from 'vitest';
-import { clientsIn } from '../../plugins/names/host/connections.ts';
+import { clientsIn, establishedIn } from '../../plugins/names/host/connections.ts';
 import {
   readShared,
   replaceShared,
@@ -403,4 +403,20 @@ describe('when a rule is removed between reading and writing', () => {
     expect(await purgeRules(program, chains)).toBe(true);
     expect(await writes()).toHaveLength(2);
   });
+});
+
+it('reads established IPv4 connections from the socket tables, also those of IPv6 sockets', () => {
+  const mapped = '0000000000000000FFFF0000';
+  const text = [
+    '  sl  local_address rem_address   st tx_queue rx_queue',
+    '   0: 00000000:1538 00000000:0000 0A 00000000:00000000',
+    '   1: 090012AC:9C41 0100900A:4E23 01 00000000:00000000',
+    `  12: ${mapped}090012AC:9C42 ${mapped}0100900A:4E23 01 00000000:00000000`,
+    `  13: ${'000080FE'.padEnd(32, '0')}:9C43 ${'000080FE'.padEnd(32, '0')}:4E23 01 00000000:00000000`,
+  ].join('\n');
+  const client = { address: '172.18.0.9', to: '10.144.0.1', toPort: '20003' };
+  expect(establishedIn(text)).toEqual([
+    { ...client, port: '40001' },
+    { ...client, port: '40002' },
+  ]);
 });

@@ -51,6 +51,61 @@ export async function closeConnections(
   return true;
 }
 
+/** An address at which clients reach a service. A null port stands for all ports. */
+export interface Destination {
+  readonly address: string;
+  readonly port: number | null;
+}
+
+/**
+ * Closes the local connections to these destinations that the kernel no longer tracks.
+ *
+ * The guard drops the packets with which a fenced container would close its connections, and Docker deletes their
+ * conntrack entries when the container exits. `closeConnections` then finds no clients on the container's own host.
+ */
+export async function closeUntracked(
+  destinations: readonly Destination[],
+  signal: AbortSignal,
+): Promise<void> {
+  // Every network namespace has loopback addresses of its own.
+  const routed = destinations.filter(({ address }) => !address.startsWith('127.'));
+  if (routed.length === 0) return;
+  const isToService = ({ to, toPort }: Client): boolean =>
+    routed.some(({ address, port }) => address === to && String(port ?? toPort) === toPort);
+  const clients: Client[] = [];
+  for (const pid of await onePidPerNetwork())
+    for (const table of ['tcp', 'tcp6']) {
+      const text = await readFile(`/proc/${pid}/net/${table}`, 'utf8').catch(() => '');
+      clients.push(...establishedIn(text).filter(isToService));
+    }
+  if (clients.length === 0) return;
+  // List the entries last, so that a connection to the new instance always has one.
+  const { code, stdout } = await runTool('conntrack', ['-L', '-p', 'tcp'], { signal });
+  if (code !== 0) return;
+  const tracked = new Set(clientsIn(stdout).map(formatClient));
+  const untracked = clients.filter((client) => !tracked.has(formatClient(client)));
+  await closeClientSockets(untracked, signal);
+}
+
+function formatClient({ address, port, to, toPort }: Client): string {
+  return `${address}:${port} ${to}:${toPort}`;
+}
+
+/** Parses the established IPv4 connections in a /proc/net/tcp or tcp6 table. */
+export function establishedIn(text: string): readonly Client[] {
+  const end = '(?:0{16}FFFF0000)?([0-9A-F]{8}):([0-9A-F]{4})';
+  const addressOf = (hex: string): string => Buffer.from(hex, 'hex').toReversed().join('.');
+  const portOf = (hex: string): string => String(Number.parseInt(hex, 16));
+  return [...text.matchAll(new RegExp(`^ *\\d+: ${end} ${end} 01 `, 'gm'))].map(
+    ([, address = '', port = '', to = '', toPort = '']) => ({
+      address: addressOf(address),
+      port: portOf(port),
+      to: addressOf(to),
+      toPort: portOf(toPort),
+    }),
+  );
+}
+
 /**
  * Parses the established clients from conntrack's output, using the first addresses on each line. Clients that are
  * still connecting retry by themselves and are skipped.

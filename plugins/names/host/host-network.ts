@@ -1,4 +1,5 @@
 /** Reads this host's interfaces and sockets for the names plugin, and makes the few network changes that it needs. */
+import { existsSync } from 'node:fs';
 import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { mustRunTool, runTool } from '../../shared/tools.ts';
 import { isLinkLocal } from './usable-routes.ts';
@@ -67,6 +68,13 @@ export function bridgesOf(
     }
   }
   return found;
+}
+
+/** Whether an address is in the subnet of one of this host's bridges, as those of its containers are. */
+export function isBehindBridge(interfaces: readonly Interface[], address: string): boolean {
+  return bridgesOf(interfaces, [address]).some(({ name }) =>
+    existsSync(`/sys/class/net/${name}/bridge`),
+  );
 }
 
 /** Whether a subnet such as '172.30.1.0/24' contains an address. */

@@ -16,7 +16,14 @@ import type {
   ReconcileOutcome,
   RunningPlugin,
 } from '../../api.ts';
-import { closeConnections, forgetClosed, forgetUnanswered, flushUdp } from './connections.ts';
+import {
+  closeConnections,
+  closeUntracked,
+  forgetClosed,
+  forgetUnanswered,
+  flushUdp,
+  type Destination,
+} from './connections.ts';
 import { readShared, replaceShared, renderHostsBlock, replaceHostsBlock } from './hosts-block.ts';
 import { FixedPorts } from './fixed-ports.ts';
 import {
@@ -30,6 +37,7 @@ import {
   addVirtualAddress,
   bridgesOf,
   hasAddress,
+  isBehindBridge,
   listeners,
   readInterfaces,
   syncServiceAddresses,
@@ -48,7 +56,6 @@ import {
   usableRoutes,
   type UsableRoute,
   otherPortsOf,
-  type OtherPorts,
 } from './usable-routes.ts';
 import { entryPointsOf, type EntryPoint } from './entry-points.ts';
 import { reasonOf } from '../../shared/reason.ts';
@@ -175,8 +182,10 @@ export class RunningNames implements RunningPlugin {
       const own = addressesIn(interfaces);
       const entryPoints = entryPointsOf(view, { routes, own, open: kept.open });
       await run.step('udp-flows', () => this.#forgetFlows(entryPoints, view, found, signal));
-      await run.step('connections', () => this.#closeStaleConnections(entryPoints, view, signal));
-      await run.step('connections', () => this.#forgetOtherPorts(otherPorts, view, signal));
+      await run.step('connections', () =>
+        this.#closeStaleConnections(entryPoints, view, found, signal),
+      );
+      await run.step('connections', () => this.#forgetOtherPorts(view, found, signal));
       await run.step('connections', () => this.#redirectAttempts(found, signal));
     }
     this.#parts.context.publish(namesTopic, {
@@ -317,11 +326,13 @@ export class RunningNames implements RunningPlugin {
   async #closeStaleConnections(
     entryPoints: readonly EntryPoint[],
     { tunnel }: DesiredView,
+    { interfaces }: Found,
     signal: AbortSignal,
   ): Promise<void> {
     const plain = (target: string): string =>
       target.replace(/^[\d.]+/, (one) => tunnel?.advertised[one] ?? one);
     const exclusive: Record<string, readonly string[]> = {};
+    const wereLocal: Destination[] = [];
     for (const { key, protocol, port, addresses, targets, isExclusive } of entryPoints) {
       if (protocol !== 'tcp' || !isExclusive) continue;
       const before = this.#parts.state.now.exclusive[key] ?? [];
@@ -338,8 +349,11 @@ export class RunningNames implements RunningPlugin {
         this.#parts.fixed.reserved.resetProxied(gone);
         const isDone = await closeConnections(addresses, String(port), gone, signal);
         if (!isDone) this.#parts.context.log.info('names.conntrack-missing', { ports: 1 });
+        if (isBehindBridge(interfaces, gone.split(':')[0]!))
+          wereLocal.push(...addresses.map((address) => ({ address, port })));
       }
     }
+    await closeUntracked(wereLocal, signal);
     // After an abort, keep the previous targets on record so that the next reconcile closes their connections.
     signal.throwIfAborted();
     await this.#parts.state.save({ exclusive });
@@ -360,12 +374,13 @@ export class RunningNames implements RunningPlugin {
 
   /** Deletes stale UDP flows and closes stale connections on undeclared ports. */
   async #forgetOtherPorts(
-    all: readonly OtherPorts[],
     view: DesiredView,
+    { otherPorts: all, interfaces }: Found,
     signal: AbortSignal,
   ): Promise<void> {
     const otherPorts: Record<string, readonly string[]> = {};
     const stale: string[] = [];
+    const wereLocal: Destination[] = [];
     for (const { address, local, remote, isExclusive } of all) {
       const targets = [...local, ...remote];
       const before = this.#parts.state.now.otherPorts[address] ?? [];
@@ -374,10 +389,12 @@ export class RunningNames implements RunningPlugin {
         targets.length > 0 ? targets : [...new Set([...before, view.virtualAddress])];
       for (const gone of before.filter((target) => !otherPorts[address]!.includes(target))) {
         stale.push(gone);
-        if (isExclusive && gone !== view.virtualAddress)
-          await closeConnections([address], null, gone, signal);
+        if (!isExclusive || gone === view.virtualAddress) continue;
+        await closeConnections([address], null, gone, signal);
+        if (isBehindBridge(interfaces, gone)) wereLocal.push({ address, port: null });
       }
     }
+    await closeUntracked(wereLocal, signal);
     for (const target of new Set(stale))
       await runTool('conntrack', ['-D', '-p', 'udp', '--reply-src', target], { signal });
     signal.throwIfAborted();
