@@ -223,6 +223,7 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
     await eventually(() => loops.every((loop) => loop.peek().ok > 60), { withinMs: 30_000 });
     expect(await state()).toEqual(then);
     await expectWork();
+    const startedAtMs = Date.now();
     for (const index of hosts) await cluster.startDaemon(index);
     await cluster.waitReady(2);
     await eventually(async () => (await cluster.trellis(0, ['status'])).code === 0, {
@@ -239,6 +240,10 @@ describe('a disconnected host', { timeout: 120_000 }, () => {
       { withinMs: 20_000, everyMs: 250, what: 'the state is unchanged' },
     );
     const results = await Promise.all(loops.map((loop) => loop.stop()));
-    expect(results.map(({ lost }) => lost)).toEqual([0, 0]);
+    const suspects = results.map(({ samples }) =>
+      samples.filter(({ isOk, tookMs }) => !isOk || tookMs > 900),
+    );
+    const lost = results.map((result) => result.lost);
+    expect(lost, JSON.stringify({ startedAtMs, suspects })).toEqual([0, 0]);
   });
 });
