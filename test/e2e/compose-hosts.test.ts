@@ -86,6 +86,13 @@ it('warnings appear in the journal as plain lines with the warning priority', as
   expect(await journal('')).not.toMatch(/^[{<]/m);
 });
 
+it('restarting Docker, as `status` advises, restores its rules', async () => {
+  await cluster.host(0).mustExec('systemctl restart docker', { timeoutMs: 90_000 });
+  const advice = async () => (await cluster.ask<StatusAnswer>(0, 'cluster/status')).differences;
+  await eventually(async () => !(await advice()).join().includes('restart docker'), patience);
+  await eventually(async () => (await askDatabase()) === 'rows', patience);
+}, 240_000);
+
 it('a host directory pins its project until it is imported, and its disk is watched until then', async () => {
   const h1 = cluster.host(0);
   const status = async () => (await cluster.trellis(0, ['status'])).stdout;
