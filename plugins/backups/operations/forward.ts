@@ -26,7 +26,10 @@ export async function callWithSecrets<Answer>(
   const node = nodeOf(context);
   const first = nearestHost(node);
   const others = envMembers(node).filter((one) => one.liveness === 'alive' && one.id !== first.id);
-  return await callInTurn(context, given, [first, ...others].filter(isAllowed));
+  return await callInTurn(context, given, [first, ...others].filter(isAllowed), [
+    'HOST_UNREACHABLE',
+    'LOGIN_REQUIRED',
+  ]);
 }
 
 /**
@@ -60,11 +63,15 @@ function weightOf(error: unknown): number {
   return problemOf(error) === 'secret' ? 1 : 2;
 }
 
-/** Calls an operation with `here` on each of the hosts, until one has what it needs. */
+/**
+ * Calls an operation with `here` on each of the hosts, until one has what it needs. An error with one of `skippedCodes`
+ * also leads to the next host.
+ */
 export async function callInTurn<Answer>(
   context: OperationContext,
   given: TypedCall<Answer>,
   hosts: readonly HostView[],
+  skippedCodes: readonly string[] = [],
 ): Promise<Answer> {
   const call = { ...given, params: { ...(given.params as object), here: true } };
   let best: unknown;
@@ -74,7 +81,7 @@ export async function callInTurn<Answer>(
     } catch (error) {
       const code = error instanceof ClusterError ? error.code : '';
       const isLacking = ['secret', 'unmounted', 'program'].includes(problemOf(error) ?? '');
-      if (!isLacking && !['HOST_UNREACHABLE', 'LOGIN_REQUIRED'].includes(code)) throw error;
+      if (!isLacking && !skippedCodes.includes(code)) throw error;
       if (best === undefined || weightOf(error) > weightOf(best)) best = error;
     }
   }
