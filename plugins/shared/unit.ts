@@ -146,6 +146,8 @@ WantedBy=multi-user.target
     if (this.isSystemd && existsSync(unit)) {
       // Stopping can take most of a command's time limit, so systemd is reloaded separately.
       await mustRunTool('systemctl', ['disable', '--quiet', '--now', '--no-reload', this.#name]);
+      // systemd keeps listing a failed unit after its file is gone.
+      await runTool('systemctl', ['reset-failed', this.#name]);
       await rm(unit, { force: true });
       await rm(needrestart, { force: true });
       await runTool('systemctl', ['daemon-reload']);

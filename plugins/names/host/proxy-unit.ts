@@ -61,7 +61,7 @@ stop_unlisted() {
   done
 }
 
-trap 'stop_unlisted ""; exit' TERM
+trap 'stop_unlisted ""; exit 0' TERM
 rm -f loaded wake
 stop_unlisted ''
 mkfifo wake && exec 4<>wake || exit 1
