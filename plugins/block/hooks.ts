@@ -7,7 +7,8 @@ import { defineHooks } from '../../daemon/operations/operation-hooks.ts';
 import { until } from '../../daemon/sdk/operations.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { prepareApply } from './operations/volumes.ts';
-import { poolRows, userOf, volumeRows, portalAddress } from './status.ts';
+import { volumeProtection } from './protection.ts';
+import { lacksCopy, poolRows, userOf, volumeRows, portalAddress } from './status.ts';
 import { refuse } from '../../daemon/errors.ts';
 import { soleVolumeCopies } from './sole-copies.ts';
 import { poolHost } from './records.ts';
@@ -39,15 +40,10 @@ function volumeProblems(
       }));
 }
 
-function lacksCopy({ name, state, copies }: IscsiVolumeRow, node: NodeApi): boolean {
-  const wanted = node.envView().storage.get(name)?.copies ?? 2;
-  const complete = copies.filter((one) => one.state === 'complete');
-  return state === 'degraded' || (state === 'in sync' && complete.length < wanted);
-}
-
 export default defineHooks({
   prepareApply,
   doctorChecks: poolChecks,
+  protection: volumeProtection,
   waitUntilReady: async (context, { storage = [] }, timeoutMs) => {
     const names = storage.flatMap(({ name, driver }) => (driver === 'iscsi' ? name : []));
     const pending = () => names.find((name) => userOf(context.node!, name)?.isMounted !== true);

@@ -117,3 +117,9 @@ export function volumeRows(node: NodeApi): readonly IscsiVolumeRow[] {
     }
   return [...rows.values()];
 }
+
+export function lacksCopy({ name, state, copies }: IscsiVolumeRow, node: NodeApi): boolean {
+  const wanted = node.envView().storage.get(name)?.copies ?? 2;
+  const complete = copies.filter((one) => one.state === 'complete');
+  return state === 'degraded' || (state === 'in sync' && complete.length < wanted);
+}
