@@ -4,6 +4,7 @@ import type { Leftover, StorageFact } from '../../../crdt/facts/storage-fact.ts'
 import { firstOf } from '../../../crdt/listed.ts';
 import type { HostView } from '../../../crdt/model.ts';
 import type { Storage } from '../../../crdt/objects.ts';
+import { isRented } from '../../../crdt/rented-hosts.ts';
 import {
   formatSpan,
   mayHaveHadRole,
@@ -298,6 +299,12 @@ export async function soleImageVolumes(
   survey: CopySurvey,
 ): Promise<readonly SoleCopy[]> {
   const { value, ageMs } = await survey.own(instancesTopic);
+  // Removing a rented host deletes its disk.
+  if (value === null && ageMs !== null && isRented(host)) {
+    const what = 'any volumes on its rented disk';
+    const todo = `bring ${host.name} back online`;
+    return [{ what, details: `${host.name} has not reported them`, todo }];
+  }
   return (value?.volumes ?? [])
     .filter(({ hasData }) => hasData !== false)
     .map(({ name, instance, path, hasData }) => ({
