@@ -86,6 +86,7 @@ function awaitedCopy(node: NodeApi, storage: Storage): AwaitedFiles | null {
     path: storage.path,
     next: next === undefined ? null : describeCopy(next),
     spareHost: all.find(({ host, isAlive }) => isAlive && eligible.includes(host))?.name,
+    formerStandby: next === undefined ? formerStandbyOf(node, storage) : undefined,
     hasBackups: storage.backup !== undefined,
     isCopied: true,
     ...(next === undefined && confinement !== null && { confinement }),
@@ -160,6 +161,15 @@ function barredHosts(
 function describeCopy(copy: HostReplica): AwaitedFiles['next'] {
   const words = copy.lagMs ? `it ${formatReplicaAge(copy)}` : copy.words;
   return { host: copy.name, words, isQuarantined: copy.aside !== undefined };
+}
+
+function formerStandbyOf(node: NodeApi, { id, role }: Storage): AwaitedFiles['formerStandby'] {
+  const found = envMembers(node).find((host) => {
+    if (!isOnline(host) || host.roles.includes(role)) return false;
+    const { left = [], replicas = [] } = storageFactOf(node, host) ?? {};
+    return [...left, ...replicas].some((one) => one.storage === id && one.isEmpty !== true);
+  });
+  return found && { host: found.name, role };
 }
 
 /** Whether a host without the storage's role has, or may have, the files of a removed storage in the same path. */

@@ -307,6 +307,8 @@ export interface AwaitedFiles {
     readonly words: string;
     readonly isQuarantined: boolean;
   } | null;
+  /** An online host that has kept an older replica since it lost the role, if no other online host has a copy. */
+  readonly formerStandby?: { readonly host: string; readonly role: string } | undefined;
   /** An online host that may run the service, if one is known to have no copy. */
   readonly spareHost?: string | undefined;
   readonly hasBackups?: boolean;
@@ -341,9 +343,11 @@ export function evaluateWaiting(instance: string, files: AwaitedFiles): Evaluati
   const { host, path, next, storage, isCopied } = files;
   const unreported = firstOf(files.unreported ?? []);
   const none =
-    unreported === ''
-      ? 'no other host has a replica'
-      : `it is not known yet whether there is a replica on ${unreported}`;
+    files.formerStandby !== undefined
+      ? `${files.formerStandby.host} has an older replica, but not the role ${files.formerStandby.role}`
+      : unreported === ''
+        ? 'no other host has a replica'
+        : `it is not known yet whether there is a replica on ${unreported}`;
   const others =
     next === null
       ? none
@@ -400,6 +404,10 @@ function takeoverAdvice(files: AwaitedFiles): string {
     const copy = next.isQuarantined ? 'quarantined data' : 'replica';
     const backup = hasBackups ? `; to use a backup instead, run ${restore} afterward` : '';
     return `give up later writes, and continue from the ${copy} on ${next.host}: \`${force} ${next.host}\`${backup}`;
+  }
+  if (files.formerStandby !== undefined) {
+    const { host, role } = files.formerStandby;
+    return `prepare a takeover with the older replica on ${host}: \`trellis role add ${role} --host ${host}\``;
   }
   const ifNone =
     unreported.length === 0
