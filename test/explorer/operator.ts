@@ -82,7 +82,11 @@ export class Operator {
       const [host] = this.#state.members(this.#state.envOf(project));
       await this.must(host!.name, `apply -f ${composePath(project)} ${images} --yes`);
       if (!project.features.includes('imported')) continue;
-      await this.must(host!.name, `apply -f ${composePath(project)} ${images} --wait --yes`);
+      // `apply --wait` would also wait for a site, which simulated hosts do not serve.
+      await this.until(`${project.name} runs`, async () => {
+        const rows = await this.query<{ state: string }[]>(host!.name, `ps ${project.name}-db`);
+        return rows?.some(({ state }) => state === 'running') === true;
+      });
       await this.must(host!.name, `project import-dir ${project.name} --yes`);
     }
     for (const line of preparationOf(setup).laterCommands) await this.must('h1', line);

@@ -51,8 +51,11 @@ export function mayRun({ state }: Run, host: HostState, line: string): boolean {
 async function previewOf({ operator }: Run, host: string, line: string): Promise<string | null> {
   const definition = definitionOf(line);
   const hasDryRun = definition?.flags?.some(({ name }) => name === 'dry-run') === true;
-  if (hasDryRun || line.startsWith(setVariables))
-    return outputOf(await operator.run(host, `${line} --dry-run`));
+  if (hasDryRun || line.startsWith(setVariables)) {
+    const result = await operator.run(host, `${line} --dry-run`);
+    // The obstacle may be gone a moment later, and the operator has then chosen the project that they typed.
+    return result.code === 0 ? outputOf(result) : `${line}\n${outputOf(result)}`;
+  }
   if (!line.startsWith('leave')) return null;
   return outputOf(await operator.run(host, line.replace(' --yes', '')));
 }
