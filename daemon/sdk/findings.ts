@@ -4,9 +4,5 @@ export { sentenceOf, type Finding } from '../health/findings/finding.ts';
 export { findingsIn } from '../health/findings/findings.ts';
 export { isInformational } from '../health/findings/kinds.ts';
 export { protectionOf } from '../health/protection/protection.ts';
-export {
-  formatReason,
-  protectionStates,
-  type ProtectionReason,
-} from '../health/protection/verdict.ts';
+export { formatReason, protectionStates } from '../health/protection/verdict.ts';
 export { situationOf, type Situation } from '../health/situation.ts';

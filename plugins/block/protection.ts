@@ -1,7 +1,7 @@
 /** The part of the protection verdict that depends on the copies of a service's volume. */
 import type { PlanInputs } from '../../crdt/plan.ts';
 import { envMembers, type NodeApi } from '../../daemon/sdk/cluster.ts';
-import type { ProtectionReason } from '../../daemon/sdk/findings.ts';
+import type { ProtectionReason } from '../../daemon/sdk/health.ts';
 import type { IscsiVolumeRow } from './answers.ts';
 import { blockFactOf } from './records.ts';
 import { lacksCopy, volumeRows } from './status.ts';
