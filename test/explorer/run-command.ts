@@ -48,13 +48,16 @@ export function mayRun({ state }: Run, host: HostState, line: string): boolean {
 }
 
 /** Returns what the operator sees before they decide, or null if the command has no preview. */
-async function previewOf({ operator }: Run, host: string, line: string): Promise<string | null> {
+async function previewOf(run: Run, host: string, line: string): Promise<string | null> {
+  const { operator, cluster } = run;
   const definition = definitionOf(line);
   const hasDryRun = definition?.flags?.some(({ name }) => name === 'dry-run') === true;
   if (hasDryRun || line.startsWith(setVariables)) {
     const result = await operator.run(host, `${line} --dry-run`);
-    // The obstacle may be gone a moment later, and the operator has then chosen the project that they typed.
-    return result.code === 0 ? outputOf(result) : `${line}\n${outputOf(result)}`;
+    // A failover can end between the refusal and the command. The operator has then chosen the project that they typed.
+    const isTransient =
+      result.code !== 0 && replacesData.test(line) && cluster.nowMs() < run.unsettledUntilMs;
+    return isTransient ? `${line}\n${outputOf(result)}` : outputOf(result);
   }
   if (!line.startsWith('leave')) return null;
   return outputOf(await operator.run(host, line.replace(' --yes', '')));
