@@ -62,6 +62,25 @@ test('the host with the last complete copy is neither drained nor removed', asyn
   world.pass(3_000);
 });
 
+test('a service is protected only while both copies of its volume are complete', () => {
+  const [first, second] = volume('pg')!.copies.map(({ id }) => id);
+  const published = node().fact('block' as Topic, node().self.node)!.value as BlockFact;
+  onTestFinished(() => node().publishFact('block' as Topic, published));
+  const reasons = (state: object) => {
+    const volumes = published.volumes.map((one) => ({ ...one, ...state }));
+    node().publishFact('block' as Topic, { ...published, volumes });
+    const services = [{ name: 'db', follows: 'pg' }];
+    return hooks.protection!(node(), { services } as never);
+  };
+  expect(reasons({ complete: [first], rebuilding: [second] })).toMatchObject([
+    { service: 'db', text: expect.stringContaining('is being rebuilt') },
+  ]);
+  expect(reasons({ complete: [first] })).toMatchObject([
+    { service: 'db', remedy: expect.stringContaining('trellis storage repair pg') },
+  ]);
+  expect(reasons({ complete: [first, second] })).toEqual([]);
+});
+
 test('a degraded volume is reported, does not grow, and keeps its last copy from rebooting', async () => {
   const found = hooks.checks!.flatMap((check) => check.find(node(), 0));
   expect(found).toMatchObject([{ todo: expect.stringContaining('trellis storage repair pg') }]);
