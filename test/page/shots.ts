@@ -9,9 +9,17 @@ import { launch, pageOf, settled } from './browser.ts';
 import { changingWorld } from './changing.ts';
 import { emptyWorld } from './empty.ts';
 import { smallWorld } from './small.ts';
-import { changingViews, failureViews, views, approvingViews, promotingViews } from './views.ts';
+import {
+  changingViews,
+  failureViews,
+  views,
+  approvingViews,
+  projectViews,
+  promotingViews,
+} from './views.ts';
 import type { View } from './views.ts';
 import type { PageWorld } from './world.ts';
+import { projectWorld } from './with-project.ts';
 import { approvingWorld } from './approving.ts';
 import { promotingChain } from './chained.ts';
 
@@ -55,6 +63,7 @@ try {
     'activity',
   ].map((view) => ({ name: `first-day-${view === '' ? 'overview' : view}`, path: view }));
   await shootAll(changingWorld, changingViews);
+  await shootAll(projectWorld, projectViews);
   await shootAll(approvingWorld, approvingViews);
   await shootAll(async () => (await promotingChain()).world, promotingViews);
   await shootAll(emptyWorld, first);

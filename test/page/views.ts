@@ -226,6 +226,12 @@ export const approvingViews: readonly View[] = [
   { name: 'approval', path: 'changes', isHostile: true },
 ];
 
+export const projectViews: readonly View[] = [
+  { name: 'pinned-list', path: 'projects' },
+  { name: 'pinned-overview', path: 'projects/notes' },
+  { name: 'pinned-data', path: 'projects/notes/data' },
+];
+
 /** Connection failure states. They disrupt the cluster, so they must come after all other views. */
 export const failureViews: readonly (View & {
   begin(world: PageWorld, page: Page): Promise<void>;
