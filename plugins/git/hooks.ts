@@ -8,11 +8,10 @@ import { warningMark } from '../../daemon/operations/wire.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { shortCommit, type GitRow } from './answers.ts';
+import { driftOf, fingerprintOf, recordOfSetting } from './drift.ts';
 import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
 import {
-  driftOf,
   failureOf,
-  fingerprintOf,
   gitProjects,
   holdOf,
   operatorOf,
@@ -52,15 +51,8 @@ function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): P
       throw new ClusterError('CONFLICT', { reason: hold.text, todo: hold.todo, isTemporary: true });
     return { commit, fingerprint: fingerprintOf(after, project), isPending: true };
   }
-  // The unchanged Compose file deploys to the same result after an import.
-  if (
-    call === 'project/import-dir' &&
-    git.fingerprint !== null &&
-    driftOf(before, project).length === 0
-  )
-    return driftOf(after, project).length === 0
-      ? {}
-      : { fingerprint: fingerprintOf(after, project) };
+  const setting = recordOfSetting(call, git, { before, after });
+  if (setting !== null) return setting;
   if (isAutomation(context) || git.paused !== null || !after.gitProjects?.has(project)) return {};
   const isChanged = (): boolean =>
     !isSameValue(fingerprintOf(before, project), fingerprintOf(after, project));

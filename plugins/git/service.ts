@@ -3,7 +3,7 @@ import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { randomToken } from '../../daemon/sdk/codes.ts';
 import { recordPuts } from './schema.ts';
-import { fingerprintOf, isBuiltImage } from './status.ts';
+import { fingerprintOf, isBuiltImage } from './drift.ts';
 
 /** Requests a deployment of each project whose built images were not in the backup. Their absence is not drift. */
 export function rebuildPuts(view: EnvView): readonly LeafPut[] {

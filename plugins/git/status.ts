@@ -1,17 +1,12 @@
 /** The state of each project's deployment from Git, as any host can derive it. */
 import { z } from 'zod';
-import { encode } from '../../crdt/codec.ts';
 import { defineFact, type FactOf } from '../../crdt/facts/topic.ts';
-import { hex } from '../../crdt/ids.ts';
-import { objectsOf } from '../../crdt/kinds/kinds.ts';
-import { objectInFile } from '../../crdt/kinds/object.ts';
 import { firstOf } from '../../crdt/listed.ts';
-import { memoized } from '../../crdt/memoized.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import { recordOf, textOrNull } from '../../crdt/shapes.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
 import { shortCommit, type GitRow } from './answers.ts';
+import { driftOf } from './drift.ts';
 import type { GitProject } from './schema.ts';
 import { automationName, deployerOf } from '../tokens/service.ts';
 import { notFound } from '../../daemon/sdk/operations.ts';
@@ -30,40 +25,6 @@ export type Work = FactOf<typeof gitTopic>['work'][string];
 
 export function operatorOf({ env }: Pick<NodeApi, 'env'>, project: string): string {
   return automationName('git', env, project);
-}
-
-export function isBuiltImage(project: string, image: string): boolean {
-  return image.startsWith(`${project}-`);
-}
-
-/** Lists what a deployment would overwrite, as 'KIND NAME HASH'. Pulled images and the values of secrets are not part of it. */
-export function fingerprintOf(view: EnvView, project: string): readonly string[] {
-  const line = (what: string, value: unknown): string =>
-    `${what} ${hex(systemCrypto.sha256(encode(JSON.parse(JSON.stringify(value))))).slice(0, 12)}`;
-  const objects = (['service', 'storage', 'site'] as const).flatMap((kind) =>
-    [...objectsOf(view, kind).values()]
-      .filter(({ source }) => source === project)
-      .map((one) => {
-        const isBuilt = 'image' in one && isBuiltImage(project, one.image);
-        const image = isBuilt ? view.images.get(one.image)?.imageId : null;
-        return line(`${kind} ${one.name}`, { ...objectInFile(kind, one), imageVersion: image });
-      }),
-  );
-  return objects.toSorted();
-}
-
-/** Names the objects that were changed, added or removed by other means since the last deployment, by project. */
-const drifts = memoized((view: EnvView) => {
-  const all = [...(view.gitProjects?.values() ?? [])].map(({ project, fingerprint }) => {
-    const now = fingerprintOf(view, project);
-    const lines = [...new Set(now).symmetricDifference(new Set(fingerprint ?? now))];
-    return [project, [...new Set(lines.map((line) => line.replace(/ \w+$/, '')))]] as const;
-  });
-  return new Map(all);
-});
-
-export function driftOf(view: EnvView, project: string): readonly string[] {
-  return drifts(view).get(project) ?? [];
 }
 
 /** Returns why a person must act before the next deployment, or null. */

@@ -14,13 +14,12 @@ import { randomToken } from '../../../daemon/sdk/codes.ts';
 import { commit, editDocument, proposePresent } from '../../../daemon/sdk/edits.ts';
 import { handle, reportStep, until, type ParamsOf } from '../../../daemon/sdk/operations.ts';
 import { errorCharsMax, shortCommit, type GitRow } from '../answers.ts';
+import { driftOf, fingerprintOf } from '../drift.ts';
 import { recordPuts } from '../schema.ts';
 import {
   appliedState,
-  driftOf,
   failureOf,
   findGitProject,
-  fingerprintOf,
   gitProjects,
   gitRow,
   holdOf,

@@ -5,7 +5,7 @@ import { restoreConfiguration } from '../../../plugins/cluster-backup/restore.ts
 import { applyOperations } from '../../../daemon/operations/desired/apply.ts';
 import { fieldsOf } from '../../../plugins/cluster-backup/create.ts';
 import { recordPuts, sourcePut } from '../../../plugins/git/schema.ts';
-import { driftOf, fingerprintOf } from '../../../plugins/git/status.ts';
+import { driftOf, fingerprintOf } from '../../../plugins/git/drift.ts';
 import { FakeNode, runOperation } from '../operations/fake-node.ts';
 import { knownLevel } from '../../../crdt/levels.ts';
 import { envOperations } from '../../../daemon/operations/environments/env.ts';
