@@ -19,6 +19,14 @@ export function isSshUrl(url: string): boolean {
   );
 }
 
+function printable(text: string, lengthMax: number): string {
+  return text
+    .replaceAll(/\p{Cc}/gu, ' ')
+    .slice(0, lengthMax)
+    .toWellFormed()
+    .trim();
+}
+
 /** Lends a private directory in memory for keys. */
 async function withHome<T>(runDir: string, use: (home: string) => Promise<T>): Promise<T> {
   await mkdir(runDir, { recursive: true, mode: 0o700 });
@@ -49,6 +57,8 @@ export interface RemoteOptions {
 export class Remote {
   /** The key of an SSH server that had none in `source`, after the first contact. */
   learnedHostKey = '';
+  /** The subject line and the author's name of the commit that `checkOut` returned. */
+  lastCommit = { message: '', author: '' };
   readonly #options: RemoteOptions;
 
   constructor(options: RemoteOptions) {
@@ -111,7 +121,11 @@ export class Remote {
     if (/filter lfs failed/.test(written.stderr))
       throw new BadCommit(`the repository uses Git LFS, ${todo}`);
     this.#output(written);
-    return this.#output(await git('rev-parse', 'FETCH_HEAD')).trim();
+    const fields = '--format=%H%n%<(999,trunc)%an%n%<(999,trunc)%s';
+    const described = this.#output(await git('log', '-1', fields, 'FETCH_HEAD'));
+    const [commit = '', author = '', message = ''] = described.split('\n');
+    this.lastCommit = { message: printable(message, 200), author: printable(author, 100) };
+    return commit;
   }
 
   async #run([program = '', ...args]: readonly string[], timeoutMs: number): Promise<ToolResult> {

@@ -15,9 +15,9 @@ function directoryAfter(script: string): string {
   return top;
 }
 
-async function checkOut(script: string): Promise<string> {
+async function checkOut(script: string): Promise<{ tree: string; remote: Remote }> {
   const top = directoryAfter(
-    `git init -qb main; ${script}; git add --ignore-removal .; git -c user.name=a -c user.email=a@example.com commit -qm a`,
+    `git init -qb main; ${script}; git add --ignore-removal .; git -c user.name=a -c user.email=a@example.com commit -qm "\${subject:-a}" -m body`,
   );
   const server = spawn(process.execPath, [
     'test/testbed/git-http.mjs',
@@ -39,11 +39,20 @@ async function checkOut(script: string): Promise<string> {
     signal: new AbortController().signal,
   });
   await remote.checkOut(top, await remote.head(), { bytesMax: 1 << 20, filesMax: 20 });
-  return readFileSync(join(top, 'tree/file'), 'utf8');
+  return { tree: join(top, 'tree'), remote };
 }
 
 test('a branch is checked out', async () => {
-  expect(await checkOut('echo text >file')).toBe('text\n');
+  const { tree, remote } = await checkOut('echo text >file');
+  expect(readFileSync(join(tree, 'file'), 'utf8')).toBe('text\n');
+  expect(remote.lastCommit).toEqual({ message: 'a', author: 'a' });
+});
+
+test('the subject and author of a commit are cut short and have no control characters', async () => {
+  const { remote } = await checkOut(
+    `touch file; subject='é\u001b${'s'.repeat(2000)}'; export GIT_AUTHOR_NAME=${'n'.repeat(150)}`,
+  );
+  expect(remote.lastCommit).toEqual({ message: `é ${'s'.repeat(198)}`, author: 'n'.repeat(100) });
 });
 
 test.each([

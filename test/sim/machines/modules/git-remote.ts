@@ -5,6 +5,7 @@ import { current } from '../kernel.ts';
 
 export class Remote {
   learnedHostKey = '';
+  lastCommit = { message: '', author: '' };
 
   async head(): Promise<string> {
     await current().sleep(200);
@@ -23,6 +24,7 @@ export class Remote {
       `${directory}/tree/compose.yaml`,
       Number.parseInt(commit) % 4 === 3 ? 'services: [' : stringify(file),
     );
+    this.lastCommit = { message: `Change ${commit.slice(0, 8)}`, author: 'Ada' };
     return commit;
   }
 }
