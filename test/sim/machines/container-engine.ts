@@ -6,6 +6,7 @@ import { hash } from 'node:crypto';
 import { join } from 'node:path';
 import type { ContainerCreateOptions } from 'dockerode';
 import type { Freezer } from '../../../daemon/guard/gates/freezer.ts';
+import { plannedExitOf, type PlannedExit } from './container-program.ts';
 import type { Inode } from './file-system.ts';
 import { SimProcess } from './kernel.ts';
 import type { Machine } from './machine.ts';
@@ -33,6 +34,10 @@ export interface Container {
   /** Whether the container was stopped on purpose, so that its restart policy does not apply. */
   isStopped: boolean;
   process: SimProcess | null;
+  /** The engine's wait before it applies the restart policy. */
+  backoff: SimProcess | null;
+  restartCount: number;
+  readonly output: { readonly atMs: number; readonly text: string }[];
   /** The directories that were at the mounts' sources when the container started, by their targets. */
   mounted: ReadonlyMap<string, Inode>;
 }
@@ -50,6 +55,8 @@ export interface EngineEvent {
 
 /** How long a restarting engine takes to stop its slowest container and the others, and to start again. */
 const restartMs = { slowStop: 3_000, stop: 100, start: 2_000 };
+/** Docker doubles its wait before each restart of a container, and resets it after a run that was long enough. */
+const backoffMs = { first: 100, max: 60_000, resetAfter: 10_000 };
 
 export const volumesDir = '/var/lib/docker/volumes';
 
@@ -87,9 +94,8 @@ export class ContainerEngine implements Freezer {
       const policy = container.options.HostConfig?.RestartPolicy?.Name;
       const isRestarted =
         policy === 'always' || (policy === 'unless-stopped' && !container.isStopped);
-      const hasSources = container.mounts.every(({ Source }) => this.#machine.files.find(Source));
-      const canStart = hasSources && this.#missingNetwork(container) === undefined;
-      if (isRestarted && canStart && container.startedMs > 0) this.start(container);
+      if (isRestarted && this.#canStart(container) && container.startedMs > 0)
+        this.start(container);
     }
   }
 
@@ -194,6 +200,9 @@ export class ContainerEngine implements Freezer {
       exitCode: 0,
       isStopped: false,
       process: null,
+      backoff: null,
+      restartCount: 0,
+      output: [],
       mounted: new Map(),
     };
     for (const { Type, Source: Name, VolumeOptions } of options.HostConfig?.Mounts ?? []) {
@@ -211,7 +220,7 @@ export class ContainerEngine implements Freezer {
     return container;
   }
 
-  start(container: Container): void {
+  start(container: Container, lastBackoffMs = 0): void {
     const { kernel, files } = this.#machine;
     if (container.process !== null) throw engineError(304, 'container already started');
     const network = this.#missingNetwork(container);
@@ -227,7 +236,11 @@ export class ContainerEngine implements Freezer {
     files.makeDirectories(cgroupOf(container));
     for (const name of Object.keys(container.networks))
       container.networkIds[name] = this.findNetwork(name)!.Id;
+    container.backoff?.exit();
     container.process = new SimProcess(this.#machine, container.name);
+    const exit = plannedExitOf(container.options);
+    if (exit !== null)
+      container.process.after(exit.afterMs, () => this.#exit(container, exit, lastBackoffMs));
     container.process.onExit.add(() => {
       container.process = null;
       container.finishedMs = kernel.wallMs;
@@ -237,15 +250,44 @@ export class ContainerEngine implements Freezer {
     this.emit(container, 'start');
   }
 
+  /** Ends a program that exits by itself, and applies the restart policy. */
+  #exit(container: Container, { afterMs, code, output }: PlannedExit, lastBackoffMs: number): void {
+    container.output.push({ atMs: this.#machine.kernel.wallMs, text: output });
+    container.exitCode = code;
+    container.process?.exit();
+    const policy = container.options.HostConfig?.RestartPolicy?.Name ?? 'no';
+    if (policy === 'no' || (policy === 'on-failure' && code === 0)) return;
+    const doubledMs = afterMs < backoffMs.resetAfter ? 2 * lastBackoffMs : 0;
+    const delayMs = Math.min(backoffMs.max, Math.max(backoffMs.first, doubledMs));
+    const backoff = new SimProcess(this.#machine, `${container.name} backoff`);
+    container.backoff = backoff;
+    container.restartCount++;
+    backoff.onExit.add(() => (container.backoff = null));
+    backoff.after(delayMs, () => {
+      backoff.exit();
+      if (this.state === 'running' && this.#canStart(container)) this.start(container, delayMs);
+    });
+  }
+
+  #canStart(container: Container): boolean {
+    const hasSources = container.mounts.every(
+      ({ Type, Source }) => Type !== 'bind' || this.#machine.files.find(Source) !== null,
+    );
+    return hasSources && this.#missingNetwork(container) === undefined;
+  }
+
   stop(container: Container): void {
-    if (container.process === null) throw engineError(304, 'container already stopped');
-    Object.assign(container, { exitCode: 0, isStopped: true });
-    container.process.exit();
+    const running = container.process ?? container.backoff;
+    if (running === null) throw engineError(304, 'container already stopped');
+    container.isStopped = true;
+    if (running === container.process) container.exitCode = 0;
+    running.exit();
     this.emit(container, 'stop');
   }
 
   remove(container: Container): void {
     container.process?.exit();
+    container.backoff?.exit();
     this.containers.delete(container.id);
     this.emit(container, 'destroy');
   }

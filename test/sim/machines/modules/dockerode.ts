@@ -9,6 +9,13 @@ import { publishedDigest } from '../registry.ts';
 type Filters = Readonly<Record<string, readonly string[] | undefined>>;
 type Query = { readonly filters?: Filters | string; readonly all?: boolean };
 
+interface LogQuery {
+  readonly tail?: number;
+  readonly since?: number | string;
+  readonly timestamps?: boolean;
+  readonly follow?: boolean;
+}
+
 const apiVersion = '1.45';
 const platforms = ['amd64', 'arm64'].map((architecture) => ({ os: 'linux', architecture }));
 const callMs = 1;
@@ -26,7 +33,8 @@ function hasLabels(labels: Named['Labels'] = {}, { label = [] }: Filters): boole
   });
 }
 
-function stateOf({ process, startedMs }: Container): string {
+function stateOf({ process, backoff, startedMs }: Container): string {
+  if (backoff !== null) return 'restarting';
   return process !== null ? 'running' : startedMs === 0 ? 'created' : 'exited';
 }
 
@@ -60,7 +68,7 @@ function listed(container: Container): object {
 }
 
 function inspected(container: Container): object {
-  const { id, name, options, mounts, process, exitCode } = container;
+  const { id, name, options, mounts, process, backoff, exitCode } = container;
   return {
     Id: id,
     Name: `/${name}`,
@@ -70,10 +78,11 @@ function inspected(container: Container): object {
     HostConfig: options.HostConfig,
     Mounts: mounts,
     NetworkSettings: networksOf(container),
-    RestartCount: 0,
+    RestartCount: container.restartCount,
     State: {
       Status: stateOf(container),
-      Running: process !== null,
+      Running: process !== null || backoff !== null,
+      Restarting: backoff !== null,
       Pid: process?.pid ?? 0,
       ExitCode: process === null ? exitCode : 0,
       Error: '',
@@ -81,6 +90,20 @@ function inspected(container: Container): object {
       FinishedAt: new Date(container.finishedMs).toISOString(),
     },
   };
+}
+
+/** Returns a container's output in the frames of Docker's standard error stream. */
+function framesOf({ output }: Container, { tail, since = 0, timestamps }: LogQuery): Buffer {
+  const lines = output.filter(({ atMs }) => atMs >= Number(since) * 1_000);
+  const frames = lines
+    .slice(lines.length - Math.min(lines.length, tail ?? lines.length))
+    .map(({ atMs, text }) => {
+      const time = timestamps === true ? new Date(atMs).toISOString().replace('Z', '000000Z ') : '';
+      const frame = Buffer.from(`\u0002${'\0'.repeat(7)}${time}${text}\n`);
+      frame.writeUInt32BE(frame.length - 8, 4);
+      return frame;
+    });
+  return Buffer.concat(frames);
 }
 
 function imageOf(Id: string, reference: string): object {
@@ -172,7 +195,10 @@ export default class Docker {
       start: () => on((container) => engine.start(container), changeMs + this.#queueStart()),
       stop: () => on((container) => engine.stop(container), changeMs),
       remove: () => on((container) => engine.remove(container)),
-      logs: () => on(() => Buffer.alloc(0)),
+      logs: (query: LogQuery) =>
+        on((container) =>
+          query.follow === true ? this.#follow(container, query) : framesOf(container, query),
+        ),
       getArchive: () => Promise.reject(engineError(404, 'no such file')),
       rename: ({ name }: { readonly name: string }) =>
         on((container) => engine.emit(Object.assign(container, { name }), 'rename')),
@@ -246,6 +272,16 @@ export default class Docker {
       ...this.#object(this.#engine.volumes, name),
       remove: () => this.#call(() => this.#engine.removeVolume(name)),
     };
+  }
+
+  /** A program prints only when it exits, which also ends the stream. */
+  #follow(container: Container, query: LogQuery): Readable {
+    const stream = new PassThrough();
+    const end = (): unknown =>
+      this.#process.after(callMs, () => stream.destroyed || stream.end(framesOf(container, query)));
+    if (container.process === null) end();
+    else container.process.onExit.add(end);
+    return stream;
   }
 
   #queueStart(): number {
