@@ -95,6 +95,8 @@ export interface OperationHooks {
     services: readonly string[],
     timeoutMs: number,
   ): Promise<void>;
+  /** Lists the URLs at which the plugin serves services. */
+  urls?(context: OperationContext): readonly { readonly service: string; readonly url: string }[];
   /** Waits until the hosts have applied an undone change. `before` is the configuration that it replaced. */
   waitAfterUndo?(context: OperationContext, before: EnvView, timeoutMs: number): Promise<void>;
   /** Describes the access that a removed operator still has, with the command that `operator rm` offers to run. */

@@ -38,6 +38,10 @@ export default defineHooks({
     );
     return waitForSites(context, own, timeoutMs, { isServiceOnly: true });
   },
+  urls: (context) =>
+    siteStatuses(nodeOf(context), context.clock.wallMs()).flatMap(({ row: { service, url } }) =>
+      url === null ? [] : { service, url },
+    ),
   waitAfterUndo: async (context, before, timeoutMs) => {
     if (before.sites.size > 0 || nodeOf(context).envView().sites.size > 0)
       await waitForBalancers(context, timeoutMs);

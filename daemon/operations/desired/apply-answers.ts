@@ -40,6 +40,21 @@ export interface ApplyNotes {
   readonly survival?: Survival;
   /** The verdict from which `survival` is derived. Older releases omit it. */
   readonly protection?: Protection;
+  /** Set for a Compose project. Older releases omit it. */
+  readonly outline?: ProjectOutline;
+}
+
+/** What a client needs to describe a project briefly, and to leave out what the user already knows. */
+export interface ProjectOutline {
+  readonly project: string;
+  readonly services: readonly string[];
+  readonly isNew: boolean;
+  /** Whether the verdict differs from that of the deployed project, or has a new reason. */
+  readonly isVerdictNew: boolean;
+  /** The plan's warnings that only repeat the verdict. */
+  readonly verdictWarnings: readonly string[];
+  /** Whether the verdict is about one of several environments, and not about the whole cluster. */
+  readonly hasEnvironments: boolean;
 }
 
 export interface Survival {

@@ -34,6 +34,17 @@ export interface ApplyAnswer extends ApplyNotes {
   readonly secrets?: readonly string[];
   /** What the machines that the file allows to be rented may cost. Omitted if that is unchanged. */
   readonly costs?: readonly string[];
+  /** The services of a Compose project after the wait. Older releases omit it. */
+  readonly running?: readonly RunningService[];
+}
+
+export interface RunningService {
+  readonly name: string;
+  /** As in `service ls`, such as 'running', or 'done' for a job. */
+  readonly condition: string;
+  readonly hosts: readonly string[];
+  /** The service's sites, followed by its published ports. */
+  readonly urls: readonly string[];
 }
 
 export interface DiffAnswer {

@@ -24,6 +24,7 @@ import { waitForCopies } from '../images/image.ts';
 import { withImagePorts, expectedImages } from '../images/image-config.ts';
 import { editAndRemoveImages } from '../images/unused-images.ts';
 import { hostPathWarnings } from './host-path-warnings.ts';
+import { runningServices } from './running-services.ts';
 import { survivalNotes } from './survival.ts';
 import { viewAfter, overlay, inputsAfter } from '../planning/plan-after.ts';
 import { portWarnings } from '../services/port-warnings.ts';
@@ -138,7 +139,7 @@ export async function applyParsed(
   const relevant = filterPlan(proposal.answer);
   const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
   const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
-  const survival = await survivalNotes(context, proposal, given.source);
+  const survival = await survivalNotes(context, proposal, given.source, relevant.warnings);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
   if (given.dryRun) return answer;
   refuseOtherPlan(given.seenPlan, proposal);
@@ -152,7 +153,7 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
-  if (!given.noPlan) reportWarnings(context, relevant, unused);
+  if (!given.noPlan) reportWarnings(context, { ...relevant, ...survival }, unused);
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
@@ -245,7 +246,7 @@ export async function planFile(
   return {
     ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),
     ...notes,
-    ...(await survivalNotes(context, proposal, given.source)),
+    ...(await survivalNotes(context, proposal, given.source, answer.warnings)),
   };
 }
 
@@ -314,6 +315,7 @@ async function waitUntilRunning(
     ...replicationNotes(node, storageIn(file, node.envView())),
     stopped,
     ...(held.length === 0 ? {} : { held }),
+    ...(planned.outline && { running: runningServices(context, services) }),
     plan: plan === null ? null : { ...plan, warnings },
   };
 }
@@ -324,11 +326,11 @@ async function waitUntilRunning(
  */
 function reportWarnings(
   context: OperationContext,
-  { powers = [], warnings }: PlanAnswer,
+  { powers = [], warnings, outline }: PlanAnswer,
   unused: readonly string[],
 ): void {
   for (const words of new Set([...powers, ...unused, ...warnings]))
-    context.progress(`${warningMark}${words}`);
+    if (!outline?.verdictWarnings.includes(words)) context.progress(`${warningMark}${words}`);
 }
 
 async function waitForReplication(

@@ -11,7 +11,9 @@ import { envMembers } from '../../exclusive/members.ts';
 import { hasCopies, isProjectStorage, notChecked } from '../../health/protection/configuration.ts';
 import { protectionOf } from '../../health/protection/protection.ts';
 import { toObstacles } from '../../health/protection/verdict.ts';
-import { leaseSubjects } from '../../plan/leases/leases.ts';
+import { leaseWarnings, pinWarnings } from '../../plan/explain/lease-warnings.ts';
+import { committedInputs, leaseSubjects } from '../../plan/leases/leases.ts';
+import { twoHostWarnings } from '../../plan/leases/sole-voter.ts';
 import { mightHold } from '../../plan/leases/candidates.ts';
 import { idleReason } from '../../plan/placement/eligibility.ts';
 import { inspectPathOn } from '../data/inspect-path.ts';
@@ -26,12 +28,13 @@ import { requiredHostPaths } from './host-path-warnings.ts';
 /** Returns why a host cannot do something, as a phrase that follows its name, or null if it can. */
 type HostCheck = (host: PlanHost) => string | null;
 
-/** Returns nothing unless `source` is a Compose project. */
+/** Returns nothing unless `source` is a Compose project. `warnings` are those that the user is shown. */
 export async function survivalNotes(
   context: OperationContext,
   { inputs, plan }: Pick<Proposal, 'inputs' | 'plan'>,
   source: string | undefined,
-): Promise<Pick<ApplyNotes, 'survival' | 'protection'>> {
+  warnings: readonly string[],
+): Promise<Pick<ApplyNotes, 'survival' | 'protection' | 'outline'>> {
   const storage = inputs.storage?.find((one) => one.name === source && isProjectStorage(one));
   if (storage === undefined) return {};
   const node = nodeOf(context);
@@ -70,7 +73,24 @@ export async function survivalNotes(
     isReplicated: hasCopies(storage) && (storage.driver === 'iscsi' || stores.length > 1),
     obstacles: toObstacles(protection.reasons.filter(({ kind }) => kind !== 'preparing')),
   };
-  return { survival, protection };
+  const [before] = protectionOf(worldOf(node, context.leases), { project });
+  const known = toObstacles(before?.reasons ?? []).map(({ message }) => message);
+  const repeated = [
+    ...leaseWarnings(committedInputs(inputs, plan.placements)),
+    ...pinWarnings(inputs, node.committedPlan()?.inputs ?? null),
+    ...twoHostWarnings(inputs, plan.placements),
+  ];
+  const outline = {
+    project,
+    services: inputs.services.flatMap((one) => (one.source === project ? one.name : [])),
+    isNew: before === undefined,
+    isVerdictNew: survival.survives
+      ? before === undefined || before.state === 'unprotected'
+      : survival.obstacles.some(({ message }) => !known.includes(message)),
+    verdictWarnings: survival.survives ? [] : warnings.filter((one) => repeated.includes(one)),
+    hasEnvironments: node.environments().length > 1,
+  };
+  return { survival, protection, outline };
 }
 
 function partsOf(inputs: PlanInputs | undefined, project: string): object {
