@@ -1,9 +1,13 @@
 /**
  * Manages single files that are deployed with a service and that its containers may write to. Such a file is kept in
- * storage, and is only replaced when the service provides different content. The last deployed version is saved next to
- * it, so that after a failover the new host can also tell whether the deployed content has changed.
+ * storage, and is only replaced when the service provides different content, its seed. The current seed is saved next to
+ * it, so that after a failover the new host can also tell whether the seed has changed.
+ *
+ * A replaced file is kept under the hash of its seed, and returns with that seed. At every step, the mounted path is
+ * either missing or holds the file of the recorded seed, so any seed may be deployed after a crash.
  */
-import { chmod, chown, lstat, readFile, rename } from 'node:fs/promises';
+import { hash, randomBytes } from 'node:crypto';
+import { chmod, chown, lstat, open, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import type { PluginContext } from '../../api.ts';
 import { reasonOf } from '../engine/errors.ts';
@@ -28,24 +32,50 @@ export async function deployWritableFile(
     await writeByRename(path, { ...permissions, bytes: await readFile(from), onOwnerError });
   const isOld = last !== null && (await isSame(from, brought));
   const isGiven = last !== null && hasSamePermissions(next, last);
+  const applyNewPermissions = async (path: string): Promise<void> => {
+    if (last === null || isGiven) return;
+    await chown(path, next.uid, next.gid).catch(onOwnerError);
+    await chmod(path, next.mode);
+  };
   // Keep the existing file if nothing new was deployed. A file with no deployment record was put there manually and is
   // kept too.
-  if (own !== null && (isOld || last === null || (await isSame(from, to)))) {
-    if (last !== null && !isGiven) {
-      await chown(to, next.uid, next.gid).catch(onOwnerError);
-      await chmod(to, next.mode);
-    }
+  if (own !== null && (isOld || last === null)) {
+    await applyNewPermissions(to);
     if (!isOld || !isGiven) await place(brought);
     return;
   }
-  if (own !== null && !(await isSame(to, brought))) {
-    const replaced = siblingPath(to, 'replaced');
-    await rename(to, replaced);
-    log.info('docker.file-replaced', { file: to, former: replaced });
-  }
+  const incoming = await savedPath(to, from);
+  if ((await statFile(incoming)) !== null) await applyNewPermissions(incoming);
   // Keep an owner or mode that the container or an operator has set, unless a new one was deployed.
-  await place(to, isGiven && own !== null ? own : next);
+  else await place(incoming, isGiven && own !== null ? own : next);
+  if (own !== null) await setAside(to, from, log);
+  await syncDirectoryOf(to);
   await place(brought);
+  await syncDirectoryOf(to);
+  await rename(incoming, to);
+}
+
+/** Frees the mounted path for the seed `from`. The file is deleted only if it is an unmodified seed. */
+async function setAside(to: string, from: string, log: PluginContext['log']): Promise<void> {
+  const brought = siblingPath(to, 'brought');
+  const saved = await savedPath(to, brought);
+  // This happens if a host of 0.3.0 has deployed the seed again, or if a replica has only a part of a replacement.
+  const isTaken = (await statFile(saved)) !== null;
+  if ((await isSame(to, brought)) || (isTaken && (await isSame(to, from)))) return await rm(to);
+  if (isTaken) await rename(saved, `${saved}.${randomBytes(4).toString('hex')}`);
+  await rename(to, saved);
+  log.info('docker.file-replaced', { file: to, former: saved });
+}
+
+/** Returns where the file that belongs to a seed is kept while another seed is deployed. */
+async function savedPath(to: string, seed: string): Promise<string> {
+  return `${siblingPath(to, 'replaced')}.${hash('sha256', await readFile(seed)).slice(0, 12)}`;
+}
+
+async function syncDirectoryOf(path: string): Promise<void> {
+  await using directory = await open(dirname(path));
+  // Some network file systems cannot sync a directory.
+  await orNull(directory.sync(), ['EINVAL']);
 }
 
 /**
