@@ -214,6 +214,7 @@ const ofData: typeof ofDeployment = {
   'storage/snapshots': named('storage', 'name'),
   'storage/snapshot': named('storage', 'name'),
   'storage/rollback': named('storage', 'name'),
+  'storage/copy': named('storage', 'name'),
   'storage/restore': named('storage', 'name'),
   'storage/discard': named('storage', 'name'),
   'storage/begin': { ...named('storage', 'name'), ...step },

@@ -21,6 +21,7 @@ import {
 } from './cli/arguments.ts';
 import {
   convertSummary,
+  copySummary,
   moveSummary,
   rollbackSummary,
   snapshotSummary,
@@ -31,6 +32,7 @@ import {
 import type {
   ConvertAnswer,
   DiscardAnswer,
+  StorageCopyAnswer,
   StorageMoveAnswer,
   RollbackAnswer,
   SnapshotAnswer,
@@ -189,6 +191,25 @@ const storageCommands = section('leases', {
     audited: ['to'],
     answer: typed<StorageMoveAnswer>(),
     view: moveSummary,
+    confirm: confirmDryRun,
+  }),
+  'storage copy': command({
+    summary: 'Copy a directory or file to another path in the same storage',
+    about:
+      'Use this to carry data over to a renamed volume. FROM and TO are relative to the storage. First stop the services that mount them. ' +
+      'Owners and permissions are kept. If TO has data, it is moved to a new directory before-copy-TIME in the storage.',
+    ...changesData,
+    timeLimitMs: 24 * 3_600_000,
+    positionals: [
+      storageArg,
+      { name: 'FROM', param: 'from', min: 1, max: 512 },
+      { name: 'TO', param: 'to', min: 1, max: 512 },
+    ],
+    flags: [dryRunFlag, hereParam],
+    examples: ['trellis storage copy shop volumes/data volumes/pg'],
+    audited: ['from', 'to'],
+    answer: typed<StorageCopyAnswer>(),
+    view: copySummary,
     confirm: confirmDryRun,
   }),
   'storage init': command({

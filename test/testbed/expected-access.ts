@@ -45,7 +45,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
     project/set-variables
-    storage/begin storage/cat storage/clone storage/convert storage/discard storage/files storage/grow
+    storage/begin storage/cat storage/clone storage/convert storage/copy storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot
     storage/verify upgrade/approve volume/rm git/finish git/pause git/resume git/sync image/update`,
   admin: `

@@ -6,6 +6,7 @@ import type {
   RollbackAnswer,
   SnapshotAnswer,
   SnapshotsAnswer,
+  StorageCopyAnswer,
   StorageCopyRow,
   StorageRow,
   VerifyAnswer,
@@ -92,7 +93,7 @@ export function snapshotSummary(
 
 export function rollbackSummary({ name, host, snapshot, undo }: RollbackAnswer): string {
   return [
-    `rolled back ${name} on ${host} to ${when(snapshot.at)}; its services are starting`,
+    `rolled back ${name} on ${host} to ${when(snapshot.at)}; its services start again, unless you have stopped them`,
     `undo this with \`trellis storage rollback ${name} --to ${undo}\``,
   ].join('\n');
 }
@@ -117,6 +118,13 @@ export function moveSummary({ name, host, from, to, aside, plan }: StorageMoveAn
     `the previous files are kept; delete them with \`trellis storage discard ${name} ${aside} --host ${host}\``,
   ];
   return lines.join('\n');
+}
+
+export function copySummary({ name, host, from, to, kept }: StorageCopyAnswer): string {
+  const done = `copied ${from} to ${to} in storage ${name} on ${host}`;
+  if (kept === undefined) return done;
+  const undo = `trellis storage copy ${[name, kept, to].map(shellQuote).join(' ')}`;
+  return `${done}\nthe previous ${to} is kept in the storage as ${kept}; to bring it back, run \`${undo}\``;
 }
 
 function replicaRow(row: StorageRow, copy: StorageCopyRow, style: Style): string[] {

@@ -26,6 +26,7 @@ export class DirectoryIdentity {
   readonly #path: string;
   /** The paths within the storage that this host's containers mount. */
   #mounted: readonly string[] = [];
+  #ignoresMounted = false;
   /**
    * True if the path's disk has been checked since the directory's identity was last verified. Only then can a
    * different directory be taken as recreated, rather than as a missing disk.
@@ -45,6 +46,17 @@ export class DirectoryIdentity {
     this.#isSurveyed = true;
   }
 
+  /** Forgets the mounted directories until `work`, which replaces some of them on purpose, has ended. */
+  async withoutMounted(work: () => Promise<void>): Promise<void> {
+    this.#ignoresMounted = true;
+    try {
+      await this.look();
+      await work();
+    } finally {
+      this.#ignoresMounted = false;
+    }
+  }
+
   async isAnother(): Promise<boolean> {
     const { roots = {} } = this.#parts.status.state;
     return hasReplacedRoot(roots, await rootsOf(this.#path, Object.keys(roots)));
@@ -55,13 +67,13 @@ export class DirectoryIdentity {
    * replicated. Rejects with a CopyError while that is uncertain.
    */
   async look(): Promise<void> {
-    const path = this.#path;
+    const [path, mounted] = [this.#path, this.#ignoresMounted ? [] : this.#mounted];
     const { roots: before = {} } = this.#parts.status.state;
     // Ignore directories that no container mounts anymore, because they may be deleted.
     const known = Object.fromEntries(
-      Object.entries(before).filter(([place]) => place === '' || this.#mounted.includes(place)),
+      Object.entries(before).filter(([place]) => place === '' || mounted.includes(place)),
     );
-    const roots = await rootsOf(path, this.#mounted);
+    const roots = await rootsOf(path, mounted);
     if (roots[''] === undefined) {
       await this.miss();
       this.#parts.context.requestReconcile("a storage's directory is missing");

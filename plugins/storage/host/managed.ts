@@ -23,6 +23,7 @@ import { findQuarantinedCopy, lookAtQuarantine, promoteWith } from './forced-sta
 import { StandbyDisk } from './disk-space.ts';
 import { Layout } from './layout.ts';
 import { Methods, openSubvolumes } from './methods.ts';
+import { dropConverted, dropInherited } from './redundant-replicas.ts';
 import { replaceData, swapDirectory, type Replacement } from './replace-data.ts';
 import type {
   PullKind,
@@ -339,6 +340,14 @@ export class ManagedStorage {
     }
   }
 
+  async replaceDirectories(work: () => Promise<void>): Promise<void> {
+    await this.#alone(async () => {
+      if (this.desired.driver === 'local') return await work();
+      this.#assertPrimary();
+      await this.#replicator.identity.withoutMounted(work);
+    });
+  }
+
   /** Changes the primary's replication method. Standbys switch automatically. */
   async convert(to: ReplicationMethod): Promise<void> {
     this.#assertPrimary();
@@ -427,7 +436,7 @@ export class ManagedStorage {
    */
   async follow(isEager = false): Promise<boolean> {
     const { epoch, version } = this.#state;
-    await this.#dropInherited();
+    await dropInherited(this.#parts);
     const isDone = await this.#pull(isEager, 'routine');
     return isDone && (this.#state.epoch !== epoch || this.#state.version !== version);
   }
@@ -470,7 +479,10 @@ export class ManagedStorage {
       await methods.current.pull(active, kind, stop.signal);
       status.receivedAtMs = Math.round(context.clock.wallMs());
       status.fault = null;
-      if (this.#mayHaveConverted && status.state.role === 'copy') await this.#dropConverted();
+      if (this.#mayHaveConverted && status.state.role === 'copy') {
+        this.#mayHaveConverted = false;
+        await dropConverted(this.#parts);
+      }
       return true;
     } catch (error) {
       if (stop.signal.aborted) return false;
@@ -494,40 +506,8 @@ export class ManagedStorage {
     context.log.warn('storage.copy-set-aside', { storage: status.desired.name, epoch, version });
   }
 
-  /** Deletes the replica from the previous replication method once the new replica contains all of it. */
-  async #dropConverted(): Promise<void> {
-    const { status, layout, context } = this.#parts;
-    this.#mayHaveConverted = false;
-    for (const { name } of await layout.quarantined.list()) {
-      const [, epoch, version] = /^aside-converted-(\d+)-(\d+)$/.exec(name) ?? [];
-      if (epoch === undefined) continue;
-      if (!status.contains({ epoch: Number(epoch), version: Number(version) })) continue;
-      await layout.quarantined.remove(name);
-      context.requestReconcile('deleted the replica from the previous replication method');
-    }
-  }
-
   #abortTransfer(reason: string): void {
     this.#copying?.abort(new Error(reason));
-  }
-
-  /**
-   * Deletes quarantined replicas of a removed storage that had this path, once this host has a new replica that
-   * includes all their data.
-   */
-  async #dropInherited(): Promise<void> {
-    const inherited = this.#status.inherited();
-    if (inherited.length === 0) return;
-    const { log } = this.#context;
-    const storage = this.desired.name;
-    try {
-      const dropped = await this.#layout.quarantined.dropInherited(inherited);
-      if (dropped.length === 0) return;
-      log.info('storage.copies-inherited', { storage, asides: dropped });
-      this.#context.requestReconcile('deleted replicas left over from a removed storage');
-    } catch (error) {
-      log.warn('storage.copies-not-dropped', { storage, reason: reasonOf(error) });
-    }
   }
 
   /**

@@ -494,6 +494,11 @@ class Storage implements RunningStorage {
     return kept;
   }
 
+  async replaceDirectories(id: ObjectId, work: () => Promise<void>): Promise<void> {
+    // An iSCSI volume is not managed here.
+    await ((await this.#ready(id))?.replaceDirectories(work) ?? work());
+  }
+
   async #mustHave(id: string): Promise<ManagedStorage> {
     const managed = await this.#ready(id);
     if (managed === undefined) throw new Error('the storage does not exist on this host');

@@ -58,6 +58,8 @@ export interface RunningStorage extends RunningPlugin, StorageDriver {
   verify(id: ObjectId, options: VerifyOptions): Promise<VerifyOutcome>;
   /** Runs `work` with a view of the storage's files on this host, which is the primary or a standby. One at a time. */
   withView<T>(id: ObjectId, work: (view: StorageView) => Promise<T>): Promise<T>;
+  /** On the primary: runs `work`, which may replace mounted directories without making the standbys quarantine their replicas. */
+  replaceDirectories(id: ObjectId, work: () => Promise<void>): Promise<void>;
   /** Replaces the data on the primary, or on any host of an uninitialized storage. Services under its lease restart. */
   replaceData(id: ObjectId, replacement: Replacement): Promise<KeptData>;
 }

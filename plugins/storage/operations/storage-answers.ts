@@ -188,6 +188,18 @@ export interface StorageMoveAnswer {
   readonly plan?: readonly string[];
 }
 
+export interface StorageCopyAnswer {
+  readonly name: string;
+  readonly host: string;
+  /** Like the next two paths, this is relative to the storage. */
+  readonly from: string;
+  readonly to: string;
+  /** Where the previous data of `to` is now, if there was any. */
+  readonly kept?: string;
+  /** With `dryRun`, one line for each action that would be taken. */
+  readonly plan?: readonly string[];
+}
+
 /** Response of `storage discard` and `storage restore`. */
 export interface DiscardAnswer {
   readonly host: string;

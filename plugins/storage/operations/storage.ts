@@ -33,6 +33,7 @@ import { quarantineReadOperations } from './quarantine-read.ts';
 import { cloneOperation } from './storage-clone.ts';
 import { verifyOperation } from './storage-verify.ts';
 import { convertOperation } from './storage-convert.ts';
+import { copyOperation } from './storage-copy.ts';
 import { moveOperation } from './storage-move.ts';
 import { storageRows } from './storage-rows.ts';
 import { snapshotOperations } from './storage-snapshots.ts';
@@ -77,6 +78,7 @@ export function storageOperations(tools: HostTools): readonly Operation[] {
     verifyOperation(tools),
     convertOperation(tools),
     moveOperation(tools),
+    copyOperation(tools),
   ];
 }
 
