@@ -58,7 +58,23 @@ const expandedLater = /^(\$[A-Za-z_]\w*$|\$\{\w+(\}$|:?[-?])|\$\(|`|\{\{|%\w+%$|
 const passwordHash =
   /\$(?:[1567y]|2[abxy]?|gy|apr1|argon2(?:id|i|d)|scrypt|pbkdf2[a-z\d-]{0,10})\$(?:[\w=,./+-]{1,128}\$){1,3}[A-Za-z\d./+=]{16,256}/g;
 
-/** Replaces password hashes, keys and tokens, and the passwords in URLs and connection strings. */
+/** A string in JSON that is named as a credential. */
+const jsonCredential =
+  /("[\w-]{0,40}(?:(?:private|secret|api|access)[_-]?key|secret|password|passphrase|token)"\s{0,8}:\s{0,8}")((?:[^"\\]|\\.){1,16384})(?=")/gi;
+/** The private members of a JSON Web Key. */
+const webKeyMember = /("(?:[dpqk]|d[pq]|qi)"\s{0,8}:\s{0,8}")([\w-]{22,4096})(?=")/g;
+
+function replaceInJson(text: string, replace: (password: string) => string): string {
+  // U+E000 starts the marker of a secret that was already found.
+  const replaceValue = (whole: string, head: string, value: string): string =>
+    expandedLater.test(value) || isHarmlessValue(value) || /\uE000|\{\{/.test(value)
+      ? whole
+      : head + replace(value);
+  const replaced = text.replaceAll(jsonCredential, replaceValue);
+  return text.includes('"kty"') ? replaced.replaceAll(webKeyMember, replaceValue) : replaced;
+}
+
+/** Replaces password hashes, keys and tokens, and the passwords in URLs, connection strings and JSON. */
 export function replacePasswords(text: string, replace: (password: string) => string): string {
   const replaced = text.replaceAll(
     password,
@@ -68,7 +84,7 @@ export function replacePasswords(text: string, replace: (password: string) => st
     },
   );
   const withoutHashes = replaced.replaceAll(passwordHash, (hash) => replace(hash));
-  return replaceTokens(withoutHashes, replace);
+  return replaceInJson(replaceTokens(withoutHashes, replace), replace);
 }
 
 export function hasPassword(text: string): boolean {

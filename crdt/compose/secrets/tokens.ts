@@ -19,13 +19,13 @@ const formats = [
   '(?:AKIA|ASIA)[A-Z\\d]{16}\\b', // AWS
   'eyJ[\\w-]{8,}\\.[\\w-]{8,}\\.[\\w-]{16,}', // A signed JSON Web Token
   '(?:bot)?\\d{8,10}:AA[\\w-]{32,}', // Telegram
-  // A PEM private key in base64, in each of the three alignments of 'PRIVATE KEY'.
-  'LS0tLS1CRUdJTi\\w{0,24}(?:UFJJVkFURSBLRV|BSSVZBVEUgS0VZ|QUklWQVRFIEtFW)[\\w+/=]+',
+  // A PEM private key or JSON with one, in base64, in each of the three alignments of 'PRIVATE KEY'.
+  '(?:LS0tLS1CRUdJTi\\w{0,24}|e(?:yJ|w[o0])\\w{0,2048}?)(?:UFJJVkFURSBLRV|BSSVZBVEUgS0VZ|QUklWQVRFIEtFW)[\\w+/=]+',
 ].join('|');
 
 /** The first group of each pattern is the text before the credential. */
 const patterns: readonly RegExp[] = [
-  /()-----BEGIN [A-Z\d ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?=.{0,256}?[A-Za-z\d+/]{40})(?:(?!-----)[^\uE000])+(?:-----END [A-Z\d ]{1,40}-----)?/gs,
+  /()-----BEGIN [A-Z\d ]{0,16}PRIVATE KEY(?: BLOCK)?-----(?=.{0,256}?[A-Za-z\d+/]{40}|(?:\\{1,4}[rn]|[\r\n]){1,2}[A-Za-z\d+/]{16})(?:(?!-----)[^\uE000])+(?:-----END [A-Z\d ]{1,40}-----)?/gs,
   new RegExp(`(^|[^\\w-])(?:${formats})`, 'g'),
   // The path of a webhook URL.
   /((?:hooks\.slack\.com\/\w{1,16}|discord(?:app)?\.com\/api(?:\/v\d\d?)?\/webhooks|webhook\.office\.com|hc-ping\.com)\/)[\w@/-]{20,}/g,

@@ -26,6 +26,11 @@ test.each<readonly [string, string]>([
     ['*', base64(typedKey(type))] as const,
   ]),
   ['{"private_key":"*"}', privateKey.replaceAll('\n', '\\n')],
+  ['{"a":"*"}', privateKey.replaceAll(/(?<=\n.{20}).{30}/g, '\\/').replaceAll('\n', '\\n')],
+  ['*', base64(JSON.stringify({ type: 'service_account', private_key: privateKey }))],
+  ['{"type":"service_account","private_key": "*"}', 'MIIE\\"vQ'],
+  ['{"web":{"client_id":"shop","clientSecret":"*"}}', filler(12)],
+  ['{"kty":"OKP","crv":"Ed25519","d":"*"}', keys.privateKey.export({ format: 'jwk' }).d!],
   ['*', `AKIA${filler(16).toUpperCase()}`],
   ['*', ['AGE', 'SECRET', 'KEY', `1${filler(58).toUpperCase()}`].join('-')],
   ['*', `${part({ alg: 'HS256' })}.${part({ role: 'admin' })}.${filler(43)}`],
@@ -45,6 +50,8 @@ test.each<readonly [string, string]>([
 test.each([
   publicKey,
   base64(publicKey),
+  JSON.stringify(keys.publicKey.export({ format: 'jwk' })),
+  '{"key":"name","private_key_id":"12ab","token":"${TOKEN}","password":"","private_key":"/run/key"}',
   publicKey.replaceAll('PUBLIC KEY', 'CERTIFICATE'),
   `ssh-ed25519 ${filler(68)} anna@laptop`,
   `age1${filler(58).toLowerCase()}`,
@@ -59,7 +66,17 @@ test.each([
 ])('leaves text %# readable', (text) => expect(replacePasswords(text, () => '*')).toBe(text));
 
 test('scans a megabyte of repeated prefixes within the time limit of a test', () => {
-  for (const piece of ['eyJ', 'eyJ-', 'sk-', 'hvs.', '://a', '?token', 'LS0tLS1CRUdJTi', '1']) {
+  for (const piece of [
+    'eyJ',
+    'eyJ-',
+    'sk-',
+    'hvs.',
+    '://a',
+    '?token',
+    'LS0tLS1CRUdJTi',
+    '1',
+    '+eyJ',
+  ]) {
     const text = piece.repeat(2 ** 17 / piece.length);
     expect(replacePasswords(text, (found) => found)).toBe(text);
   }
@@ -78,6 +95,17 @@ test('stores credentials as secrets, and leaves the other services unchanged', (
   expect(new Set(Object.values(made.secrets))).toEqual(new Set([hex, privateKey, 'pw1', token]));
   expect(made.services['shop-db']).toEqual(read(file, { variables }).services['shop-db']);
 });
+
+test.each([privateKey, 'MIIEvQ'])(
+  'stores key %# in the JSON of an ordinary variable once',
+  (key) => {
+    const account = JSON.stringify({ private_key: `${key}\n` });
+    const text = `name: shop\nservices: { web: { image: x, environment: { ACCOUNT: '${account}' } } }`;
+    const made = read(text, { secrets: { secret: [], plain: [], stored: {} } });
+    expect(Object.values(made.secrets)).toEqual([expect.stringContaining(key.slice(0, 6))]);
+    expect(JSON.stringify(made.services)).not.toContain(key.slice(0, 6));
+  },
+);
 
 test('explains the recreation if the value was readable next to another secret', () => {
   const withToken = (text: string) => ({
