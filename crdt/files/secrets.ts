@@ -1,4 +1,5 @@
 /** Types and names of secrets. The configuration records only names and versions; `plugins/secrets` stores the values. */
+import { listed } from '../listed.ts';
 import type { ObjectId } from '../ids.ts';
 
 export const secretsLevel = 7;
@@ -92,3 +93,9 @@ export const ownSecretPrefix = 'trellis:';
 
 /** Starts the names of the secrets that the web UI creates for a backup repository. Like it, they are never promoted. */
 export const repositorySecretPrefix = 'backup-repository:';
+
+/** Returns the advice for secrets that have no value. It has the command for each, so that one attempt is enough. */
+export function putSecretsAdvice(names: readonly string[]): string {
+  const commands = names.map((name) => `\`trellis secret put ${name}\``);
+  return `run ${listed(commands, 50)}`;
+}

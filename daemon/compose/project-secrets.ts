@@ -2,7 +2,7 @@
 import type { ComposeProject } from '../../crdt/compose/read.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { secretMountsOf, secretsIn } from '../../crdt/compose/secrets/uses.ts';
-import { mountPathOf, secretsLevel } from '../../crdt/files/secrets.ts';
+import { mountPathOf, putSecretsAdvice, secretsLevel } from '../../crdt/files/secrets.ts';
 import { firstLevel } from '../../crdt/levels.ts';
 import { listed } from '../../crdt/listed.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
@@ -130,11 +130,11 @@ export function unattendedNotes(
   { secrets = {} }: ProjectGround,
   variables: object,
 ): readonly string[] {
-  const missing = unset.find(isSecretName);
-  if (missing !== undefined)
+  const missing = unset.filter(isSecretName);
+  if (missing.length > 0)
     refuse(
-      `${missing} has no value`,
-      `run \`trellis secret put ${name}.${missing}\`, or write \${${missing}:-} if it should be empty`,
+      `${listed(missing, namedMax)} ${missing.length === 1 ? 'has' : 'have'} no value`,
+      `${putSecretsAdvice(missing.map((one) => `${name}.${one}`))}, or write \${${missing[0]}:-} if it should be empty`,
     );
   return Object.entries(variables)
     .filter(([key, value]) => value !== '' && Object.hasOwn(secrets, `${name}.${key}`))

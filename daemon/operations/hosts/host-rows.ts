@@ -2,6 +2,7 @@
  * Builds the host and instance rows of API responses from the member list, host settings, and each host's published
  * status and reachability.
  */
+import { putSecretsAdvice } from '../../../crdt/files/secrets.ts';
 import { isComposeService } from '../../../crdt/compose/project-name.ts';
 import { type HostFact, hostTopic } from '../../../crdt/facts/host-fact.ts';
 import { type InstanceFact, instancesTopic } from '../../../crdt/facts/instances-fact.ts';
@@ -450,13 +451,13 @@ function awaitedSecrets(
   const { service, missingSecrets: names = [] } = fact;
   const { secrets } = node.envView();
   const planned = node.committedPlan()?.inputs.services.find(({ name }) => name === service);
-  const unset = planned?.given?.secrets?.find(
-    ({ name, version }) => version === '' && secrets.get(name)?.version === undefined,
-  )?.name;
+  const unset = (planned?.given?.secrets ?? []).flatMap(({ name, version }) =>
+    version === '' && secrets.get(name)?.version === undefined ? name : [],
+  );
   const alerts = alertsOfAll(node).map(({ alert }) => alert);
-  if (unset !== undefined) {
-    const alert = alerts.find(({ id }) => id === `secret-unset:${unset}`)?.id ?? null;
-    return { names, reason: 'no-value', todo: `run \`trellis secret put ${unset}\``, alert };
+  if (unset.length > 0) {
+    const alert = alerts.find(({ id }) => id === `secret-unset:${unset[0]}`)?.id ?? null;
+    return { names, reason: 'no-value', todo: putSecretsAdvice(unset), alert };
   }
   const closed = alerts.find(({ kind }) => kind === 'vault-closed');
   const alert =

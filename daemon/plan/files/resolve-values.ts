@@ -28,6 +28,7 @@ import type { PlanInputs } from '../../../crdt/plan.ts';
 import { withContainerSettingsOf } from '../rollout/revisions.ts';
 import { namesIn } from './liquid.ts';
 import {
+  putSecretsAdvice,
   mountPathOf,
   refTo,
   secretsLevel,
@@ -176,12 +177,13 @@ function sorted(names: readonly string[]): readonly string[] {
 
 /** A new service may wait for a secret that has no value yet, but a service that can already run must not be stopped for one. */
 function unsetSecretError(given: Resolution, was: Service | undefined): Resolution | null {
-  const unsetIn = (of: ResolvedInputs | undefined): SecretRef | undefined =>
-    of?.secrets?.find(({ version }) => version === '');
-  if ('lack' in given || was === undefined || unsetIn(was.given) !== undefined) return null;
-  const name = unsetIn(given)?.name;
-  if (name === undefined) return null;
-  return { lack: `secret ${name} has no value: run \`trellis secret put ${name}\` first` };
+  const unsetIn = (of: ResolvedInputs | undefined): readonly string[] =>
+    (of?.secrets ?? []).flatMap(({ name, version }) => (version === '' ? name : []));
+  if ('lack' in given || was === undefined || unsetIn(was.given).length > 0) return null;
+  const names = unsetIn(given);
+  if (names.length === 0) return null;
+  const subject = names.length === 1 ? `secret ${names[0]} has` : `${names.length} secrets have`;
+  return { lack: `${subject} no value: ${putSecretsAdvice(names)} first` };
 }
 
 /**

@@ -184,6 +184,13 @@ test('never silently ignores an edit to a config that uses a stored password', a
   expect((await fromGit()).said).toContain('pass it in `environment` instead');
 });
 
+test('names all missing secrets of a deployment from Git at once', async () => {
+  project('environment: { DB_PASSWORD: $DB_PASSWORD, API_TOKEN: $API_TOKEN }');
+  const { code, said } = await apply('--keep-secrets', '--confine', dir, '--project', 'shop');
+  expect(code).not.toBe(0);
+  for (const name of ['DB_PASSWORD', 'API_TOKEN']) expect(said).toContain(`put shop.${name}`);
+});
+
 test('recommends --keep-secrets only if it would keep a missing secret', async () => {
   project('environment: [DB_PASSWORD, MODE]');
   write('.env', 'DB_PASSWORD=zq1\nMODE=fast');

@@ -66,6 +66,15 @@ test('apply --wait fails within seconds if a secret has no value', async () => {
   expect(world.sim.nowMs - startMs).toBeLessThan(8_000);
 });
 
+test('apply names every secret without a value, for a new service and for a running one', async () => {
+  const using = (service: string, secrets: string): string =>
+    `apiVersion: trellis/v1\nsecrets: { a: {}, b: {} }\nservices: { ${service}: { role: web, image: demo/pay:1, secrets: [${secrets}] } }`;
+  const both = /`trellis secret put a` and `trellis secret put b`/;
+  await apply({ text: using('old', '') });
+  await expect(apply({ text: using('old', 'a, b') })).rejects.toThrow(both);
+  await expect(apply({ text: using('new', 'a, b'), wait: true })).rejects.toThrow(both);
+});
+
 test('a closed vault has one alert, and --wait names the login that it needs', async () => {
   await put('value', { volatile: true });
   world.vault.setClosed(true);
