@@ -519,6 +519,8 @@ function messageTemplate(code: ErrorCode, details: ErrorDetails): string {
     return 'cannot connect to the container engine at {endpoint}: {reason}; {todo}';
   if (code === 'FILE_INVALID' && details['isTaken'] === true)
     return '{file} was not applied because a port is already in use: {reason}; nothing was changed';
+  if (code === 'FILE_INVALID' && details['isConflict'] === true)
+    return '{file} was not applied: {reason}; nothing was changed';
   if (code === 'DISK_FULL' && details['isApplied'] === true)
     return 'cannot write to {dir}; the change is in effect, but is lost if this host restarts before it has reached another host: free up disk space';
   if (code === 'REFUSED_UNCONFIRMED' && 'flags' in details)

@@ -125,6 +125,8 @@ export interface InviteDefaults {
 
 /** The values that are sent together with a file. */
 export interface ApplyValues {
+  readonly source?: string | undefined;
+  readonly prune?: boolean;
   readonly set?: Readonly<Record<string, string>> | undefined;
   /** The values of secrets in base64, by name. */
   readonly secrets?: Readonly<Record<string, string>> | undefined;

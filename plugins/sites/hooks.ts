@@ -2,6 +2,7 @@
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { withoutTakenPorts } from './operations/port-takeover.ts';
+import { renamedServicePuts } from './operations/renamed-services.ts';
 import { waitForBalancers } from './operations/balancer.ts';
 import { refuseUnintendedApiSite, validateSites } from './operations/site-validation.ts';
 import { siteProtection } from './operations/site-protection.ts';
@@ -29,6 +30,11 @@ export default defineHooks({
   ],
   protection: siteProtection,
   adjustFile: withoutTakenPorts,
+  prepareApply: async (context, file, { prune, source, was }) => {
+    if (prune !== true || was !== undefined) return null;
+    const puts = renamedServicePuts(nodeOf(context).envView(), file, source);
+    return { puts, write: () => Promise.resolve() };
+  },
   beforeEdit: refuseUnintendedApiSite,
   validate: validateSites,
   waitUntilReady: (context, { sites = [] }, timeoutMs) => waitForSites(context, sites, timeoutMs),

@@ -210,8 +210,10 @@ function refuseNewProblems(node: NodeApi, given: FileParams, result: ApplyResult
   refuseOwnedPorts(node, given, views);
   const reason = [...others, ...clashes.map((text) => `${text}; publish another`)].join('; ');
   const details = { file: given.fileName, reason, problems: fresh };
+  const sites = new Set([...views.before.sites.values()].map(({ id }) => id));
   throw new ClusterError('FILE_INVALID', {
     ...details,
+    ...(fresh.every(({ object }) => object !== null && sites.has(object)) && { isConflict: true }),
     ...(others.length === 0 && { isTaken: true }),
   });
 }

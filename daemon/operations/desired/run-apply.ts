@@ -239,6 +239,8 @@ export async function planFile(
   const views = appliedTo(node, file, result);
   const first = await planInitialization(context, node, views, given);
   const proposal = proposeAfter(node, withInitialHosts(node, [...puts, ...expected], first));
+  for (const hooks of operationHooks)
+    await hooks.validate?.(context, proposal.inputs, given.fileName);
   const bound = await hostPathWarnings(context, proposal.inputs, namesIn(file), { dryRun: true });
   const disks = await dataDiskWarnings(context, node, storageIn(file, views.after));
   const answer = relevantPlanFilter(node, file, [...bound, ...disks])(proposal.answer);

@@ -84,7 +84,7 @@ export function siteProblems(view: {
   return faults.map(({ site, field, words }) => {
     const { id = null, service = '' } = view.sites.get(site) ?? {};
     const isLeft = field === 'service' && service !== apiService && !view.services.has(service);
-    const needs = `site ${site} requires service ${service}; remove the site with \`trellis site rm '${site}'\``;
+    const needs = `site ${site} requires service ${service}; to keep the site available, deploy its new service without removing ${service}, and run \`trellis site add '${site}' --service NAME\`; if the site is no longer needed, run \`trellis site rm '${site}'\``;
     return { kind: 'combined', object: id, detail: isLeft ? needs : `site ${site}: ${words}` };
   });
 }

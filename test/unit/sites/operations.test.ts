@@ -118,6 +118,31 @@ test("rejects a service that takes port 80 from the load balancers, and the remo
   await expect(apply('', { prune: true }, '')).rejects.toThrow('site b.test requires service shop');
 });
 
+test('refuses to plan a file that `apply` would refuse because of a site', async () => {
+  await apply('a.test: { service: shop }');
+  const text =
+    'apiVersion: trellis/v1\nservices: { old: { role: web, image: "old:1", ports: ["80:80"] } }';
+  await expect(run('plan/show', { text, source: 'other.yaml' })).rejects.toThrow('needs port 80');
+});
+
+test('moves a site to its renamed service, and otherwise says how to keep the domain available', async () => {
+  const point = (service: string) =>
+    run('site/add', { domain: 'a.test', service, tls: 'off', noWait: true });
+  const renamed = shop.replace('shop: {', 'store: {');
+  const other = shop.replace('shop: {', 'next: {').replace('shop:1', 'next:1');
+  await apply('');
+  await point('shop');
+  await apply('', { prune: true }, renamed);
+  expect(node.envView().sites.get('a.test')).toMatchObject({ service: 'store', tls: 'off' });
+  await expect(apply('', { prune: true }, other)).rejects.toThrow(
+    /was not applied: site a.test requires service store.*`trellis site add 'a.test' --service NAME`/,
+  );
+  await apply('', {}, other);
+  await point('next');
+  await apply('', { prune: true }, other);
+  expect([...node.envView().services.keys()]).toEqual(['next']);
+});
+
 test('reports a site as serving only when its load balancers have the plan, their ports and a responding instance', async () => {
   await apply('a.test: { service: shop, tls: off }');
   expect(await row()).toMatchObject({ state: 'coming', url: 'http://a.test' });
