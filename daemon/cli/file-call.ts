@@ -3,7 +3,7 @@
  * wrote.
  */
 import type { Desired, DesiredInput } from '../compose/file-input.ts';
-import { briefRows, describeDifference } from '../compose/project-report.ts';
+import { describeDifference } from '../compose/project-report.ts';
 import { progressHooks, show, callOperation } from './show.ts';
 import { formatUnusedFiles } from '../operations/desired/format-notes.ts';
 import { warningMark, type PlanRows, type ProgressCode } from '../operations/wire.ts';
@@ -21,12 +21,14 @@ export async function callWithFile<Name extends 'desired/apply' | 'desired/diff'
   printed?: Set<string>,
 ): Promise<AnswerTo<Name>> {
   const hooks = progressHooks(run);
-  const isBrief = report !== undefined && run.params['verbose'] !== true;
+  const isBrief = report !== undefined && run.params['verbose'] !== true && !run.options.isJson;
   let isSaved = false;
   const onProgress = (text: string, plan?: PlanRows, code?: ProgressCode): void => {
     printed?.add(text);
     isSaved ||= code === 'change-saved';
-    hooks.onProgress(text, isBrief && plan !== undefined ? briefRows(plan) : plan, code);
+    // A project's result has a line for each service, so the plan and the start of the wait need none.
+    if (isBrief && plan !== undefined) hooks.onProgress('', [], code);
+    else hooks.onProgress(text, plan, code);
   };
   try {
     const answer = await callOperation<Name>(run, params, { onProgress });

@@ -23,6 +23,11 @@ export interface DesiredInput {
   readonly inFile?: (error: unknown) => unknown;
 }
 
+/** Whether a commit is being deployed. Advice must then name no flag of `apply`, which nobody can add. */
+export function isCommit(params: Params): boolean {
+  return params['confine'] !== undefined;
+}
+
 export type ProjectImages = ComposeProject['images'] & {
   /** The name of the Compose file that declares the builds. */
   readonly fileName: string;

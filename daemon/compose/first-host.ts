@@ -21,6 +21,7 @@ interface StartRequirements {
   /** Whether the project uses paths or devices of the host where it is applied. */
   readonly isBound: boolean;
   readonly services: Desired['services'];
+  readonly isFromGit?: boolean;
 }
 
 interface StartHost {
@@ -39,7 +40,7 @@ interface StartHost {
  */
 export function firstHost(
   { hosts }: ClusterInfo,
-  { role, ports, isBound, services = {} }: StartRequirements,
+  { role, ports, isBound, services = {}, isFromGit }: StartRequirements,
 ): StartHost {
   const able = hosts.filter(({ roles }) => role === null || roles.includes(role));
   const full = able.filter(({ hasFiles }) => hasFiles);
@@ -50,7 +51,9 @@ export function firstHost(
     });
     refuse(
       `${described.join(' and ')} have files from an earlier project with this name`,
-      "choose which host's files to use with `--init-on HOST`",
+      isFromGit
+        ? `keep the project's directory in ${projectsDir} on one of them, and move it away on the others`
+        : "choose which host's files to use with `--init-on HOST`",
     );
   }
   const found = full[0]?.name;
@@ -73,7 +76,7 @@ export function firstHost(
   if (idler !== undefined && all.some(hasRequirements)) return { host: null, notes: [] };
   if (idler !== undefined) {
     const note = `the project starts on ${idler.name}, which runs the fewest projects; choose another host with --init-on HOST`;
-    return { host: idler.name, notes: [note] };
+    return { host: idler.name, notes: isFromGit ? [] : [note] };
   }
   const taken = self === undefined ? undefined : takenOn(self);
   const other = able.find((host) => takenOn(host) === undefined);
@@ -123,6 +126,7 @@ interface NewProject {
   readonly role: string | null;
   /** The host that the project starts on, or null if it is not known yet. */
   readonly host: string | null;
+  readonly isFromGit?: boolean;
 }
 
 /**
@@ -147,9 +151,10 @@ export function leftoverVolumesError(
     });
   if (left.length === 0) return null;
   const names = left.map(({ name }) => name).join(', ');
+  const discard = project.isFromGit ? 'delete them with `docker volume rm`' : 'use `--empty`';
   return new ClusterError('CONFLICT', {
     reason: `project ${project.name} is new and would start empty, but Docker on ${self.name} has files in ${left.length === 1 ? 'volume' : 'volumes'} ${names}`,
-    todo: `${migrationHint(project, self, left)}; or use \`--empty\` to start without them`,
+    todo: `${migrationHint(project, self, left)}; or ${discard} to start without them`,
   });
 }
 
@@ -164,18 +169,21 @@ function isOf(found: Found, { name, engineName }: ComposeVolume, project: string
 }
 
 function migrationHint(
-  { name, role, host }: NewProject,
+  { name, role, host, isFromGit }: NewProject,
   self: ProjectGround['hosts'][number],
   left: readonly (Found & { readonly part: string })[],
 ): string {
+  const retry = isFromGit ? `run \`trellis git sync ${name}\`` : 'apply again';
   if (role !== null && !self.roles.includes(role))
-    return `to keep them, the project must start on that host: run \`trellis role add ${role} --host ${self.name}\` and apply again`;
+    return `to keep them, the project must start on that host: run \`trellis role add ${role} --host ${self.name}\` and ${retry}`;
   const commands = left.map(({ directory, part }) => {
     const target = `${projectsDir}/${name}/${part}`;
     return `mkdir -p ${target} && cp -a ${shellQuote(directory)}/. ${target}`;
   });
-  const there = host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
-  return `to keep them, run \`trellis adopt\` if the containers still exist; or stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and apply again${there}`;
+  // A project starts on the host that has its files, so a commit needs no flag.
+  const there =
+    isFromGit || host === null || host === self.name ? '' : ` with --init-on ${self.name}`;
+  return `to keep them, run \`trellis adopt\` if the containers still exist; or stop the containers with \`docker compose down\`, run \`${commands.join(' && ')}\` as root on ${self.name}, and ${retry}${there}`;
 }
 
 /**

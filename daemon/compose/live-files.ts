@@ -45,13 +45,13 @@ export function protectLiveFiles(
     const copy = `${projectsDir}/${made.name}/${part}`;
     if (hashWith(kept) !== previous)
       notes.push(
-        `${source} has changed locally and replaces ${copy}, including all that containers wrote to it; their version is kept beside it as .trellis-replaced-${part.split('/').at(-1)}.HASH, and returns if you deploy the previous contents again`,
+        `${source} has changed and replaces ${copy}, including all that containers wrote to it; their version is kept beside it as .trellis-replaced-${part.split('/').at(-1)}.HASH, and returns if you deploy the previous contents again`,
       );
     if (!isSameValue(wanted, kept))
       notes.push(`${copy} gets the new owner or mode that you gave ${source}`);
     else if (local !== null && kept !== undefined && !isSameValue(local, kept))
       notes.push(
-        `${source} has another owner or mode in this checkout, which is ignored: to change them, run chown or chmod on ${copy} on the project's host`,
+        `${source} has another owner or mode than its copy, which is ignored: to change them, run chown or chmod on ${copy} on the project's host`,
       );
   }
   return notes;

@@ -19,6 +19,7 @@ export interface Bound {
   readonly applied: Desired;
   /** The host directories that the project mounts and that do not exist on this host. */
   readonly missing: readonly string[];
+  readonly isFromGit?: boolean;
 }
 
 export interface BoundHost {
@@ -52,7 +53,7 @@ export function pathsToCheck(
  * the paths that the project uses.
  */
 export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | null {
-  const { name, parts, role, said, applied, missing } = bound;
+  const { name, parts, role, said, applied, missing, isFromGit } = bound;
   const { hosts } = info;
   if (parts.length === 0) return null;
   const [pinned] = hostsIn(applied.storage?.[name]?.['placement']);
@@ -64,12 +65,12 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
   if (host === undefined)
     refuse(
       `project ${name} uses ${used} of a host, but this host is in another environment`,
-      'choose one with `--init-on HOST`',
+      isFromGit ? 'deploy it from a host of its environment' : 'choose one with `--init-on HOST`',
     );
   if (found !== undefined && role !== null && !found.roles.includes(role))
     refuse(
       `project ${name} uses ${used} on ${host}, which does not have role ${role}`,
-      `add the role with \`trellis role add ${role} --host ${host}\`, or use \`--init-on HOST\` to choose another host that has ${used}`,
+      `add the role with \`trellis role add ${role} --host ${host}\`${isFromGit ? '' : `, or use \`--init-on HOST\` to choose another host that has ${used}`}`,
     );
   const isThere = applied.storage?.[name] !== undefined;
   if (found !== undefined && isThere && said !== null && host !== pinned)
@@ -90,7 +91,9 @@ export function choosePinnedHost(info: ClusterInfo, bound: Bound): BoundHost | n
       ...stays,
       ...(toMake.length === 0
         ? []
-        : [`\`apply\` creates ${listed(toMake, toMake.length)} on ${host} (currently missing)`]),
+        : [
+            `${isFromGit ? 'create' : '`apply` creates'} ${listed(toMake, toMake.length)} on ${host} (currently missing)`,
+          ]),
       ...gone.map((path) => `${path} no longer exists on ${host}: check that its disk is mounted`),
     ],
     toMake,
@@ -126,13 +129,13 @@ function refuseMove(host: Host, name: string, used: string, home = 'its current 
 function missingPathNotes(
   hosts: readonly Host[],
   host: Host | undefined,
-  { name, role }: Pick<Bound, 'name' | 'role'>,
+  { name, role, isFromGit }: Bound,
 ): readonly string[] {
   if (host === undefined || missingPathsOf(host) === '') return [];
   const mayRun = ({ roles }: Host): boolean => role === null || roles.includes(role);
   const other = hosts.find((one) => one.lacks?.length === 0 && mayRun(one));
   const way =
-    other === undefined
+    other === undefined || isFromGit
       ? ''
       : `; run \`trellis apply --init-on ${other.name}\` to use ${other.name}, which has all required paths`;
   return [

@@ -16,6 +16,8 @@ export interface ProjectReport {
   readonly survival: Survival;
   readonly protection?: Protection;
   readonly differences: readonly Difference[];
+  /** The cluster-wide name of each service, by its name in the file. */
+  readonly names: Readonly<Record<string, string>>;
 }
 
 interface DataRow {
@@ -52,7 +54,7 @@ const handlings = {
   memory: 'memory',
 } as const satisfies Record<ComposeMount['kind'], DataRow['handling']>;
 
-interface Converted {
+interface Converted extends Pick<ProjectReport, 'names'> {
   readonly services: readonly ComposeService[];
   readonly mounts: readonly ComposeMount[];
   readonly differences: readonly Difference[];
@@ -68,8 +70,9 @@ export function projectReport(project: Converted, answer: Partial<ApplyNotes>): 
     ],
   };
   const { protection } = answer;
+  const { differences, names } = project;
   const data = dataRows(project, survival);
-  return { data, survival, ...(protection && { protection }), differences: project.differences };
+  return { data, survival, ...(protection && { protection }), differences, names };
 }
 
 function dataRows({ services, mounts }: Converted, { isReplicated }: Survival): readonly DataRow[] {
@@ -128,7 +131,7 @@ export function describeDifference({ services, message, remedy }: Difference): s
 const equalRowsMax = 5;
 
 /** Shortens a plan's rows: new secrets are left out, and many services with the same change share a row. */
-export function briefRows(rows: PlanRows): PlanRows {
+function briefRows(rows: PlanRows): PlanRows {
   const shown = rows.filter(({ newSecrets }) => newSecrets === undefined);
   const groups = Map.groupBy(shown, ({ what, how }) => `${what}\n${how}`);
   return [...groups.values()].flatMap((equal) =>

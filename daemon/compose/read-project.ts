@@ -19,7 +19,7 @@ import {
 import { isHostAddress } from '../../crdt/addresses/host-address.ts';
 import { ClusterError, refuse } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
-import { projectsDir } from '../../crdt/compose/project-name.ts';
+import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
 import {
   hasWritableMounts,
   importNotes,
@@ -45,7 +45,7 @@ import { firstHost, noFailoverReason, leftoverVolumesError, withGpu } from './fi
 import { checkSharing, volumeNamesParam } from './shared-resources.ts';
 import { protectLiveFiles } from './live-files.ts';
 import { withoutNewLimits } from './older-hosts.ts';
-import type { DesiredInput, ProjectInput, Desired } from './file-input.ts';
+import { isCommit, type DesiredInput, type ProjectInput, type Desired } from './file-input.ts';
 import type { Params } from '../cli/client.ts';
 import { projectReport } from './project-report.ts';
 import type { ProjectSalt } from './salt.ts';
@@ -156,7 +156,7 @@ export async function readProject(
     notes: [
       ...[project.warning ?? []].flat(),
       ...texts.more.flatMap((f) => (given.more?.includes(f) ? [] : `also using ${f.fileName}`)),
-      ...(requested === undefined && previous.length > 0 ? [profileNote(previous)] : []),
+      ...(requested === undefined && previous.length > 0 ? [profileNote(previous, client)] : []),
       ...(await reader.notesOn({ ...made, warnings }, info)),
       ...known.notes,
       ...(reader.secrets?.protectsStored ? unattendedNotes(made, info, texts.variables) : []),
@@ -196,8 +196,11 @@ function reportOn(
     ...differencesOf({ ...made, hasOtherHosts, canMove, isPlainNetwork: isPlainNetwork === true }),
     ...ignored.differences,
   ];
+  const names = Object.fromEntries(
+    made.services.map(({ name }) => [name, clusterName(made.name, name)]),
+  );
   return {
-    report: (answer) => projectReport({ ...made, differences, canMove }, answer),
+    report: (answer) => projectReport({ ...made, differences, canMove, names }, answer),
     warnings: ignored.others,
   };
 }
@@ -229,7 +232,7 @@ async function pinnedHost(
 ): Promise<BoundHost | null> {
   const uses = pathsToCheck(info, bound);
   const checked = uses.length === 0 ? info : await askCluster(client, bound.name, { uses });
-  return choosePinnedHost(checked, bound);
+  return choosePinnedHost(checked, { ...bound, isFromGit: isCommit(client.params) });
 }
 
 function askCluster(
@@ -422,8 +425,9 @@ function requestedProfiles({ params }: ComposeClient, variables: Variables): str
   return names?.map((name) => name.trim()).filter((name) => name !== '');
 }
 
-function profileNote(profiles: readonly string[]): string {
+function profileNote(profiles: readonly string[], { params }: ComposeClient): string {
   const [word, it] = profiles.length === 1 ? ['profile', 'it'] : ['profiles', 'them'];
+  if (isCommit(params)) return `using ${word} ${profiles.join(', ')} from the last deployment`;
   return `using ${word} ${profiles.join(', ')} from the last apply: pass \`--profile ''\` to disable ${it}`;
 }
 
@@ -460,12 +464,14 @@ async function chooseStart(
     const stay = `${made.name} already exists and stays on ${runsOn}: run \`trellis project move ${made.name} ${requested}\` to move it`;
     return { first: null, notes: isFree && isMoved ? [stay] : [] };
   }
-  const isBound = made.bound.length > 0;
+  const [isBound, isFromGit] = [made.bound.length > 0, isCommit(client.params)];
   const needs = { role, ports: hostPorts(desired, info), isBound, services: desired.services };
   const ask = (uses: readonly string[]): Promise<ProjectGround> =>
     askCluster(client, made.name, { uses });
   const found =
-    requested === undefined ? await withGpu(firstHost(info, needs), { ...made, role }, ask) : null;
+    requested === undefined
+      ? await withGpu(firstHost(info, { ...needs, isFromGit }), { ...made, role }, ask)
+      : null;
   const first = found?.host ?? null;
   const parts = storageParts(desired).map(({ part }) => `${part}/`);
   const volumes = made.volumes.filter(({ part }) =>
@@ -475,7 +481,9 @@ async function chooseStart(
   const isEmpty = client.params['empty'] === true;
   const refusal =
     project.refusal ??
-    (isEmpty ? null : leftoverVolumesError(info, { name: made.name, volumes, role, host }));
+    (isEmpty
+      ? null
+      : leftoverVolumesError(info, { name: made.name, volumes, role, host, isFromGit }));
   if (refusal !== null && client.isApplied) throw refusal;
   const isGoingOn = info.hosts.some(
     ({ name, hasFiles, hasOutdatedFiles }) => hasFiles && !hasOutdatedFiles && name === first,
@@ -547,7 +555,7 @@ function checkStorageOwner({ project }: ProjectGround, name: string): void {
   if (project === null || project.source === name || project.source === 'command') return;
   refuse(
     `a project named ${name} would need storage ${name}, which already belongs to ${project.source || 'an unknown source'}`,
-    'choose another project name with --project',
+    'choose another project name',
   );
 }
 

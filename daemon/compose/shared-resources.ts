@@ -10,6 +10,7 @@ import { volumeNamesLevel } from '../../crdt/file/project-origin.ts';
 import { pathsOverlap } from '../../crdt/storage-path.ts';
 import type { Params } from '../cli/client.ts';
 import { refuse } from '../errors.ts';
+import { isCommit } from './file-input.ts';
 import type { ProjectGround, ProjectResources } from '../operations/projects/project-answers.ts';
 
 interface Problem {
@@ -42,8 +43,8 @@ export function checkSharing(
   const own = all.find(({ project }) => project === made.name);
   const others = all.filter((one) => one !== own);
   const problems = [
-    ...volumeProblems(checked, client.params['empty'] === true),
-    ...others.flatMap((other) => pathProblems(checked, own, other)),
+    ...volumeProblems(checked, client.params),
+    ...others.flatMap((other) => pathProblems(checked, own, other, client.params)),
     ...others.flatMap((other) => nameProblems(made, other)),
     ...others.flatMap((other) => hostnameProblems(made, other)),
   ];
@@ -87,7 +88,9 @@ function isSameKey(a: Volume, b: Volume): boolean {
   return a.project === b.project && a.key === b.key;
 }
 
-function volumeProblems({ made, info }: Checked, isEmptyAllowed: boolean): readonly Problem[] {
+function volumeProblems({ made, info }: Checked, params: Params): readonly Problem[] {
+  const isEmptyAllowed = params['empty'] === true;
+  const discard = isCommit(params) ? 'only remove `external`' : 'use `--empty`';
   const wanted = storedVolumes(made);
   const applied = (info.resources ?? []).flatMap(({ project, volumes }) =>
     volumes.map((one) => ({ ...one, project })),
@@ -118,7 +121,7 @@ function volumeProblems({ made, info }: Checked, isEmptyAllowed: boolean): reado
     if (!isExternal || before !== undefined || hasFiles === true || isEmptyAllowed) return [];
     return {
       reason: `volume ${key} is external, but no files of ${name} were found, so it would start empty`,
-      todo: `copy the files to ${path} on the project's host and remove \`external\`, or use \`--empty\` to start without them`,
+      todo: `copy the files to ${path} on the project's host and remove \`external\`, or ${discard} to start without them`,
       isRefused: true,
     };
   });
@@ -128,6 +131,7 @@ function pathProblems(
   { made, directory, host }: Checked,
   own: ProjectResources | undefined,
   other: ProjectResources,
+  params: Params,
 ): readonly Problem[] {
   return made.mounts.flatMap(({ kind, source }): Problem | [] => {
     if (kind === 'pinned' && other.hostPaths.includes(source) && other.pinnedTo !== null)
@@ -135,7 +139,9 @@ function pathProblems(
         ? []
         : {
             reason: `project ${other.project} also mounts ${source}, but on ${other.pinnedTo}, so the two do not share it`,
-            todo: `to share it, use \`--init-on ${other.pinnedTo}\``,
+            todo: isCommit(params)
+              ? 'to share it, run both in one project with `include`'
+              : `to share it, use \`--init-on ${other.pinnedTo}\``,
             isRefused: false,
           };
     if (directory === null || !['directory', 'upload', 'pinned'].includes(kind)) return [];

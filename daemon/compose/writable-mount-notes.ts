@@ -71,6 +71,6 @@ export function keepInitialContents(
   return [...changed].flatMap((part) => {
     const local = localPathOf(part, files);
     if (files.kind(local) !== 'directory') return [];
-    return `${local} has changed locally, in its contents, owner or mode, but the project keeps using its own copy in ${projectsDir}/${project}/${part}: mount it with \`:ro\` to follow the local directory, or edit the copy`;
+    return `${local} has changed in its contents, owner or mode, but the project keeps using its own copy in ${projectsDir}/${project}/${part}: mount it with \`:ro\` to follow such changes, or edit the copy`;
   });
 }

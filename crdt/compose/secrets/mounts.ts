@@ -62,7 +62,7 @@ export function secretMountOf(service: ServiceReading, wanted: WantedFile): Secr
     service.warn(
       at,
       section,
-      `${words}; it is uploaded as a file that every host can read, which \`--plain ${name}\` confirms`,
+      `${words}; it is uploaded as a file that every host can read${vault.plainHint(name)}`,
     );
   return null;
 }

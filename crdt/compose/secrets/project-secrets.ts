@@ -152,6 +152,11 @@ export class ProjectSecrets {
     return this.markers.areIn(text) ? null : new TextEncoder().encode(text);
   }
 
+  /** Ends a warning about a readable value. A commit has no flags with which to confirm it. */
+  plainHint(name: string): string {
+    return this.options.protectsStored === true ? '' : `, which \`--plain ${name}\` confirms`;
+  }
+
   isStored(name: string): boolean {
     return Object.hasOwn(this.options.stored, name);
   }

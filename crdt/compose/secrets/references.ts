@@ -72,7 +72,7 @@ function markTexts(project: Project, { key, at }: MapEntry, real: Texts, marked:
   const hide = (name: string, text: string): string => {
     const value = markers.resolve(text);
     if (isStorable(value)) return value === '' ? '' : markers.add(`${key}.${name}`, value);
-    const words = `services.${key}: ${name} cannot be stored as a secret, because it is not text of at most ${secretBytesMax >> 10} kB; every host can read it, which \`--plain ${name}\` confirms`;
+    const words = `services.${key}: ${name} cannot be stored as a secret, because it is not text of at most ${secretBytesMax >> 10} kB; every host can read it${vault.plainHint(name)}`;
     warnAt(project.warnings, at, `services.${key}`, words);
     return text;
   };

@@ -96,7 +96,7 @@ function missingOf({ context, dockerfile, inline }: ImageBuild, directory: strin
   if (isRemoteContext(context)) return null;
   const at = path.resolve(directory, context);
   if (statSync(at, { throwIfNoEntry: false })?.isDirectory() !== true)
-    return `${context}, which is not a directory on this host`;
+    return `${context}, which is not a directory`;
   const file = path.resolve(directory, dockerfile ?? path.join(context, 'Dockerfile'));
   if (inline !== undefined || statSync(file, { throwIfNoEntry: false })?.isFile()) return null;
   return `${formatBuildContext({ context })}, which has no ${path.relative(at, file)}`;

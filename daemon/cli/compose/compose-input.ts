@@ -47,6 +47,7 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
     directory: file.directory.replaceAll(sep, '/'),
   });
   const { images } = made;
+  const notes = made.notes.map((note) => confinement?.withoutRoot(note) ?? note);
   const builds = (images?.builds ?? []).map(
     (build) =>
       confinement?.confineBuild(build, images!.directory, run.params['localImages'] === true) ?? {
@@ -56,7 +57,8 @@ export async function composeInput(run: Run, file: ComposeFile): Promise<Desired
   );
   return {
     ...made,
-    ...(confinement && { report: (answer) => ({ ...made.report!(answer), notes: made.notes }) }),
+    notes,
+    ...(confinement && { report: (answer) => ({ ...made.report!(answer), notes }) }),
     ...(images && { images: { ...images, builds } }),
     send: async () => {
       for (const directory of confinement ? [] : (made.directories ?? [])) makeDirectory(directory);

@@ -36,6 +36,11 @@ export class Confinement {
     }
   }
 
+  /** Makes the paths in a message relative to the directory, because users never see where a commit is checked out. */
+  withoutRoot(text: string): string {
+    return text.replaceAll(this.#root + path.sep, '').replaceAll(this.#root, 'the repository');
+  }
+
   contains(file: string): boolean {
     return file === this.#root || file.startsWith(this.#root + path.sep);
   }

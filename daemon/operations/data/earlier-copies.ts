@@ -154,10 +154,12 @@ function isOfPath(
 
 /** Builds the error for copies that no host would start the storage from. There must be at least one. */
 export function ignoredCopiesError(
+  { editing }: OperationContext,
   storage: Storage,
   copies: readonly EarlierCopy[],
   outdated: string | null,
 ): ClusterError {
+  const isFromGit = editing?.commit !== undefined;
   const start = outdated === null ? 'empty' : `with ${outdated}`;
   const described = copies.map(
     ({ host, kind, name }) =>
@@ -166,20 +168,23 @@ export function ignoredCopiesError(
   const best = copies.find(({ name }) => name === undefined) ?? copies[0]!;
   return new ClusterError('CONFLICT', {
     reason: `storage ${storage.name} would start ${start}, but there is ${outdated === null ? 'earlier' : 'other'} data for ${storage.path}: ${firstOf(described)}`,
-    todo: `to use that data, ${stepsToUse(storage, best)}; to start without it, add --empty`,
+    todo: `to use that data, ${stepsToUse(storage, best, isFromGit)}; ${isFromGit ? 'to start without it, deploy under another project name' : 'to start without it, add --empty'}`,
   });
 }
 
 function stepsToUse(
-  { name, role, driver }: Storage,
+  { name, role, driver, path }: Storage,
   { host, name: dataName }: EarlierCopy,
+  isFromGit: boolean,
 ): string {
+  const retry = isFromGit ? `run \`trellis git sync ${name}\`` : 'apply again';
   if (!host.roles.includes(role))
-    return `run \`trellis role add ${role} --host ${host.name}\` and apply again`;
-  if (host.liveness !== 'alive') return `bring ${host.name} back online and apply again`;
+    return `run \`trellis role add ${role} --host ${host.name}\` and ${retry}`;
+  if (host.liveness !== 'alive') return `bring ${host.name} back online and ${retry}`;
+  if (dataName !== undefined && isFromGit) return `copy it to ${path} on ${host.name} and ${retry}`;
   if (dataName !== undefined)
     return `apply with \`--empty --init-on ${host.name}\`, and then run \`trellis storage restore ${name} ${dataName} --host ${host.name}\``;
   return driver === 'sync'
-    ? 'move those files away and apply again'
+    ? `move those files away and ${retry}`
     : 'apply the storage with `driver: sync`';
 }

@@ -98,8 +98,9 @@ async function storageToResume(
   if (!full.every(isOutdated)) {
     // A host that has left and joined again no longer knows how old its files are.
     const isKnown = full.some((host) => hasRecordOf(reportOf(host)?.fact, path, reader));
+    const found = `files of unknown age on ${namesOf(full)}`;
     if (!isKnown && lastCopies().length > 0)
-      throw ignoredCopiesError(storage, lastCopies(), `files of unknown age on ${namesOf(full)}`);
+      throw ignoredCopiesError(context, storage, lastCopies(), found);
     const wasPrimary = full.every((host) => formerPrimary(reportOf(host)?.fact, path, reader));
     const last = wasPrimary && !isInformed ? newest() : null;
     if (last === null) return null;
@@ -116,7 +117,7 @@ async function storageToResume(
   );
   const previous = replica?.storage ?? unreported;
   if (previous === null) {
-    if (better.length > 0) throw ignoredCopiesError(storage, better, outdated);
+    if (better.length > 0) throw ignoredCopiesError(context, storage, better, outdated);
     if (outdated !== null)
       context.progress(`${warningMark}${name} starts with ${outdated}: no member has later writes`);
     return null;
@@ -128,7 +129,7 @@ async function storageToResume(
       ? `its files may be on a host that cannot report them (${namesOf(unknown)}): it will resume from those files or from a replica that has the last writes`
       : `${replica.host.name} has a replica of it: it will resume from that replica, or wait for \`trellis lease force-active ${name}\` if the replica is out of date`;
   context.progress(
-    `${name} existed before, and ${resumes}; see \`trellis storage ls\`, or use --empty to start without that data`,
+    `${name} existed before, and ${resumes}; see \`trellis storage ls\`${context.editing?.commit ? '' : ', or use --empty to start without that data'}`,
   );
   return previous;
 }

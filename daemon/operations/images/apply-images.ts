@@ -143,7 +143,9 @@ export async function imagesOf(
   refuseUnrunnable(node, file.services, platforms);
   for (const words of platformWarnings(node, file.services, platforms))
     context.progress(
-      `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
+      context.editing?.commit
+        ? words
+        : `${words}; run \`trellis apply\` with \`--pull\` to fetch both platforms from the registry`,
     );
   return { ...all, unseen: unseen(), isLookedFor };
 }

@@ -198,9 +198,7 @@ test('reports a missing build context or a missing Docker CLI with the next step
   for (const argv of [['apply'], ['plan']]) {
     const missing = await run(argv, { 'plan/show': () => ({ steps: [] }) });
     expect([missing.code, missing.calls]).toEqual([2, '']);
-    expect(missing.err).toContain(
-      'line 3: shop-a is built from ./none, which is not a directory on this host',
-    );
+    expect(missing.err).toContain('line 3: shop-a is built from ./none, which is not a directory');
     expect(missing.err).toContain('line 5: shop-b is built from this directory, which has no own');
   }
   write('compose.yaml', 'services: { web: { build: ./web } }');

@@ -366,7 +366,7 @@ test("reports changes to files that only seeded the project's storage, without t
   write('html/index.html', 'two');
   const after = await again(begun);
   expect(after.sent.services['shop-web']?.mounts).toEqual(begun);
-  expect(after.said).toContain('./html has changed locally');
+  expect(after.said).toContain('./html has changed in its contents');
   expect(after.said).toContain('`:ro`');
   // Mounting a different directory at the same path is an ordinary change.
   expect(

@@ -88,7 +88,7 @@ test.each([
   checkOut(owner, mode);
   const { notes, ...result } = await apply();
   expect(result).toEqual({ isChanged: false, file: '1000 664' });
-  expect(notes).toContain('./app.db has another owner or mode in this checkout');
+  expect(notes).toContain('./app.db has another owner or mode than its copy');
   expect(notes).not.toContain('replaces');
 });
 
@@ -96,9 +96,7 @@ test('new contents keep the owner, and the plan says that they replace the data'
   checkOut(0, 0o644, '');
   const { notes, ...result } = await apply();
   expect(result).toEqual({ isChanged: true, file: '1000 664' });
-  expect(notes).toContain(
-    './app.db has changed locally and replaces /srv/trellis/shop/single/app.db',
-  );
+  expect(notes).toContain('./app.db has changed and replaces /srv/trellis/shop/single/app.db');
 });
 
 test('an owner or mode that was set on the one file is applied, and then kept', async () => {
