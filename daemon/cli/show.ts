@@ -33,7 +33,7 @@ export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>>
       const { style } = terminal;
       const words = plainText(text);
       if (code !== undefined && terminal.showProgress !== undefined) terminal.showProgress(words);
-      else if (code !== 'detail' && !warned.has(text))
+      else if (code !== 'detail' && text !== '' && !warned.has(text))
         terminal.note(text.startsWith(warningMark) ? style.warn(words) : style.dim(words));
       if (text.startsWith(warningMark)) warned.add(text);
     },

@@ -216,7 +216,7 @@ services: { ${name}: { role: web, image: '${image}', stopGrace: 1s, count: { per
     // Both Docker builders must work: first the legacy builder, then the CLI's default builder.
     const apply = (env = '') =>
       host.mustExec(`cd /root/shop && ${env} trellis apply --wait 2>&1`, { timeoutMs: 120_000 });
-    expect(await apply('DOCKER_BUILDKIT=0')).toContain('pushed image shop-web to the cluster');
+    expect(await apply('DOCKER_BUILDKIT=0')).toContain('pushing image shop-web to the cluster');
     expect(await apply('DOCKER_BUILDKIT=0')).toContain('no changes needed');
     const images = await cluster.json<ImageRow[]>(0, ['image', 'ls']);
     const { manifest = '' } = images.find(({ reference }) => reference === 'shop-web') ?? {};

@@ -26,7 +26,7 @@ const budgets: readonly (readonly [step: string, linesMax: number, code?: number
   ['wait: 20s', 0],
   ['h1: host ls', 4],
   ['h1: plan -f /root/shop/compose.yaml', 16],
-  ['h1: apply -f /root/shop/compose.yaml --no-push --wait', 18],
+  ['h1: apply -f /root/shop/compose.yaml --no-push --wait', 14],
   ['h1: ps', 3],
   ['h1: status', 1],
   ['h1: findings', 1],

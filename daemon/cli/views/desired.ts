@@ -10,10 +10,12 @@ import { inFileSyntax, formatUndoChange } from '../../operations/history/format-
 import { value, when, recordTable } from '../layout.ts';
 import type { Style, ViewContext } from '../terminal.ts';
 import { foreignLines, noteLines, planLines, privilegeLines, summaryLines } from './parts.ts';
+import { newsIn, outcomeLines, projectPlan, serviceLines, verdictLines } from './project-apply.ts';
+import type { ProjectOutline } from '../../operations/desired/apply-answers.ts';
+import { replicationLines } from '../../operations/desired/format-notes.ts';
 import { composeFieldPath } from '../../compose/field-names.ts';
 import {
   briefNotes,
-  briefPlan,
   describeDifference,
   describeHandling,
   describeSurvival,
@@ -28,20 +30,17 @@ const briefChangesMax = 10;
 
 export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext): string {
   const isBrief = isProjectReport(answer) && params['verbose'] !== true;
-  const isRoutine = isBrief && isRoutineUpdate(answer);
   const data = isBrief
-    ? {
-        ...briefNotes(answer),
-        ...(isRoutine && { replication: [] }),
-        plan: answer.plan && briefPlan(answer.plan),
-      }
+    ? { ...briefNotes(answer), plan: answer.plan && projectPlan(answer.plan, answer.outline) }
     : answer;
+  if (isBrief && !answer.dryRun && answer.outline !== undefined)
+    return deployedReport({ ...answer, ...data }, answer.outline, { style, params });
   const { powers = [], ...plan } = data.plan ?? {};
   const lines = privilegeLines({ powers }, style);
   // A new project changes hundreds of fields.
   if (data.dryRun && !(isBrief && data.changes.length > briefChangesMax))
     lines.push(...changeLines(data, style, 'differences' in data));
-  if (data.madeRole !== undefined)
+  if (data.madeRole !== undefined && !isBrief)
     lines.push(
       `created role ${data.madeRole.name} and assigned it to ${data.madeRole.hosts.join(', ')}`,
     );
@@ -53,8 +52,6 @@ export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext)
   const { secrets = [] } = data;
   for (const name of isBrief ? [] : secrets)
     lines.push(data.dryRun ? `secret ${name} would get a new value` : `stored secret ${name}`);
-  if (isBrief && !data.dryRun && secrets.length > 0)
-    lines.push(`stored ${count(secrets.length, 'secret')}`);
   for (const image of data.pushed)
     lines.push(
       data.dryRun
@@ -65,9 +62,8 @@ export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext)
   if (data.plan !== null && data.dryRun) lines.push(...summaryLines(data.plan, style));
   lines.push(...foreignLines(data.foreign, style));
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
-  if (isProjectReport(answer) && !isRoutine) lines.push(...reportLines(answer, style), '');
-  else if (isProjectReport(answer) && data.hash !== null)
-    lines.push(...ignoredSettingLines(answer));
+  const outline = isBrief ? answer.outline : undefined;
+  if (isProjectReport(answer)) lines.push(...reportLines(answer, style, outline), '');
   lines.push(appliedLine(data, params['now'] === true));
   const but = (data.stopped ?? []).length === 0 ? '' : ' except stopped ones';
   const held =
@@ -77,6 +73,30 @@ export function applyReport(answer: ApplyAnswer, { style, params }: ViewContext)
   if (data.seenBy !== undefined)
     lines.push(`received by ${data.seenBy.join(', ')}; all services${but} are running${held}`);
   return lines.join('\n');
+}
+
+/** Formats the result for a Compose project: its services, all warnings, and of the rest only what is new. */
+function deployedReport(
+  answer: ApplyAnswer & ProjectReport,
+  outline: ProjectOutline,
+  { style, params }: ViewContext,
+): string {
+  const { plan, pruned } = answer;
+  const news = newsIn(answer, outline);
+  const inPlan = (plan?.services ?? []).flatMap(({ name }) => [name, `service ${name}`]);
+  const isHurried = params['now'] === true && answer.hash === null && inPlan.length > 0;
+  return [
+    ...serviceLines(answer, outline, style),
+    ...pruned.flatMap((name) => (inPlan.includes(name) ? [] : style.bad(`- ${name}`))),
+    ...(plan === null ? [] : planLines({ ...plan, services: [] }, style)),
+    ...foreignLines(answer.foreign, style),
+    ...(outline.isNew ? replicationLines(answer.replication ?? [], 'the volumes of') : []),
+    ...noteLines({ ...answer, replication: [] }, style, applyCommand({ ...params, prune: true })),
+    ...mountLines(news, style),
+    ...(outline.isVerdictNew ? verdictLines(answer, outline, style) : []),
+    ...differenceLines(news, style),
+    ...(isHurried ? [appliedLine(answer, true)] : outcomeLines(answer)),
+  ].join('\n');
 }
 
 export function diffReport(data: DiffAnswer, { style, params }: ViewContext): string {
@@ -91,13 +111,14 @@ export function diffReport(data: DiffAnswer, { style, params }: ViewContext): st
 
 export function planReport(answer: PlanAnswer, { style, params }: ViewContext): string {
   const isBrief = isProjectReport(answer) && params['verbose'] !== true;
-  const data = isBrief ? briefPlan(briefNotes(answer)) : answer;
+  const data = isBrief ? projectPlan(briefNotes(answer), answer.outline) : answer;
   const lines = planLines(data, style);
   lines.push(...summaryLines(data, style), ...foreignLines(data.foreign, style));
   lines.push(...noteLines(data, style, applyCommand({ ...params, prune: true })));
   lines.push(...adviceLines(data));
   if (data.unplaceable.length > 0) lines.push(unplaceableHint(params));
-  if (isProjectReport(answer)) lines.push(...reportLines(answer, style));
+  if (isProjectReport(answer))
+    lines.push(...reportLines(answer, style, isBrief ? answer.outline : undefined));
   if (data.approval !== undefined)
     return [...lines, ...approvalLines(data.approval, style)].join('\n').replace(/^\n/, '');
   if (data.steps.length === 0 && data.isQuiet !== true)
@@ -281,34 +302,31 @@ function isProjectReport(answer: object): answer is ProjectReport {
   return 'differences' in answer;
 }
 
-/** The fields that have no effect on a project's report. */
-const routineFields =
-  /^(services\/[^/]+\/(image|env|command|entrypoint|labels)|images|files|secrets)(\/|$)/;
-
-/** Whether the report of an apply would only repeat that of the one before. */
-function isRoutineUpdate({ dryRun, hash, changes, more }: ApplyAnswer): boolean {
-  if (dryRun) return false;
-  return hash === null || (more === 0 && changes.every(({ path }) => routineFields.test(path)));
+/** With an `outline`, the verdict has its short form. */
+function reportLines(report: ProjectReport, style: Style, outline?: ProjectOutline): string[] {
+  const { survival } = report;
+  const verdict = outline
+    ? verdictLines(report, outline, style)
+    : [
+        style[survival.survives ? 'good' : 'warn'](describeSurvival(report)),
+        ...survival.obstacles.map(({ message, remedy }) => `- ${message} ${remedy}`),
+      ];
+  return [...mountLines(report, style), ...verdict, ...differenceLines(report, style)];
 }
 
-/** An ignored setting changes no field, so it may be new even in a routine update. */
-function ignoredSettingLines({ differences }: ProjectReport): readonly string[] {
-  return differences.filter(({ code }) => code.endsWith('setting-ignored')).map(describeDifference);
-}
-
-function reportLines(report: ProjectReport, style: Style): readonly string[] {
-  const { data, survival, differences } = report;
+function mountLines({ data }: Pick<ProjectReport, 'data'>, style: Style): string[] {
   const rows = data.map((row) => ({
     MOUNT: row.mount,
     DATA: describeHandling(row),
     SERVICES: firstOf(row.services),
   }));
-  return [
-    '',
-    recordTable(rows, style).trimEnd(),
-    style[survival.survives ? 'good' : 'warn'](describeSurvival(report)),
-    ...survival.obstacles.map(({ message, remedy }) => `- ${message} ${remedy}`),
-    ...(differences.length === 0 ? [] : ['', style.bold('Differences from Docker Compose:')]),
-    ...differences.map((difference) => `- ${describeDifference(difference)}`),
-  ];
+  return rows.length === 0 ? [] : ['', recordTable(rows, style).trimEnd()];
+}
+
+function differenceLines(
+  { differences }: Pick<ProjectReport, 'differences'>,
+  style: Style,
+): string[] {
+  const lines = differences.map((difference) => `- ${describeDifference(difference)}`);
+  return lines.length === 0 ? [] : ['', style.bold('Differences from Docker Compose:'), ...lines];
 }

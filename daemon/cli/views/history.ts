@@ -19,7 +19,7 @@ export function historyList(rows: readonly HistoryRow[], { style, params }: View
   if (rows.length === 0) return 'no changes';
   if (params['values'] === true) return rows.map((row) => valuesText(row, style)).join('\n');
   return table(
-    ['TIME', 'OPERATOR', 'EDIT', 'DOCUMENT', 'DESCRIPTION'],
+    ['TIME', 'OPERATOR', 'EDIT', 'SCOPE', 'DESCRIPTION'],
     rows.map((row) => [when(row.at), row.operator, shortHash(row), row.doc, row.message]),
     style,
   );

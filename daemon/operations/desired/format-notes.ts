@@ -17,7 +17,10 @@ const rsyncLimits =
   'rsync is limited to 200,000 files and 1 GB of constantly changing files, and pauses services while it copies the changing files';
 
 /** Formats the replication methods as lines. Storage with the same method and reason shares a line. */
-export function replicationLines(notes: readonly ReplicationNote[]): readonly string[] {
+export function replicationLines(
+  notes: readonly ReplicationNote[],
+  noun = 'storage',
+): readonly string[] {
   const groups = new Map<string, string[]>();
   for (const { storage, method, isNew, reason, hasNetworkVolumes } of notes) {
     const isImport = isNew && method === 'snapshots';
@@ -32,7 +35,7 @@ export function replicationLines(notes: readonly ReplicationNote[]): readonly st
     groups.set(text, [...(groups.get(text) ?? []), storage]);
   }
   return [
-    ...[...groups].map(([text, names]) => `storage ${listed(names)}: ${text}`),
+    ...[...groups].map(([text, names]) => `${noun} ${listed(names)}: ${text}`),
     ...(notes.some(({ method }) => method === 'rsync') ? [rsyncLimits] : []),
   ];
 }

@@ -191,7 +191,7 @@ volumes: { data: }`,
 
   test('is left out of an apply that changes nothing', async () => {
     const line = `apply -f ${project('blog', { 'compose.yaml': service('cpu_shares: 2') })}`;
-    expect((await runLine(world, line)).output).toMatch(/MOUNT.*cpu_shares/s);
+    expect((await runLine(world, line)).output).toMatch(/survives.*cpu_shares/s);
     expect((await runLine(world, line)).output).toBe('no changes needed\n');
   });
 
@@ -203,7 +203,40 @@ volumes: { data: }`,
     const routine = await apply('environment: { A: b }, cpu_shares: 2');
     expect(routine).not.toMatch(/MOUNT|survives|replicated/);
     expect(routine).toContain('cpu_shares');
-    expect(await apply('volumes: [/cache]')).toMatch(/MOUNT.*survives/s);
+    const mounted = await apply('volumes: [/cache]');
+    expect(mounted).toMatch(/MOUNT.*\/cache/s);
+    expect(mounted).not.toContain('survives');
+  });
+
+  test('has only new differences and new reasons in an apply', async () => {
+    const apply = async (fields: string): Promise<string> =>
+      (await runLine(world, `apply -f ${project('feed', { 'compose.yaml': service(fields) })}`))
+        .output;
+    expect(await apply("ports: ['99']")).toContain('without a host port');
+    const pinned = "ports: ['99'], devices: [/dev/ttyUSB0]";
+    const second = await apply(pinned);
+    expect(second.match(/^.*(stays on|only run on).*$/gm)).toEqual([
+      expect.stringContaining('Not protected: feed stays on h1'),
+    ]);
+    expect(second).not.toContain('without a host port');
+    expect(await apply(`${pinned}, mem_limit: 64m`)).not.toMatch(/protected|host port|running/);
+  });
+
+  test('of a commit names no flag of `apply` and no path of the checkout', async () => {
+    const text = service('command: run $TAG');
+    const directory = project('repo', { 'compose.yaml': text });
+    const line = `apply -f ${directory} --project repo`;
+    expect((await runLine(world, `${line} --dry-run`)).output).toContain(directory);
+    const { exit, output } = await runLine(world, `${line} --confine ${directory} --json`);
+    expect([exit, output]).toEqual([0, expect.stringContaining('TAG')]);
+    expect(output).not.toContain(directory);
+
+    const external = `${service("volumes: ['old:/old']")}\nvolumes: { old: { external: true } }`;
+    project('repo', { 'compose.yaml': external });
+    expect((await runLine(world, `${line}2`)).output).toContain('`--empty`');
+    expect((await runLine(world, `${line}2 --confine ${directory}`)).output).toMatch(
+      /would start empty(?!.*--empty)/,
+    );
   });
 
   test('never calls the data of a pinned project replicated', async () => {
@@ -218,6 +251,34 @@ volumes: { data: }`,
     const declared = `${declaration}\n${service('volumes: ["/mnt/meet:/config"]')}`;
     expect((await survivalOf(declared)).survives).toBe(true);
   });
+});
+
+test('a project on one host is planned and applied without jargon, and with one verdict', async () => {
+  const one = await PageWorld.make('one', {
+    hostCount: 1,
+    roles: ['web'],
+    startWallMs: Date.now(),
+  });
+  onTestFinished(() => one.close());
+  const text = `services:
+  site: { image: demo/a, restart: always, ports: ['8080:80'] }
+  my_db: { image: demo/a, restart: always, ports: ['127.0.0.1:5432:5432'], volumes: ['data:/data'] }
+volumes: { data: }`;
+  const directory = project('sample', { 'compose.yaml': text });
+  const verdict = 'Not protected: the cluster has one host. Add two more with `trellis invite`.';
+  const plan = await runLine(one, `plan -f ${directory}`);
+  const applied = await runLine(one, `apply -f ${directory} --wait`);
+  for (const { output } of [plan, applied]) {
+    expect(output.replaceAll(directory, '')).not.toMatch(/lease|storage|role|field|vote|edit /);
+    expect(output.match(/^.*(has one host|fail).*$/gm), output).toEqual([verdict]);
+  }
+  expect(applied.output.trimEnd().split('\n').slice(-3)).toEqual([
+    '  my_db  running on h1, at tcp://127.0.0.1:5432',
+    expect.stringMatching(/^ {2}site {3}running on h1, at http:\/\/[\d.]+:8080$/),
+    verdict,
+  ]);
+  expect((await runLine(one, `apply -f ${directory} --wait`)).output).not.toContain(verdict);
+  expect((await runLine(one, `plan -f ${directory} --verbose`)).output).toContain('only run on');
 });
 
 describe('a project does not survive the loss of a host', () => {
