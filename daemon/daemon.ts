@@ -140,6 +140,7 @@ export class Daemon implements Lifecycle, MachineControl {
 
   /** Saves the state and shuts down. Containers, firewall rules and service names are left in place. */
   async stop(): Promise<void> {
+    this.#bus.stop();
     await this.#api.close();
     this.#endQuarantine();
     await this.#life?.stop();

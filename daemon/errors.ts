@@ -431,6 +431,7 @@ export const errorTable = {
   },
   COMMAND_FAILED: { exit: 1, http: 500, text: '{command} failed: {reason}' },
   DEPLOYMENT_FAILED: { exit: 1, http: 409, text: '{reason}; {todo}' },
+  DEPLOYMENT_HELD: { exit: 3, http: 409, text: '{reason}; {todo}' },
   BUILD_FAILED: {
     exit: 1,
     http: 500,

@@ -12,7 +12,7 @@ const settingPrivileges: Readonly<Record<string, SettingPrivilege>> = {
   '/approval': 'none',
   '/approvals': 'none',
   '/autoApply': 'none',
-  // The records of automatic deployments, by project. That project's own operators may write them.
+  // The records of deployments, by project. That project's own operators may write them.
   '/deployments': 'none',
   '/failover': 'none',
   '/exposed': 'none',

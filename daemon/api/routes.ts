@@ -157,7 +157,13 @@ export function addRoutes(app: FastifyInstance, options: RouteOptions): void {
  * Identifies the caller of a request. Over HTTPS, throws LOGIN_REQUIRED if the token is missing or invalid, unless the
  * route is public. On the unix socket, the `trellis-operator` header selects one of the logged-in operators.
  */
-export function callerOf({ context, via }: RouteOptions, request: IncomingMessage): Caller {
+export function callerOf(options: RouteOptions, request: IncomingMessage): Caller {
+  const confirmedData = request.headers['trellis-confirmed-data'];
+  const caller = authenticate(options, request);
+  return typeof confirmedData === 'string' ? { ...caller, confirmedData } : caller;
+}
+
+function authenticate({ context, via }: RouteOptions, request: IncomingMessage): Caller {
   const token = /^Bearer ([\w-]{20,200})$/i.exec(request.headers.authorization ?? '')?.[1];
   const isAccessToken = token?.startsWith(tokenPrefix) === true;
   const ofToken = (): Caller['session'] => context.tokenSession?.(token!) ?? null;

@@ -30,6 +30,8 @@ export interface CallHooks {
   /** Request timeout. If omitted, the client waits until the operation finishes. */
   timeoutMs?: number;
   signal?: AbortSignal;
+  /** See `Caller.confirmedData`. */
+  confirmedData?: string;
 }
 
 /** A connection to a daemon, which passes on any call. Commands use it as a `TypedClient`. */
@@ -123,6 +125,7 @@ export function clientOver(transport: Transport, { operator, token, env }: Clien
             'content-length': Buffer.byteLength(body),
             accept: 'application/x-ndjson; beat=yes, application/json',
             connection: 'close',
+            ...(hooks.confirmedData && { 'trellis-confirmed-data': hooks.confirmedData }),
           },
           hooks.signal,
         );

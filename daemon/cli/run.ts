@@ -12,6 +12,7 @@ import type { Command, Run } from './spec.ts';
 import { commands } from './table.ts';
 import type { Terminal } from './terminal.ts';
 import { withChainWarnings } from './chain-warnings.ts';
+import { withDataPrompt } from './data-prompt.ts';
 import { withEnvInHints } from './env-hints.ts';
 import { isWritable } from '../../plugins/shared/system-calls.ts';
 
@@ -72,6 +73,9 @@ async function dispatch(
   const { client, context } = await connectFor(line, terminal, path, connect);
   const { isJson, isConfirmed } = globals;
   const options = { context, isJson, isConfirmed, socket: path };
+  const plain = withProgressCleanup(client, terminal);
+  const ask = async (lines: readonly string[]): Promise<void> =>
+    (await import('./confirm.ts')).askForConfirmation(run, lines);
   const run: Run = {
     command,
     commands,
@@ -79,7 +83,7 @@ async function dispatch(
     options,
     terminal: { ...terminal, note: (text) => terminal.note(withEnvInHints(text, run)) },
     client: withChainWarnings(
-      withProgressCleanup(client, terminal),
+      isConfirmed ? plain : withDataPrompt(plain, ask),
       terminal,
       globals,
     ) as TypedClient,

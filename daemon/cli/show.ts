@@ -11,6 +11,8 @@ import type { AnswerTo, CallName, CallParams } from '../operations/call.ts';
 /** The plan that a command has already printed with its progress, so that the result does not repeat it. */
 const printedPlans = new WeakMap<Run['options'], string>();
 
+const printedWarnings = new WeakMap<Run['options'], Set<string>>();
+
 const interruptMessages: Partial<Record<ProgressCode, string>> = {
   'change-saved':
     'the change was saved and continues in the background; check it with `trellis status`',
@@ -20,7 +22,8 @@ const interruptMessages: Partial<Record<ProgressCode, string>> = {
 export function progressHooks(run: Run): Required<Pick<CallHooks, 'onProgress'>> {
   const { terminal, options } = run;
   // A call that is repeated after a confirmation sends its warnings again.
-  const warned = new Set<string>();
+  const warned = printedWarnings.get(options) ?? new Set<string>();
+  printedWarnings.set(options, warned);
   return {
     onProgress: (text, plan = [], code?) => {
       if (plan.length > 0 && !options.isJson) {
@@ -57,6 +60,18 @@ export function callOperation<Name extends CallName = CallName>(
   return run.client.call(run.command.call as Name, params as CallParams<Name>, hooks);
 }
 
+/** Leaves out the warnings of an edit and its plan that were already printed as progress. */
+function withoutPrinted(data: unknown, run: Run): unknown {
+  const printed = printedWarnings.get(run.options);
+  const { warnings, planned } = (data ?? {}) as { warnings?: unknown; planned?: unknown };
+  if (!printed?.size || !Array.isArray(warnings)) return data;
+  return {
+    ...(data as object),
+    warnings: warnings.filter((text) => !printed.has(warningMark + String(text))),
+    ...(planned != null && { planned: withoutPrinted(planned, run) }),
+  };
+}
+
 /** Prints the result as a single JSON value with `--json`, and otherwise as text, by default with the command's view. */
 export function show(run: Run, data: unknown, ownView = run.command.view): void {
   const { terminal, options, command } = run;
@@ -73,7 +88,10 @@ export function show(run: Run, data: unknown, ownView = run.command.view): void 
   const text =
     view === undefined
       ? JSON.stringify(data ?? null, null, 2)
-      : view(plainData(data) as never, { style: terminal.style, params: run.params });
+      : view(plainData(withoutPrinted(data, run)) as never, {
+          style: terminal.style,
+          params: run.params,
+        });
   const whole = text === '' || text.endsWith('\n') ? text : `${text}\n`;
   const rest = whole.replace(printedPlans.get(options) ?? '', '');
   if (rest !== '') terminal.out(printsReport(run) ? withEnvInHints(rest, run) : rest);

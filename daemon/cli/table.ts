@@ -10,6 +10,7 @@ import { adviceCommands } from './commands/advice.ts';
 import { clusterCommands } from './commands/cluster.ts';
 import { containerCommands } from './commands/containers.ts';
 import { contextCommands } from './commands/contexts.ts';
+import { deploymentCommands } from './commands/deployments.ts';
 import { desiredCommands } from './commands/desired.ts';
 import { hostCommands } from './commands/hosts.ts';
 import { jobCommands } from './commands/jobs.ts';
@@ -31,6 +32,7 @@ const sections = [
   approvalCommands,
   adviceCommands,
   serviceCommands,
+  deploymentCommands,
   containerCommands,
   jobCommands,
   ...pluginCommands,

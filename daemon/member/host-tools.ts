@@ -2,6 +2,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { ClusterError } from '../errors.ts';
+import { secretSource } from '../../plugins/api.ts';
+import { DeploymentLogs } from '../projects/deployment-log.ts';
+import { measureData } from '../projects/measure-data.ts';
 import { freeBytes } from '../load/free-bytes.ts';
 import type { MemberLifecycle } from './lifecycle.ts';
 import type { AuditLog } from '../operations/audit/audit-log.ts';
@@ -54,6 +57,11 @@ export function createHostTools(options: {
     faults: () => options.life()?.workload.faults() ?? [],
     keysFiles: () => keysFilesIn(options.stateDir),
     stateDir: () => options.stateDir,
+    deploymentLogs: new DeploymentLogs(
+      join(options.stateDir, 'plugins', 'deployments'),
+      () => options.life()?.workload.find(secretSource)?.masker() ?? null,
+    ),
+    measureData,
     stateDiskFreeBytes: () => freeBytes(options.stateDir),
     freeBytes: (directory) => (existsSync(directory) ? freeBytes(directory) : null),
     dataDisks: async () => (await options.life()?.workload.disks.look()) ?? [],

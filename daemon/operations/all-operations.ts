@@ -46,6 +46,8 @@ import { daemonPlugins } from '../../plugins/generated/daemon.ts';
 import { approvalOperations } from './planning/approval-commands.ts';
 import { registryOperations } from './environments/registry.ts';
 import { withEditOptions } from './edit-options.ts';
+import { Deployer } from '../projects/deployer.ts';
+import { deploymentOperations } from '../projects/operations.ts';
 import { ownEnvTools } from './environments/own-tools.ts';
 
 export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
@@ -54,6 +56,7 @@ export interface OperationsDeps extends InviteDeps, OperatorDeps, DisplayDeps {
 
 export function allOperations(given: OperationsDeps): readonly Operation[] {
   const deps = { ...given, tools: ownEnvTools(given.tools) };
+  const deployer = new Deployer(deps.tools.deploymentLogs);
   const all: readonly Operation[] = [
     ...clusterOperations(deps),
     ...operatorOperations(deps),
@@ -68,6 +71,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...approvalOperations,
     ...projectOperations,
     ...projectServiceOperations,
+    ...deploymentOperations(deployer, deps.tools),
     ...fileOperations,
     ...serviceOperations,
     ...rollbackOperations,
@@ -95,7 +99,7 @@ export function allOperations(given: OperationsDeps): readonly Operation[] {
     ...alertOperations,
     ...removeOperations,
     ...daemonPlugins.flatMap((plugin) => plugin.operations?.(deps.tools) ?? []),
-  ].map(withEditOptions);
+  ].map((one) => withEditOptions(one, deployer));
   const rules = new Map(daemonPlugins.flatMap((one) => Object.entries(one.projectRules ?? {})));
   for (const one of all)
     Object.assign(one, { projectRule: rules.get(`${one.group}/${one.command}`) });

@@ -109,6 +109,7 @@ export class Bus {
   readonly operations: readonly Operation[];
   readonly #options: BusOptions;
   readonly #byName: ReadonlyMap<string, Operation>;
+  readonly #stopping = new AbortController();
   #running = 0;
 
   constructor(options: BusOptions) {
@@ -125,6 +126,11 @@ export class Bus {
 
   get running(): number {
     return this.#running;
+  }
+
+  /** Ends the work that operations have detached. */
+  stop(): void {
+    this.#stopping.abort(new ClusterError('DAEMON_STARTING'));
   }
 
   /** Runs an operation. Any rejection is a ClusterError. */
@@ -277,6 +283,15 @@ export class Bus {
       isViewer: caller.via !== 'socket' && !this.#hasPermission(caller, 'operator', env),
       isAdmin: this.#hasPermission(caller, 'admin', env),
       at: (other) => this.context(caller, control, signal, other),
+      detach: async (work) => {
+        const session = caller.session && this.watch(caller.session);
+        const lasting = AbortSignal.any([this.#stopping.signal, session?.signal ?? []].flat());
+        try {
+          return await work(this.context(caller, {}, lasting, env));
+        } finally {
+          session?.release();
+        }
+      },
       may: (right, other) => this.#hasPermission(caller, right, other),
       clock,
       timers: new Timers(clock),

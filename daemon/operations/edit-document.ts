@@ -31,7 +31,19 @@ export async function editDocument(
 ): Promise<EditReceipt> {
   const editing =
     doc === undefined || doc === envDoc(nodeOf(context)) ? context.editing : undefined;
-  const edit = editing?.review(wanted) ?? wanted;
+  const save = (edit: Edit): Promise<EditReceipt> => writeInParts(context, edit, doc);
+  const done = await (editing
+    ? editing.deploying.write(editing.review(wanted), save)
+    : save(wanted));
+  if (editing?.draft !== undefined) throw new DraftSaved(done);
+  return done;
+}
+
+async function writeInParts(
+  context: OperationContext,
+  edit: Edit,
+  doc?: DocName,
+): Promise<EditReceipt> {
   const isWhole = edit.isAtomic === true && edit.puts.length <= atomicPutsMax;
   const pieces = isWhole ? [edit.puts] : splitIntoParts(edit.puts);
   let done: EditReceipt = { hash: null, changed: 0 };
@@ -49,7 +61,6 @@ export async function editDocument(
   }
   const unheard = done.hash === null ? null : unreplicatedWarning(nodeOf(context));
   if (unheard !== null) context.progress(unheard);
-  if (editing?.draft !== undefined) throw new DraftSaved(done);
   return done;
 }
 

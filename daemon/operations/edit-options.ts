@@ -1,13 +1,21 @@
-/** Passes `--change`, `--draft` and the chain's confirmations from a command's parameters to the edit that it makes. */
+/** Passes `--change`, `--draft` and confirmations from a command to the edit that it makes, and finishes its deployments. */
 import { operationHooks } from '../../plugins/generated/hooks.ts';
+import { Deploying, type Deployer } from '../projects/deployer.ts';
+import { followUp } from '../projects/follow-up.ts';
 import { DraftSaved } from './edit-document.ts';
 import type { Editing, Operation } from './operation.ts';
 
-export function withEditOptions(operation: Operation): Operation {
+/** The commands whose `--wait` waits for the services, and not only for the other hosts. */
+const waitingCalls =
+  /^(desired\/apply|project\/(rollback|set-variables)|service\/(update|rollback))$/;
+
+export function withEditOptions(operation: Operation, deployer: Deployer): Operation {
   if (!operation.isMutation) return operation;
   const run: Operation['run'] = async (context, params) => {
     const { change, draft, commit, overrideTicket, overrideEnv } = params as Partial<Editing>;
+    const { hash, wait, noPlan } = params as { hash?: unknown; wait?: unknown; noPlan?: unknown };
     const editing: Editing = {
+      deploying: new Deploying(deployer, context, hash),
       call: `${operation.group}/${operation.command}`,
       change,
       draft,
@@ -17,11 +25,18 @@ export function withEditOptions(operation: Operation): Operation {
       review: (edit) =>
         operationHooks.reduce((one, hooks) => hooks.beforeEdit?.(context, one) ?? one, edit),
     };
+    let error: unknown = null;
     try {
       return await operation.run(Object.assign(context, { editing }), params);
-    } catch (error) {
-      if (error instanceof DraftSaved) return { ...error.receipt, draft };
-      throw error;
+    } catch (cause) {
+      if (cause instanceof DraftSaved) return { ...cause.receipt, draft };
+      error = cause;
+      throw cause;
+    } finally {
+      // Git and automatic updates finish their deployments themselves, under a lease.
+      const own = editing.deploying.started.filter(({ isAutomatic }) => !isAutomatic);
+      const hasWaited = wait === true && noPlan !== true && waitingCalls.test(editing.call);
+      if (own.length > 0) await followUp(deployer, context, own, hasWaited ? { error } : undefined);
     }
   };
   // Copying the descriptors keeps `params` lazy.

@@ -1,4 +1,5 @@
 /** The hooks of a plugin's `hooks.ts`, through which it takes part in the core's commands. */
+import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
 import type { ObjectKind } from '../../crdt/kinds/kinds.ts';
 import type { EnvView, HostView } from '../../crdt/model.ts';
@@ -86,6 +87,14 @@ export interface OperationHooks {
   } | null>;
   /** Extends or replaces a command's edit of the environment before it is written, or throws to reject it. */
   beforeEdit?(context: OperationContext, edit: Edit): Edit;
+  /** Returns more fields to write when a deployment begins or changes its state. `edit` is set if the project changes too. */
+  deploymentPuts?(
+    context: OperationContext,
+    deployment: Deployment,
+    edit?: Edit,
+  ): readonly LeafPut[];
+  /** Runs on the host that has stored a deployment's result. */
+  afterOutcome?(node: NodeApi, deployment: Deployment): void;
   /** Rejects to stop `apply` before it writes anything. */
   validate?(context: OperationContext, after: PlanInputs, fileName: string): Promise<void>;
   waitUntilReady?(context: OperationContext, file: DesiredFile, timeoutMs: number): Promise<void>;

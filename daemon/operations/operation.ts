@@ -8,11 +8,12 @@ import type { HostId } from '../../crdt/ids.ts';
 import type { Blobs } from '../../plugins/api.ts';
 import type { ContainerRuntime } from '../../plugins/container-runtime.ts';
 import type { LeaseApi } from '../exclusive/api.ts';
-import type { DocName, EditSession, NodeApi } from '../node-api.ts';
+import type { DocName, EditReceipt, EditSession, NodeApi } from '../node-api.ts';
 import type { Clock, Log } from '../ports.ts';
 import type { Display } from '../trust/displays.ts';
 import type { PlanRows, ProgressCode } from './wire.ts';
 import type { Edit } from '../../crdt/document/leaves.ts';
+import type { Deployment } from '../../crdt/deployment-records.ts';
 import type { AskFact } from '../member/current-facts.ts';
 import type { TypedCall } from './call.ts';
 import type { Timers } from '../../plugins/timers.ts';
@@ -30,6 +31,8 @@ export interface Caller {
   readonly address?: string;
   /** Set if another operation on this host makes the call. */
   readonly isNested?: true;
+  /** Set if a person wants to be asked before a data change. It is the ticket of the changes that they have accepted. */
+  readonly confirmedData?: string;
 }
 
 /**
@@ -115,7 +118,22 @@ export interface Editing {
   readonly overrideTicket?: string | undefined;
   readonly overrideEnv?: string | undefined;
   /** Lets plugins reject or extend an edit of the environment. */
-  review(edit: Edit): Edit;
+  review(this: void, edit: Edit): Edit;
+  /** The command's deployments; see `projects/deployer.ts`. */
+  readonly deploying: {
+    readonly details: DeploymentDetails;
+    readonly started: readonly Deployment[];
+    /** Throws if the edit changes data and nobody has confirmed that. `write` checks this too. */
+    confirmData(edit: Edit): Promise<unknown>;
+    write(edit: Edit, save: (edit: Edit) => Promise<EditReceipt>): Promise<EditReceipt>;
+  };
+}
+
+/** What a command adds to the record of its deployment. */
+export interface DeploymentDetails {
+  readonly warnings: string[];
+  snapshot?: string | null;
+  commit?: string | null;
 }
 
 export interface OperationContext {
@@ -131,7 +149,9 @@ export interface OperationContext {
   at(env: string): OperationContext;
   /** Whether the caller is logged in and has the permission in the environment. */
   may(right: 'viewer' | 'operator' | 'admin', env: string): boolean;
-  readonly editing?: Editing;
+  readonly editing?: Editing | undefined;
+  /** Runs work that continues after the caller has disconnected, until their login ends or the daemon stops. */
+  detach<T>(work: (context: OperationContext) => Promise<T>): Promise<T>;
   readonly clock: Clock;
   readonly timers: Timers;
   readonly log: Log;
@@ -141,7 +161,7 @@ export interface OperationContext {
    * Reports progress, which the CLI prints on stderr. Any step that takes over a second should call it. `plan` is the
    * plan being applied.
    */
-  progress(text: string, plan?: PlanRows, code?: ProgressCode): void;
+  progress(this: void, text: string, plan?: PlanRows, code?: ProgressCode): void;
   readonly io: StreamIo | null;
   /** This host's container engine. In another environment, use it only as a source of images. */
   readonly runtime: ContainerRuntime | null;

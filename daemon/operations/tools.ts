@@ -9,6 +9,8 @@ import type { SeenHead, AuditEntry, AuditHead, AuditLine } from './audit/audit-l
 import type { UnauthenticatedLine } from './audit/unauthenticated-log.ts';
 import type { PluginKey } from '../../plugins/api.ts';
 import type { MachineControl } from '../member/machine-control.ts';
+import type { DataSize } from '../projects/deployment-answers.ts';
+import type { DeploymentLogs } from '../projects/deployment-log.ts';
 import type { DataLoss } from '../../crdt/records.ts';
 
 export interface HostTools {
@@ -57,6 +59,9 @@ export interface HostTools {
   /** Returns this host's current problems, excluding those that are reported for a service. */
   faults(): readonly Symptom[];
   stateDir(): string;
+  readonly deploymentLogs: DeploymentLogs;
+  /** Measures the data at a path in the storage whose directory is `storage`. */
+  measureData(storage: string, path: string): Promise<DataSize>;
   /** Returns the free bytes on the disk that contains the state directory. */
   stateDiskFreeBytes(): number;
   /** Returns the free bytes on the disk that contains a directory, or null if the directory does not exist on this host. */

@@ -20,6 +20,7 @@ export async function until<T>(
   context: OperationContext,
   options: {
     timeoutMs: number | undefined;
+    everyMs?: number | undefined;
     check: () => T | null;
     isProgressing?: () => boolean;
     timedOut: () => ClusterError | Timeout;
@@ -31,7 +32,7 @@ export async function until<T>(
       timeoutMs = Math.min(waitMsMax, waitedMs + waitMsDefault);
     return timeoutMs;
   };
-  const found = await waitAtMost(context, limitMs, options.check);
+  const found = await waitAtMost(context, limitMs, options.check, options.everyMs);
   if (found !== null) return found;
   const failure = options.timedOut();
   if (failure instanceof ClusterError) throw failure;
@@ -39,18 +40,19 @@ export async function until<T>(
   throw new ClusterError('TIMED_OUT', { what, seconds: roundedSeconds(timeoutMs), ...rest });
 }
 
-/** Like `until`, but returns null when the time is up. */
+/** Like `until`, but returns null when the time is up. With `everyMs`, it checks only at that interval. */
 export function waitAtMost<T>(
   context: OperationContext,
   limitMs: number | ((waitedMs: number) => number),
   check: () => T | null,
+  everyMs?: number,
 ): Promise<T | null> {
   const node = nodeOf(context);
   const { clock, signal } = context;
   const beganMs = clock.monotonicMs();
   return new Promise((resolve, reject) => {
     let timer = clock.setTimer(0, poll);
-    const unsubscribe = node.onChange(poll);
+    const unsubscribe = node.onChange(() => everyMs ?? poll());
     const finish = (act: () => void) => {
       timer.cancel();
       unsubscribe();
@@ -69,7 +71,7 @@ export function waitAtMost<T>(
         const leftMs = (typeof limitMs === 'number' ? limitMs : limitMs(waitedMs)) - waitedMs;
         if (leftMs <= 0) return finish(() => resolve(null));
         timer.cancel();
-        timer = clock.setTimer(Math.min(recheckIntervalMs, Math.max(1, leftMs)), poll);
+        timer = clock.setTimer(Math.min(everyMs ?? recheckIntervalMs, Math.max(1, leftMs)), poll);
       } catch (error) {
         finish(() => reject(error as Error));
       }

@@ -3,6 +3,7 @@
  * `past-edits.ts` for the author of each change.
  */
 import { compareText } from '../../crdt/codec.ts';
+import { isProgress } from '../../crdt/deployment-records.ts';
 import type { LeafRef, TrellisDocument } from '../../crdt/document/document.ts';
 import { promotionSource, type LeafReader, type LeafValue } from '../../crdt/document/leaves.ts';
 import type { HostId, ObjectId, SessionId } from '../../crdt/ids.ts';
@@ -21,6 +22,7 @@ export function listConflicts(
   return docs.flatMap((doc) =>
     documents
       .openConflicts(doc)
+      .filter(({ ref }) => !isProgress({ object: ref.container, pointer: ref.pointer }))
       .flatMap(({ ref, ops }) => toConflict(replica, doc, ref, ops, hostName) ?? []),
   );
 }

@@ -12,6 +12,5 @@ export { apply, applyParsed } from '../operations/desired/run-apply.ts';
 export { isVacant, storedBlobs } from '../operations/hosts/departure.ts';
 export { changeServices, workPuts, type Change } from '../operations/services/service-change.ts';
 export { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
-export { waitOrUndo } from '../operations/projects/wait-or-undo.ts';
 export { projectDirectory } from '../cli/compose/project-directory.ts';
 export { describeDifference } from '../compose/project-report.ts';

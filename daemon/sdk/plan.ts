@@ -19,3 +19,4 @@ export type { LiveInstance } from '../plan/render/render-input.ts';
 export { isJob, isRoutable } from '../plan/render/render-settings.ts';
 export { reportedInstances } from '../plan/reported.ts';
 export { imageOf, previousVersionsOf, rolloutOf } from '../plan/rollout/rollout-records.ts';
+export { revisionOf } from '../plan/rollout/revisions.ts';

@@ -22,3 +22,15 @@ export {
   serviceNamed,
   servicesOfProject,
 } from '../operations/services/named-service.ts';
+export { BuildLog } from '../projects/build-log.ts';
+export { confirmCommand, logCommand, restoreAdvice } from '../projects/deployment-answers.ts';
+export {
+  crashingServices,
+  deploymentsOf,
+  heldDeployment,
+  isAutomation,
+  lastApplied,
+  openDeployment,
+  rollbackCommand,
+  titleOf,
+} from '../projects/deployments.ts';

@@ -18,6 +18,7 @@ import { Overview } from './views/overview.tsx';
 import { Services } from './views/services.tsx';
 import { pluginPages } from '../../plugins/generated/ui.ts';
 import { Problem } from './parts/status.tsx';
+import { DataChangeDialog } from './actions/data-change.tsx';
 import { ChainWarningDialog } from './actions/chain-warning.tsx';
 import { openDialog } from './parts/open-dialog.ts';
 import { enrollmentCode } from './data/url-fragment.ts';
@@ -67,6 +68,7 @@ export function App() {
       {openDialog.value}
       <ActionDialog />
       <ChainWarningDialog />
+      <DataChangeDialog />
       <Palette />
       {hasEnded.value && <Login />}
     </>

@@ -21,6 +21,7 @@ import metal from '../metal/hooks.ts';
 import clusterBackup from '../cluster-backup/hooks.ts';
 import upgrade from '../upgrade/hooks.ts';
 import permissions from '../permissions/hooks.ts';
+import deployments from '../deployments/hooks.ts';
 import git from '../git/hooks.ts';
 import updates from '../updates/hooks.ts';
 import adopt from '../adopt/hooks.ts';
@@ -49,6 +50,7 @@ export const operationHooks = [
   clusterBackup,
   upgrade,
   permissions,
+  deployments,
   git,
   updates,
   adopt,
@@ -78,6 +80,7 @@ export const operationHookOwners = [
   'cluster-backup',
   'upgrade',
   'permissions',
+  'deployments',
   'git',
   'updates',
   'adopt',

@@ -17,6 +17,10 @@ export interface GitRow {
   /** The commit that the project's configuration comes from. */
   readonly commit: string | null;
   readonly attemptedAt: string | null;
+  /** The commit that has failed or is held. */
+  readonly attemptedCommit?: string;
+  /** Set if that commit changes data and waits for a confirmation. The state is then `paused`. */
+  readonly isHeld?: true;
   /** The host that polls and deploys. */
   readonly host: string | null;
   readonly problem: { readonly text: string; readonly todo: string } | null;

@@ -7,8 +7,6 @@ import { cliProgram } from '../../daemon/sdk/member.ts';
 import { BadCommit } from './remote.ts';
 import type { GitProject, GitSource } from './schema.ts';
 import { runTool } from '../shared/tools.ts';
-import { warningsMax } from './answers.ts';
-import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 
 const applyMsMax = 30 * 60_000;
 
@@ -37,11 +35,11 @@ interface Checkout {
   readonly signal: AbortSignal;
 }
 
-/** Returns the warnings once the configuration has changed. Throws BadCommit unless the obstacle is temporary. */
+/** Returns once the configuration has changed, or the deployment is held. Throws BadCommit unless the obstacle is temporary. */
 export async function applyCommit(
   { project, source }: GitProject,
   { directory, stateDir, commit, socket, token, signal }: Checkout,
-): Promise<readonly string[]> {
+): Promise<void> {
   const tree = join(directory, 'tree');
   const missing = [...source.paths, ...source.envFiles].find(
     (path) => !existsSync(join(tree, path)),
@@ -74,28 +72,17 @@ export async function applyCommit(
     { env, signal, timeoutMs: applyMsMax },
   );
   signal.throwIfAborted();
-  if (code === 0) return warningsIn(JSON.parse(stdout) as Applied);
+  if (code === 0) return;
   const { error } = (jsonOrNull(stdout) ?? {}) as { error?: WireError };
   if (error === undefined) {
     const reason = `\`trellis apply\` did not finish: ${stderr.trim().slice(-200) || `exit code ${code}`}`;
     throw code === null ? new BadCommit(reason) : new Error(reason);
   }
+  if (error.code === 'DEPLOYMENT_HELD') return;
   const text = describeError(error, source).replaceAll(`${tree}/`, '').replaceAll(tree, '.');
   throw temporaryCodes.has(error.code) || error.details['isTemporary'] === true
     ? new Error(text)
     : new BadCommit(text);
-}
-
-type Applied = ApplyAnswer & { readonly notes: readonly string[] };
-
-function warningsIn({ notes, unused, plan }: Applied): readonly string[] {
-  const left = unused.map(
-    ({ path, instead }) =>
-      `the data in ${path} is no longer mounted${instead === undefined ? '' : `, and ${instead} is used instead`}`,
-  );
-  return [...left, ...notes, ...(plan?.warnings ?? [])]
-    .slice(0, warningsMax)
-    .map((text) => text.slice(0, 400));
 }
 
 function describeError({ code, message, details }: WireError, { localImages }: GitSource): string {

@@ -176,12 +176,17 @@ function stateLine({ project, state, commit, branch, warnings }: GitRow): string
   return `requested a deployment of ${project}; follow it with \`trellis git ls\``;
 }
 
+function stateOf({ state, isHeld, attemptedCommit = '' }: GitRow): string {
+  const word = isHeld && state === 'paused' ? 'held' : state;
+  return word === 'held' || word === 'failed' ? `${word} (${shortCommit(attemptedCommit)})` : word;
+}
+
 function gitTable(rows: readonly GitRow[], { style }: ViewContext): string {
   if (rows.length === 0) return 'no repositories; add one with `trellis git add PROJECT URL`';
   const records = rows.map((row) => ({
     PROJECT: row.project,
-    STATE: row.state,
-    COMMIT: shortCommit(row.commit ?? '-'),
+    STATE: stateOf(row),
+    RUNNING: shortCommit(row.commit ?? '-'),
     BRANCH: row.branch,
     'LAST ATTEMPT': row.attemptedAt === null ? '-' : when(row.attemptedAt),
     HOST: row.host ?? '-',

@@ -1,4 +1,4 @@
-/** Records a deployment in the edit that makes it, pauses after a rollback, and reports what stops deployments. */
+/** Records a commit in the edit that deploys it, pauses after a rollback, and reports what stops deployments. */
 import type { Edit } from '../../crdt/document/leaves.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { ClusterError } from '../../daemon/errors.ts';
@@ -9,15 +9,10 @@ import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { viewAfter } from '../../daemon/sdk/edits.ts';
 import { shortCommit, type GitRow } from './answers.ts';
 import { driftOf, fingerprintOf, recordOfSetting } from './drift.ts';
+import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { recordPuts, type GitProject, type GitRecord } from './schema.ts';
-import {
-  failureOf,
-  gitProjects,
-  holdOf,
-  operatorOf,
-  stallOf,
-} from './status.ts';
-import { isAutomation } from '../tokens/service.ts';
+import { failureOf, gitProjects, heldOf, holdOf, operatorOf, stallOf } from './status.ts';
+import { isAutomation } from '../../daemon/sdk/services.ts';
 
 const rollbacks = new Set([
   'service/rollback',
@@ -49,7 +44,7 @@ function recordOf(context: OperationContext, { puts }: Edit, git: GitProject): P
     const hold = holdOf(before, git);
     if (hold !== null)
       throw new ClusterError('CONFLICT', { reason: hold.text, todo: hold.todo, isTemporary: true });
-    return { commit, fingerprint: fingerprintOf(after, project), isPending: true };
+    return { commit, fingerprint: fingerprintOf(after, project) };
   }
   const setting = recordOfSetting(call, git, { before, after });
   if (setting !== null) return setting;
@@ -82,11 +77,13 @@ function check(
 
 export default defineHooks({
   beforeEdit,
+  deploymentPuts,
+  afterOutcome,
   checks: [
     // With the same subject, a failure soon after a success would count as flapping, and not be sent.
     check(
       'git-failed',
-      (_, git) => failureOf(git),
+      (node, git) => (heldOf(node, git) ? null : failureOf(git)),
       (git) => `${git.project}@${shortCommit(git.firstFailure ?? '')}`,
     ),
     check('git-stalled', stallOf),

@@ -6,6 +6,7 @@ import { asClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
 import { randomToken } from '../../daemon/sdk/codes.ts';
+import { BuildLog, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PluginKey } from '../api.ts';
 import { errorCharsMax, shortCommit } from './answers.ts';
 import { applyCommit } from './apply-commit.ts';
@@ -132,6 +133,12 @@ export class Poller {
 
   async #poll({ project, source, request }: GitProject): Promise<void> {
     const { timers } = this.#context;
+    let unfinished: unknown = null;
+    // The host that began a deployment may have failed.
+    if (openDeployment(this.#node, project)?.trigger === 'git')
+      await withDeploymentLease(this.#context, project, leaseWaitMs, ({ signal }) =>
+        this.#finish(project, request, signal),
+      ).catch((error: unknown) => (unfinished = error));
     const credentials = source.hasCredentials
       ? await readSecret(this.#context, automationSecret('git', project))
       : null;
@@ -139,9 +146,14 @@ export class Poller {
     const head = await new Remote(options).head();
     const due = (): GitProject | null => {
       const git = this.#node.envView().gitProjects?.get(project);
-      const isDone = git?.outcome?.[0] === head && git.outcome[1] === request && !git.isPending;
+      const open = openDeployment(this.#node, project);
+      const [commit, answered] =
+        open?.trigger === 'git' ? [open.commit, open.request] : (git?.outcome ?? []);
+      const isDone = commit === head && answered === request && git?.isPending !== true;
       return git?.request !== request || isDone ? null : git;
     };
+    // A new commit may correct one that is stuck.
+    if (due() === null && unfinished !== null) throw asClusterError(unfinished);
     if (due() === null) return;
     await withDeploymentLease(this.#context, project, leaseWaitMs, async ({ signal }) => {
       // The previous holder may have deployed the commit.
@@ -152,51 +164,59 @@ export class Poller {
 
   async #deploy(git: GitProject, head: string, options: RemoteOptions): Promise<void> {
     const { project, request } = git;
-    const { socket } = this.#context;
-    const { signal } = options;
+    const [{ socket, store }, { signal }] = [this.#context, options];
     const { token, client } = await automationLogin(this.#context, operatorOf(this.#node, project));
     const directory = join(this.#checkouts(), project);
-    let [commit, error, warnings] = [head, '', [] as readonly string[]];
-    // An error stays visible while its cause is tried again, because it is not resolved yet.
-    const earlier = this.#work.get(project);
-    const step = (verb: string): void =>
-      this.#report(project, {
-        request,
-        step: `${verb} commit ${shortCommit(commit)}`,
-        error: earlier?.request === request ? earlier.error : null,
-      });
+    const log = new BuildLog(client, { project });
+    let commit = head;
+    const step = (verb: string): void => {
+      log.write(`${verb} commit ${shortCommit(commit)}`);
+      this.#step(project, request, `${verb} commit ${shortCommit(commit)}`);
+    };
     try {
-      // A host that has failed may have applied the commit. Building it again would restart the services again.
-      if (!git.isPending || git.commit !== head) {
-        step('fetching');
-        await this.#builds.run(async () => {
-          commit = await new Remote(options).checkOut(directory, head);
-          step('building and applying');
-          const known = this.#node.committedPlan()?.plan.warnings ?? [];
-          const stateDir = this.#context.store.pluginDir('git');
-          const all = await applyCommit(git, {
-            directory,
-            stateDir,
-            commit,
-            socket,
-            token,
-            signal,
-          });
-          warnings = all.filter((warning) => !known.includes(warning));
-        });
-      }
-      step('waiting for the services of');
+      await log.send({ isNew: true, isQueued: true, commit, request });
+      step('fetching');
+      await this.#builds.run(async () => {
+        const remote = new Remote(options);
+        commit = await remote.checkOut(directory, head);
+        step('building and applying');
+        await log.send({ isQueued: false, commit, ...remote.lastCommit });
+        if (log.error !== null) throw asClusterError(log.error);
+        const stateDir = store.pluginDir('git');
+        await applyCommit(git, { directory, stateDir, commit, socket, token, signal });
+      });
     } catch (cause) {
       if (!(cause instanceof BadCommit)) throw cause;
-      error = cause.message.slice(0, errorCharsMax);
+      const error = cause.message.slice(0, errorCharsMax);
+      return void (await client.call(
+        'project/finish-deployment',
+        { project, commit, request, error },
+        { signal },
+      ));
     } finally {
+      await log.close({ isOver: true });
       await rm(directory, { recursive: true, force: true });
     }
-    await client.call(
-      'git/finish',
-      { project, hash: commit, request, error, warnings },
-      { signal },
+    await this.#finish(project, request, signal);
+  }
+
+  async #finish(project: string, request: string, signal: AbortSignal): Promise<void> {
+    const open = openDeployment(this.#node, project);
+    if (open?.trigger !== 'git') return;
+    const { client } = await automationLogin(this.#context, operatorOf(this.#node, project));
+    this.#step(
+      project,
+      request,
+      `waiting for the services of commit ${shortCommit(open.commit ?? '')}`,
     );
+    await client.call('project/finish-deployment', { project }, { signal });
+  }
+
+  /** An error stays visible while its cause is tried again, because it is not resolved yet. */
+  #step(project: string, request: string, step: string): void {
+    const earlier = this.#work.get(project);
+    const error = earlier?.request === request ? earlier.error : null;
+    this.#report(project, { request, step, error });
   }
 
   #report(project: string, work: Work | null): void {

@@ -32,11 +32,11 @@ export type GitSource = Parsed<typeof sourceShape>;
 
 /** Each field is stored separately, because people and the deploying host write them at the same time. */
 const recordShape = z.object({
-  /** The commit that the configuration comes from. It is written in the same edit, like the next two fields. */
+  /** The commit that the configuration comes from. It is written in the same edit, like the next field. */
   commit: textOrNull,
   /** See `fingerprintOf`. */
   fingerprint: orNull(z.array(z.string())),
-  /** Set until the outcome of that commit is known. */
+  /** Set by a host of 0.3.0 until the outcome of that commit is known. */
   isPending: flagOrFalse,
   /** The last attempt: its commit, the request that it answers, its time, and its error or ''. */
   outcome: orNull(z.tuple([z.string(), z.string(), z.iso.datetime(), z.string()])),

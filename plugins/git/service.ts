@@ -19,6 +19,6 @@ export function rebuildPuts(view: EnvView): readonly LeafPut[] {
       ...fingerprint.filter((line) => !isUnbuilt(line)),
       ...fingerprintOf(view, project).filter(isUnbuilt),
     ];
-    return recordPuts(project, { fingerprint: lines, request: randomToken(6), isPending: false });
+    return recordPuts(project, { fingerprint: lines, request: randomToken(6) });
   });
 }

@@ -9,6 +9,12 @@ import { shortCommit, type GitRow } from './answers.ts';
 import { driftOf } from './drift.ts';
 import type { GitProject } from './schema.ts';
 import { automationName, deployerOf } from '../tokens/service.ts';
+import {
+  confirmCommand,
+  heldDeployment,
+  openDeployment,
+  titleOf,
+} from '../../daemon/sdk/services.ts';
 import { notFound } from '../../daemon/sdk/operations.ts';
 
 export const gitTopic = defineFact(
@@ -57,6 +63,16 @@ export function failureOf({ project, outcome }: GitProject): GitRow['problem'] {
   };
 }
 
+/** Returns why the latest commit waits for a confirmation, or null. */
+export function heldOf(node: NodeApi, { project, outcome }: GitProject): GitRow['problem'] {
+  const held = heldDeployment(node, project, 'git');
+  if (held?.result?.state !== 'held' || held.commit !== outcome?.[0]) return null;
+  return {
+    text: `${titleOf(held)} is held: ${held.dataChanges.join('; ')}`,
+    todo: `to deploy it, run \`${confirmCommand(project)}\``,
+  };
+}
+
 export function stallOf(node: NodeApi, { project }: GitProject): GitRow['problem'] {
   const error =
     deployerOf(node) === undefined
@@ -79,13 +95,16 @@ export function gitRow(node: NodeApi, project: string): GitRow {
   const git = findGitProject(node, project);
   const { source, commit, outcome } = git;
   const [hold, stall, failure] = [holdOf(node.envView(), git), stallOf(node, git), failureOf(git)];
+  const [held, isAnswered] = [heldOf(node, git), outcome?.[1] === git.request];
+  const isDeploying =
+    openDeployment(node, project)?.trigger === 'git' || workOf(node, project)?.step;
   const states = {
-    paused: git.paused,
+    paused: git.paused ?? (!hold && !isDeploying && held),
     drifted: hold,
     stalled: stall,
-    deploying: git.isPending || workOf(node, project)?.step,
-    failed: failure,
-    waiting: outcome?.[1] !== git.request,
+    deploying: isDeploying,
+    failed: failure && (isAnswered || heldDeployment(node, project, 'git') === undefined),
+    waiting: !isAnswered,
   };
   return {
     project,
@@ -96,7 +115,9 @@ export function gitRow(node: NodeApi, project: string): GitRow {
     commit,
     attemptedAt: outcome?.[2] ?? null,
     host: deployerOf(node)?.name ?? null,
-    problem: hold ?? stall ?? failure,
+    problem: hold ?? stall ?? held ?? failure,
+    ...(failure && { attemptedCommit: outcome![0] }),
+    ...(held && !hold && { isHeld: true }),
     warnings: git.warnings ?? [],
     deployKey: source.deployKey || null,
   };

@@ -121,6 +121,13 @@ const ofDeployment: { readonly [Name in CallName]?: Rule<Name> } = {
   'git/pause': project,
   'git/resume': project,
   'git/finish': { ...project, plans: true },
+  'project/deployments': project,
+  'project/deployment-log': project,
+  'project/log-part': { ...project, ...step },
+  'project/log-build': project,
+  'project/confirm-deployment': project,
+  'project/finish-deployment': { ...project, plans: true },
+  'storage/measure': { ...named('storage', 'name'), ...step },
   // These two leave out the edits of other projects themselves.
   'history/ls': open,
   'history/undo': { plans: true },

@@ -1,7 +1,11 @@
 /** Runs storage replication on each host, and snapshots storage before its containers are updated. */
 import { servicesAffecting, updateLabel } from '../../daemon/sdk/storage.ts';
-import { imageOf, rolloutOf } from '../../daemon/sdk/plan.ts';
-import type { PlanInputs } from '../../crdt/plan.ts';
+import { imageOf, revisionOf, rolloutOf } from '../../daemon/sdk/plan.ts';
+import { memoized } from '../../crdt/memoized.ts';
+import type { Service } from '../../crdt/objects.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { systemCrypto } from '../../daemon/sdk/codes.ts';
+import { lastApplied, openDeployment } from '../../daemon/sdk/services.ts';
 import type { PlannedImages } from './host/btrfs/images.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { withReconcile } from '../../daemon/sdk/member.ts';
@@ -11,14 +15,28 @@ import { storageKey } from './host/running-storage.ts';
 import { storagePorts } from './operations/connect.ts';
 import { storageOperations } from './operations/storage.ts';
 
-function plannedImages(storage: string, inputs: PlanInputs | undefined): PlannedImages {
+const sha256 = (bytes: Uint8Array): Uint8Array => systemCrypto.sha256(bytes);
+const withoutRestarts = memoized(({ runAsked: _run, ...service }: Service): Service => ({
+  ...service,
+  restarts: 0,
+}));
+
+function plannedImages(node: NodeApi, storage: string): PlannedImages {
+  const inputs = node.committedPlan()?.inputs;
   if (inputs === undefined) return { images: new Map(), label: '' };
   const services = servicesAffecting(storage, inputs);
   const latest = Math.max(0, ...services.map((one) => rolloutOf(one, inputs)?.number ?? 0));
+  const [deployment, open] = [lastApplied(node, storage), openDeployment(node, storage)];
+  const revisions = services.map((one) => revisionOf(withoutRestarts(one), null, sha256));
   return {
-    images: new Map(
-      services.map((one) => [one.name, imageOf(one, inputs.images)?.imageId ?? one.image]),
-    ),
+    images: new Map([
+      ...services.map(
+        (one) => [one.name, imageOf(one, inputs.images)?.imageId ?? one.image] as const,
+      ),
+      // A new command, variable or job can migrate the data of a project too.
+      ...(deployment === undefined ? [] : [['(all)', revisions.join()] as const]),
+    ]),
+    isRollback: open !== undefined && (open.trigger === 'rollback' || open.result !== null),
     label: latest === 0 ? '' : updateLabel(latest),
   };
 }
@@ -40,9 +58,7 @@ export default definePlugin({
           if (plugin.name === dockerKey)
             await host
               .find(storageKey)
-              ?.beforeUpdate(view, (storage) =>
-                plannedImages(storage, node.committedPlan()?.inputs),
-              );
+              ?.beforeUpdate(view, (storage) => plannedImages(node, storage));
           return await running.reconcile(view, signal);
         }),
     };

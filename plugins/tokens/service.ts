@@ -30,12 +30,6 @@ export function automationSecret(kind: 'token' | 'git' | 'webhook', name: string
   return `${ownSecretPrefix}${kind}:${name}`;
 }
 
-export function isAutomation({ node, caller }: OperationContext): boolean {
-  return (
-    node?.envView().secrets.has(automationSecret('token', caller.session?.operator ?? '')) === true
-  );
-}
-
 /** The hosts that send notifications also deploy. A webhook can arrive at any host that has a role. */
 export function automationSecretsOf(
   { secrets }: EnvView,

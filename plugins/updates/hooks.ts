@@ -1,8 +1,9 @@
-/** Adds `env set updates.check`. */
+/** Adds `env set updates.check`, and follows deployments. */
 import { invalid } from '../../daemon/errors.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { defineHooks, type EnvSetting } from '../../daemon/operations/operation-hooks.ts';
 import { editAndPlan } from '../../daemon/sdk/edits.ts';
+import { afterOutcome, deploymentPuts } from './outcome.ts';
 import { checkPointer } from './schema.ts';
 
 const dailyCheck: EnvSetting = {
@@ -18,4 +19,8 @@ const dailyCheck: EnvSetting = {
   },
 };
 
-export default defineHooks({ settings: { 'updates.check': dailyCheck } });
+export default defineHooks({
+  settings: { 'updates.check': dailyCheck },
+  deploymentPuts,
+  afterOutcome,
+});

@@ -1,9 +1,11 @@
 /** Runs the daily check and the automatic updates. Both call this host's own API. */
 import { z } from 'zod';
 import { firstOf } from '../../crdt/listed.ts';
-import { reasonOf } from '../../daemon/errors.ts';
+import { asClusterError, reasonOf } from '../../daemon/errors.ts';
 import type { HostContext } from '../../daemon/plugin.ts';
 import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import type { TypedClient } from '../../daemon/sdk/operations.ts';
+import { heldDeployment, openDeployment } from '../../daemon/sdk/services.ts';
 import { isOpen, zoneOffset } from '../../daemon/sdk/schedule.ts';
 import { announce } from '../notifications/service.ts';
 import { defineState, StateFile } from '../shared/state.ts';
@@ -14,7 +16,7 @@ import {
   automationLogin,
   withDeploymentLease,
 } from '../tokens/service.ts';
-import { describeNews, describeUpdate, type OutdatedRow, type UpdateAnswer } from './answers.ts';
+import { describeNews, type OutdatedRow } from './answers.ts';
 import type { AutoUpdate } from './schema.ts';
 
 const dayMs = 86_400_000;
@@ -55,43 +57,83 @@ export function automaticUpdates(context: HostContext): () => Promise<void> {
   const { node } = member;
   const last = new Map<
     string,
-    { readonly atMs: number; readonly setup: string; readonly text: string }
+    {
+      readonly atMs: number;
+      readonly setup: string;
+      readonly text: string;
+      readonly confirmed: string | undefined;
+    }
   >();
   return async () => {
     for (const project of node.envView().autoUpdates?.keys() ?? []) {
       const { autoUpdates, secrets, gitProjects, storage } = node.envView();
       const [settings, before] = [autoUpdates?.get(project), last.get(project)];
-      if (settings === undefined || !storage.has(project) || gitProjects?.get(project)?.paused)
-        continue;
+      if (settings === undefined || !storage.has(project)) continue;
       if (!context.isSynced() || deployerOf(node)?.id !== node.self.host) return;
       const name = automationName('updates', node.env, project);
       const secret = automationSecret('token', name);
       const atMs = clock.monotonicMs();
+      if (openDeployment(node, project)?.operator === name) {
+        await underLease(context, project, name, (client, signal) =>
+          client.call('project/finish-deployment', { project }, { signal }),
+        ).catch((error: unknown) =>
+          context.log.info('updates.unfinished', { project, reason: reasonOf(error) }),
+        );
+        continue;
+      }
+      if (gitProjects?.get(project)?.paused) continue;
+      const held = heldDeployment(node, project, 'image-update');
+      const confirmed = held?.result?.state === 'confirmed' ? held.id : before?.confirmed;
       const setup = JSON.stringify([settings, secrets.get(secret)?.version]);
-      if (before?.setup === setup && atMs - before.atMs < updateEveryMs) continue;
       const now = { wallMs: clock.wallMs(), offsetOf: zoneOffset };
-      if (settings.window !== '' && !isOpen(settings.window, now)) continue;
-      const answer = await update(context, project, settings, name).catch(reasonOf);
-      const isUpdated = typeof answer !== 'string' && answer.updated.length > 0;
-      const isQuiet = typeof answer !== 'string' && !isUpdated && answer.skipped.length === 0;
-      const text =
-        typeof answer === 'string' ? answer : isQuiet ? '' : describeUpdate(project, answer);
-      const kind = isUpdated ? 'image.updated' : 'image.not-updated';
-      if (isUpdated || (text !== '' && text !== before?.text))
-        announce(node, kind, project, text.replaceAll('\n', '; '));
-      last.set(project, { atMs, setup, text });
+      const isDue =
+        (before?.setup !== setup || atMs - before.atMs >= updateEveryMs) &&
+        (settings.window === '' || isOpen(settings.window, now));
+      // A person who confirms an update waits for it.
+      if (!isDue && confirmed === before?.confirmed) continue;
+      const text = await update(context, project, settings, name);
+      if (text !== '' && text !== before?.text) announce(node, 'image.not-updated', project, text);
+      last.set(project, { atMs, setup, text, confirmed });
     }
   };
 }
 
+/** Returns why images were not updated, unless a deployment reports that itself. */
 async function update(
   context: HostContext,
   project: string,
   { takesSnapshot }: AutoUpdate,
   name: string,
-): Promise<UpdateAnswer> {
-  const { client } = await automationLogin(context, name);
-  return await withDeploymentLease(context, project, 600_000, ({ signal }) =>
-    client.call('image/update', { project, noSnapshot: !takesSnapshot }, { signal }),
+): Promise<string> {
+  const { node } = context.member;
+  return await underLease(context, project, name, async (client, signal) => {
+    const answer = await client.call(
+      'image/update',
+      { project, noSnapshot: !takesSnapshot },
+      { signal },
+    );
+    if (heldDeployment(node, project, 'image-update')?.result?.state === 'confirmed') {
+      const error = ['the confirmed update is no longer available', ...answer.skipped].join('; ');
+      await client.call(
+        'project/finish-deployment',
+        { project, error: error.slice(0, 1_500) },
+        { signal },
+      );
+    }
+    return answer.skipped.join('; ');
+  }).catch((error: unknown) =>
+    ['DEPLOYMENT_HELD', 'DEPLOYMENT_FAILED'].includes(asClusterError(error).code)
+      ? ''
+      : reasonOf(error),
   );
+}
+
+async function underLease<T>(
+  context: HostContext,
+  project: string,
+  name: string,
+  work: (client: TypedClient, signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const { client } = await automationLogin(context, name);
+  return await withDeploymentLease(context, project, 600_000, ({ signal }) => work(client, signal));
 }

@@ -2,27 +2,25 @@
 import type commands from './commands.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
-import { pointerOf, type LeafPut } from '../../crdt/document/leaves.ts';
+import type { LeafPut } from '../../crdt/document/leaves.ts';
 import type { Hash } from '../../crdt/ids.ts';
 import { firstOf } from '../../crdt/listed.ts';
 import { ClusterError, reasonOf, refuse } from '../../daemon/errors.ts';
-import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
-import { waitOrUndo } from '../../daemon/sdk/apply.ts';
-import { editAndPlan, editDocument, tryDocument } from '../../daemon/sdk/edits.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import { warningMark } from '../../daemon/operations/wire.ts';
+import { editAndPlan, tryDocument, viewAfter } from '../../daemon/sdk/edits.ts';
 import { putOf, readConfig } from '../../daemon/sdk/images.ts';
 import { callOf, runOn, type ParamsOf } from '../../daemon/sdk/operations.ts';
-import { servicesOfProject, withImagePorts } from '../../daemon/sdk/services.ts';
-import { isAutomation } from '../tokens/service.ts';
+import { deploymentsOf, isAutomation, withImagePorts } from '../../daemon/sdk/services.ts';
 import type { OutdatedRow, UpdateAnswer } from './answers.ts';
 import { registryHost } from './outdated.ts';
 import { declaredMajors, hasVersionTag } from './versions.ts';
-import { namesIn } from '../../crdt/file/project-origin.ts';
+import { describeFailure, rejectedImages } from './outcome.ts';
 
 type Params = ParamsOf<(typeof commands)['image update']>;
 
 const labelPrefix = 'before-update-';
 const snapshotsMax = 3;
-const triedMax = 50;
 
 export async function updateImages(
   context: OperationContext,
@@ -30,44 +28,37 @@ export async function updateImages(
 ): Promise<UpdateAnswer> {
   const [node, { project }] = [nodeOf(context), given];
   const rows = await context.remote(node.self.host, callOf('image/outdated', { project }));
-  const pointer = pointerOf('deployments', project, 'triedImages');
-  const tried = namesIn(node.reader(envDoc(node)).leaf('settings', pointer));
+  // An image that has failed, or that a person has rolled back, must not return by itself.
+  const rejected = isAutomation(context) ? rejectedImages(node, project) : [];
   const [puts, chosen, skipped]: [LeafPut[], OutdatedRow[], string[]] = [[], [], []];
   for (const row of rows) {
-    // An image that has failed, or that a person has rolled back, must not return by itself.
-    if (isAutomation(context) && tried.includes(row.movedTo ?? '')) continue;
+    if (rejected.includes(row.movedTo ?? '')) continue;
     const result = row.movedTo === null ? row.error : await fetchUpdate(context, row, given.force);
     if (typeof result === 'string') skipped.push(`skipped ${row.image}: ${result}`);
-    if (!Array.isArray(result)) continue;
+    if (
+      !Array.isArray(result) ||
+      rejected.includes(viewAfter(node, result).images.get(row.image)?.imageId ?? '')
+    )
+      continue;
     puts.push(...result);
     chosen.push(row);
   }
   const updated = chosen.map(({ image }) => image);
   if (updated.length === 0) return { updated, skipped, snapshot: null };
-  const all = servicesOfProject(node, project);
-  const services = all.filter(({ image }) => updated.includes(image));
   const edit = { message: `update ${firstOf(updated)} in ${project}`.slice(0, 400), puts };
   tryDocument(context, edit);
   // The call is repeated for each confirmation, so ask before taking a snapshot.
-  if (!given.dryRun) context.editing?.review(edit);
+  const { deploying, review } = context.editing!;
+  if (!given.dryRun) await deploying.confirmData(review(edit));
   const snapshot = given.noSnapshot ? null : await takeSnapshot(context, project, given.dryRun);
+  deploying.details.snapshot = snapshot;
+  const options = { wait: false, timeoutMs: undefined, changesPlan: true, dryRun: given.dryRun };
+  const { warnings = [] } = await editAndPlan(context, options, edit);
+  for (const text of given.dryRun ? warnings : []) context.progress(warningMark + text);
   if (given.dryRun) return { updated, skipped, snapshot };
-  const value = [...tried, ...chosen.map(({ movedTo }) => movedTo!)].slice(-triedMax);
-  await editDocument(context, {
-    message: `start an image update of ${project}`,
-    puts: [{ object: 'settings', pointer, value }],
-  });
-  const options = { wait: false, timeoutMs: undefined, changesPlan: true };
-  const { hash } = await editAndPlan(context, options, edit);
-  const failure = await waitOrUndo(context, services, hash);
-  if (failure !== null) {
-    const reason = `the update of ${firstOf(updated)} in ${project} failed: ${failure}`;
-    const restore = `if it has damaged the data, run \`trellis storage rollback ${project} --to ${snapshot}\``;
-    throw new ClusterError('DEPLOYMENT_FAILED', {
-      reason,
-      todo: snapshot === null ? `see \`trellis logs --project ${project}\`` : restore,
-    });
-  }
+  await context.remote(node.self.host, callOf('project/finish-deployment', { project }));
+  const done = deploymentsOf(node, project).find(({ id }) => id === deploying.started[0]?.id);
+  if (done?.result?.error) throw new ClusterError('DEPLOYMENT_FAILED', describeFailure(done));
   if (snapshot !== null) await removeOldSnapshots(context, project);
   return { updated, skipped, snapshot };
 }

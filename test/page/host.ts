@@ -20,6 +20,7 @@ import type { ListedSnapshot } from '../../plugins/storage/host/btrfs/replicator
 import { createSnapshot } from '../../plugins/storage/host/btrfs/snapshots.ts';
 import { scannerKey, type Scanner } from '../../plugins/logs/search/scan.ts';
 import { balancerTopic } from '../../plugins/sites/schema/balancer-fact.ts';
+import { DeploymentLogs } from '../../daemon/projects/deployment-log.ts';
 import { allOperations } from '../../daemon/operations/all-operations.ts';
 import { holdersOf } from '../../daemon/plan/leases/holders.ts';
 import { Bus } from '../../daemon/operations/bus.ts';
@@ -148,6 +149,10 @@ export class PageHost implements DaemonComponents {
   get node(): TrellisNode {
     if (this.#node === null) throw new ClusterError('DAEMON_STARTING');
     return this.#node;
+  }
+
+  stopWork(): void {
+    this.#daemon?.bus.stop();
   }
 
   get daemon(): Daemon {
@@ -361,7 +366,7 @@ function toolsOf(
   host: PageHost,
   logins: Logins,
   load: LoadHistory,
-  { vault, services }: Shared,
+  { vault, services, dir }: Shared,
 ): HostTools {
   const { node, roster } = host;
   return {
@@ -393,6 +398,8 @@ function toolsOf(
     installCommand: () => '',
     keysFiles: () => [],
     faults: () => [],
+    deploymentLogs: new DeploymentLogs(`${dir}/${node.self.host}`, () => null),
+    measureData: async (_storage, path) => ({ hasData: !path.includes('empty'), bytes: 42e6 }),
     stateDiskFreeBytes: () => 40 * 2 ** 30,
     freeBytes: () => 40 * 2 ** 30,
     dataDisks: async () => [],

@@ -343,6 +343,7 @@ export class PageWorld {
 
   async stop(): Promise<void> {
     this.stand();
+    for (const host of this.#hosts) host?.stopWork();
     await this.close();
     rmSync(this.#dir, { recursive: true, force: true });
   }

@@ -16,6 +16,7 @@ import type {
 import { command, section, typed } from '../command.ts';
 import {
   booleanFlag,
+  integerFlag,
   changes,
   confirmDryRun,
   dryRunFlag,
@@ -320,21 +321,36 @@ export const serviceCommands = section('services', {
   'project rollback': command({
     summary: 'Return a project to an earlier version',
     about:
-      'Restores the services of that version with their images, files and secrets, and removes services that were added later. Data, storage settings, backup schedules and domains are kept.',
+      'Restores the services of that version with their images, files and secrets, and removes services that were added later. Storage settings, backup schedules and domains are kept, and so is the data without --with-data.',
     ...changes,
     positionals: [projectArg],
     flags: [
-      stringFlag('to', 'VERSION', 'Version from `trellis project versions`', {
-        isRequired: true,
-        ...versionId,
-      }),
+      integerFlag(
+        'before',
+        'NUMBER',
+        'Return to the version before this deployment (default: the latest)',
+        { min: 1 },
+      ),
+      stringFlag(
+        'to',
+        'VERSION',
+        'Return to this version from `trellis project versions`',
+        versionId,
+      ),
+      booleanFlag(
+        'with-data',
+        'Also restore the snapshot from before the deployment, without the writes since',
+      ),
       booleanFlag('keep-secrets', 'Keep the current values of secrets'),
       noPlanFlag,
       { ...dryRunFlag, view: rollbackDryRun },
       ...waitForServicesFlags,
       nowFlag,
     ],
-    examples: ['trellis project rollback shop --to 3f2a91b0c4d2 --wait'],
+    examples: [
+      'trellis project rollback shop --to 3f2a91b0c4d2 --wait',
+      'trellis project rollback shop --before 7 --with-data',
+    ],
     audited: ['to'],
     answer: typed<ProjectRollback>(),
     view: serviceChanged,

@@ -37,7 +37,10 @@ async function applyInput(run: Run, input: DesiredInput): Promise<void> {
   const { params: file, project, send } = input;
   const { directory, profiles, secretChoices } = project ?? {};
   const ofProject = definedFields({ directory: directory ?? undefined, profiles, secretChoices });
-  const plain: Params = { ...file, ...ofProject };
+  // Nobody reads the output of a deployment from Git, so its notes go into the record.
+  const notes = input.notes.slice(0, 100).map((note) => note.slice(0, 2_000));
+  const isUnattended = run.params['confine'] !== undefined && notes.length > 0;
+  const plain: Params = { ...file, ...ofProject, ...(isUnattended && { notes }) };
   if (plain['dryRun'] === true) return await previewFile(run, input, plain);
   const isOthers = project?.isOthers === true;
   const params = { ...plain, ...(await withImages(run, input, plain)) };
@@ -67,7 +70,10 @@ async function withImages(run: Run, input: DesiredInput, params: Params): Promis
   // Builds and uploads can be slow, so validate the file with a dry run first.
   await callWithFile(run, input, { ...params, ...before, dryRun: true });
   const { buildImages } = await import('../compose/build-images.ts');
-  const built = hasBuilds ? await buildImages(run, images, uploads) : [];
+  const { withBuildLog } = await import('../compose/logged-build.ts');
+  const built = hasBuilds
+    ? await withBuildLog(run, params, (logged) => buildImages(logged, images, uploads))
+    : [];
   if (run.options.context !== undefined) {
     const { uploadImage } = await import('../compose/upload-image.ts');
     const uploaded: Record<string, string> = {};

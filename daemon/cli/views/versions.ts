@@ -18,13 +18,17 @@ export function versionList(rows: readonly ProjectVersion[], context: ViewContex
 }
 
 export function rollbackPreview(
-  { diff, planned, warnings = [] }: ProjectRollback,
+  { diff, planned, warnings = [], withData }: ProjectRollback,
   style: Style,
 ): readonly string[] {
   const rest = planned
     ? [...planLines(planned, style), ...summaryLines(planned, style)]
     : warnings.map((text) => `warning: ${text}`);
-  return [...diffLines(diff, style), ...rest, 'the data in volumes is not rolled back'];
+  return [
+    ...diffLines(diff, style),
+    ...rest,
+    ...(withData ? [] : ['the data in volumes is not rolled back']),
+  ];
 }
 
 export function rollbackDryRun(answer: ProjectRollback, { style }: ViewContext): string {

@@ -108,13 +108,17 @@ export interface SettledStorage {
   readonly isCopied: boolean;
 }
 
-/** Files that services wrote and that no service uses anymore. */
+/** A data change: files that a service has written and no longer finds, or a written file that is replaced. */
 export interface UnusedFiles {
   /** The path of the files on the storage's hosts. */
   readonly path: string;
   /** The service that now mounts a different directory instead. `instead` is that directory. */
   readonly service?: string;
   readonly instead?: string;
+  /** The size of the files, or null if it is unknown. Older releases omit this and `text`. */
+  readonly bytes?: number | null;
+  /** Describes the change, and how to keep the data. */
+  readonly text?: string;
 }
 
 /** An image that services need and that is neither in the cluster nor on this host. Registries were not checked for it. */

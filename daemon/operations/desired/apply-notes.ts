@@ -1,13 +1,12 @@
 /**
  * Describes an apply for API responses: the changed fields, and effects that the plan's steps do not show, such as
- * objects that are no longer in the file, files that no service uses anymore, and services that remain stopped.
+ * objects that are no longer in the file, and services that remain stopped.
  */
 import type { ChangeSummary } from '../../../crdt/file/apply-result.ts';
-import { parseStoragePart } from '../../../crdt/containers/mount-text.ts';
 import type { EnvView } from '../../../crdt/model.ts';
 import { pathsOverlap } from '../../../crdt/storage-path.ts';
-import { writtenData, writtenPaths } from '../../plan/data/written-paths.ts';
-import type { ApartServices, ApplyNotes, UnusedFiles, ForeignFields } from './apply-answers.ts';
+import { writtenData } from '../../plan/data/written-paths.ts';
+import type { ApartServices, ApplyNotes, ForeignFields } from './apply-answers.ts';
 import { hideInLeaf } from '../../../crdt/file/redaction.ts';
 import { sectionInFile, type ObjectKind } from '../../../crdt/kinds/kinds.ts';
 import { segmentsOf } from '../../../crdt/document/leaves.ts';
@@ -21,7 +20,12 @@ export interface Applied {
   readonly summary: readonly ChangeSummary[];
 }
 
-export function applyNotes({ before, after, services, summary }: Applied): ApplyNotes {
+export function applyNotes({
+  before,
+  after,
+  services,
+  summary,
+}: Applied): Omit<ApplyNotes, 'unused'> {
   // The private network carries all ports between hosts.
   const isPlain = (after.encryption ?? 'off') === 'off';
   const apart = (isPlain ? services : [])
@@ -33,7 +37,6 @@ export function applyNotes({ before, after, services, summary }: Applied): Apply
     ...(apart.length === 0 ? {} : { apart }),
     absent: namesOf(summary, 'absent'),
     stopped: services.filter((name) => after.services.get(name)?.isEnabled === false),
-    unused: unusedFiles(before, after),
   };
 }
 
@@ -118,38 +121,6 @@ function absentServices(summary: readonly ChangeSummary[]): string[] {
   return summary.flatMap(({ kind, object, name }) =>
     kind === 'absent' && object === 'service' ? [name] : [],
   );
-}
-
-const filesShownMax = 100;
-
-/** Adds the read-only mounts to `writtenPaths`. */
-function mountedPaths(view: EnvView, name: string): ReadonlyMap<string, string> {
-  const { follows = '', mounts = {} } = view.services.get(name) ?? {};
-  const [root, paths] = [view.storage.get(follows)?.path, new Map(writtenPaths(view, name))];
-  for (const [target, text] of root === undefined ? [] : Object.entries(mounts))
-    paths.set(target, [root, parseStoragePart(text)?.part].filter(Boolean).join('/'));
-  return paths;
-}
-
-/** Finds directories that an edit leaves unused: their storage still exists, but no service mounts them anymore. */
-export function unusedFiles(before: EnvView, after: EnvView): UnusedFiles[] {
-  const used = [...after.services.keys()].flatMap((name) => [
-    ...mountedPaths(after, name).values(),
-  ]);
-  const found = new Map<string, UnusedFiles>();
-  for (const { name, follows = '' } of before.services.values()) {
-    if (after.storage.get(follows)?.path !== before.storage.get(follows)?.path) continue;
-    const now = mountedPaths(after, name);
-    for (const [target, path] of mountedPaths(before, name)) {
-      const instead = now.get(target);
-      // If a service now mounts a parent or child of its old directory, still report the old one, because the container
-      // sees different files at that mount point.
-      const isSeen = instead === undefined && used.some((one) => pathsOverlap(one, path));
-      if (found.has(path) || instead === path || isSeen) continue;
-      found.set(path, { path, ...(instead === undefined ? {} : { service: name, instead }) });
-    }
-  }
-  return [...found.values()].slice(0, filesShownMax);
 }
 
 const changesShownMax = 10_000;

@@ -91,6 +91,11 @@ export const applyOperations: readonly Operation[] = [
       ...planShape,
       uploaded: uploadedParam,
       was: textParam.optional(),
+      notes: z
+        .array(z.string().max(2_000))
+        .max(100)
+        .optional()
+        .describe('Warnings to record with the deployment.'),
       directory: z.string().min(1).max(directoryCharsMax).optional(),
       profiles: z.array(z.string().min(1).max(200)).max(profilesMax).optional(),
       secretChoices: z

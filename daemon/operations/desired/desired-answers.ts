@@ -8,6 +8,8 @@ import type { PlanAnswer } from '../edit-answers.ts';
 
 export interface ApplyAnswer extends ApplyNotes {
   readonly hash: string | null;
+  /** The number of the project's deployment. Omitted if nothing was deployed, and by older releases. */
+  readonly deployment?: number;
   readonly changed: number;
   /** The role that was created because none existed, and the hosts it was assigned to. Omitted if no role was created. */
   readonly madeRole?: { readonly name: string; readonly hosts: readonly string[] };

@@ -53,7 +53,8 @@ export function formatExistingStorage({
   return `storage ${storage} already exists${stays}: ${todo}`;
 }
 
-export function formatUnusedFiles({ path, service, instead }: UnusedFiles): string {
+export function formatUnusedFiles({ path, service, instead, text }: UnusedFiles): string {
+  if (text !== undefined) return text;
   return service === undefined
     ? `${path} is no longer used; its data is kept`
     : `${service} now uses ${instead} without the data in ${path}: that data is kept, and is used again if you restore the old name`;

@@ -42,7 +42,7 @@ import { activeRollouts } from '../../health/services/rollout-progress.ts';
 import { waitForServices, watchMsDefault } from '../services/waiting.ts';
 import { changeIsMade, nothingIsChanged, warningMark } from '../wire.ts';
 import { compare, parse, appliedTo, parseOriginalText, type FileParams } from './compare-file.ts';
-import { formatUnusedFiles } from './format-notes.ts';
+import { dataChangesOf } from '../../projects/data-changes.ts';
 import { usersIn } from './file-edits.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { changesOf, foreignFields, namesOf, applyNotes, type Applied } from './apply-notes.ts';
@@ -64,6 +64,7 @@ import { replicationNotes, withSpaceWarnings } from '../data/replication-notes.t
 import type { ApplyValues } from '../operation-hooks.ts';
 import type { Change } from '../services/service-change.ts';
 import { refuse } from '../../errors.ts';
+import type { PlanInputs } from '../../../crdt/plan.ts';
 import type { Hash } from '../../../crdt/ids.ts';
 
 interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
@@ -72,6 +73,7 @@ interface ApplyParams extends FileParams, Omit<Change, 'noPlan'> {
   readonly looks?: PullPolicies | undefined;
   readonly uploaded?: Readonly<Record<string, string>> | undefined;
   readonly pull?: boolean;
+  readonly notes?: readonly string[] | undefined;
 }
 
 export async function apply(
@@ -91,8 +93,6 @@ interface ParsedFile {
   readonly was: DesiredFile | undefined;
   /** Set if `extraPuts` has the images, so that none is taken from this host's engine or from a registry. */
   readonly hasImages?: true;
-  /** Adds the data that is no longer mounted to the plan's warnings, for callers whose answer has no `unused`. */
-  readonly warnsOfUnused?: true;
   /** Runs after all validation, and returns the edit to write. */
   readonly beforeWrite?: (edit: Edit) => Edit | Promise<Edit>;
 }
@@ -109,7 +109,7 @@ const noImages: ImagesOfFile = {
 export async function applyParsed(
   context: OperationContext,
   given: ApplyParams,
-  { file, was, hasImages, warnsOfUnused, beforeWrite }: ParsedFile,
+  { file, was, hasImages, beforeWrite }: ParsedFile,
 ): Promise<ApplyAnswer> {
   const node = nodeOf(context);
   const before = node.envView();
@@ -133,12 +133,12 @@ export async function applyParsed(
   const disks = await dataDiskWarnings(context, node, storage);
   const denied = given.dryRun ? permissionWarnings(context, result.edit) : [];
   const notes = notesOn(node, file, views, { ...given, images: given.dryRun ? found : null });
-  const unused = notes.unused.map(formatUnusedFiles);
-  const added = [...(warnsOfUnused ? unused : []), ...bound, ...disks, ...denied];
+  const added = [...bound, ...disks, ...denied];
   const filterPlan = relevantPlanFilter(node, file, added);
   const relevant = filterPlan(proposal.answer);
   const proposed = given.noPlan ? null : withSpaceWarnings(node, storage, relevant);
-  const preview = { ...editSummary(compared), ...notes, pushed: images, plan: proposed };
+  const unused = await unusedIn(context, expected);
+  const preview = { ...editSummary(compared), ...notes, unused, pushed: images, plan: proposed };
   const survival = await survivalNotes(context, proposal, given.source, relevant.warnings);
   const answer = { ...preview, dryRun: given.dryRun, ...report, ...survival };
   if (given.dryRun) return answer;
@@ -153,16 +153,13 @@ export async function applyParsed(
   const isSame = brought.file === file && node.envView() === before;
   const { result: fresh } = isSame ? compared : compare(context, params, brought.file, was);
   const puts = [...withInitialHosts(node, fresh.edit.puts, first), ...carried];
-  if (!given.noPlan) reportWarnings(context, { ...relevant, ...survival }, unused);
+  if (!given.noPlan) reportWarnings(context, { ...relevant, ...survival });
   const next = given.noPlan ? null : proposal.inputs;
   const contents = { ...report, set: given.set, images: brought.images };
   const written = { ...fresh.edit, message: historyMessage(node, fresh, contents), puts };
-  const edit = (await beforeWrite?.(written)) ?? written;
-  await write();
-  // Another host finishes the deployment of a commit if this one fails, and then needs the images and files.
-  if (context.editing?.commit) await waitForCopies(context, namesIn(file), inputsAfter(node, puts));
-  const { hash, changed } = await editAndRemoveImages(context, edit, next);
-  const done = { ...answer, hash, changed, ...changesOf(fresh.summary), pushed: brought.images };
+  context.editing?.deploying.details.warnings.push(...(given.notes ?? []), ...bound, ...disks);
+  const record = await writeFileEdit(context, written, { file, next, beforeWrite, write });
+  const done = { ...answer, ...record, ...changesOf(fresh.summary), pushed: brought.images };
   const isWaiting = given.wait || given.watchMs !== undefined;
   if (given.noPlan)
     return isWaiting ? { ...done, ...(await waitForReplication(context, done, given)) } : done;
@@ -174,8 +171,40 @@ export async function applyParsed(
   const news = filterPlan(withPrivileges(final, proposal, namesIn(file)));
   const plan = withSpaceWarnings(node, storageIn(file, node.envView()), news);
   if (!isWaiting) return { ...done, plan };
-  context.progress(hash !== null || final.isNews ? changeIsMade : nothingIsChanged, plan.services);
+  context.progress(
+    done.hash !== null || final.isNews ? changeIsMade : nothingIsChanged,
+    plan.services,
+  );
   return await waitUntilRunning(context, given, file, { ...done, plan });
+}
+
+async function writeFileEdit(
+  context: OperationContext,
+  wanted: Edit,
+  {
+    file,
+    next,
+    beforeWrite,
+    write,
+  }: {
+    readonly file: DesiredFile;
+    readonly next: PlanInputs | null;
+    readonly beforeWrite: ParsedFile['beforeWrite'];
+    readonly write: () => Promise<unknown>;
+  },
+): Promise<Pick<ApplyAnswer, 'hash' | 'changed' | 'unused' | 'deployment'>> {
+  const { deploying, commit: isFromGit } = context.editing ?? {};
+  // Ask before anything is stored.
+  await deploying?.confirmData(wanted);
+  const unused = await unusedIn(context, wanted.puts);
+  const edit = (await beforeWrite?.(wanted)) ?? wanted;
+  await write();
+  // Another host finishes the deployment of a commit if this one fails, and then needs the images and files.
+  if (isFromGit)
+    await waitForCopies(context, namesIn(file), inputsAfter(nodeOf(context), wanted.puts));
+  const receipt = await editAndRemoveImages(context, edit, next);
+  const [started] = deploying?.started ?? [];
+  return { ...receipt, unused, ...(started && { deployment: started.number }) };
 }
 
 /** Summarizes an apply, including the existing secrets, values and images that it replaces. */
@@ -248,8 +277,16 @@ export async function planFile(
   return {
     ...withSpaceWarnings(node, storageIn(file, viewAfter(node, puts)), answer),
     ...notes,
+    unused: await unusedIn(context, [...puts, ...expected]),
     ...(await survivalNotes(context, proposal, given.source, answer.warnings)),
   };
+}
+
+async function unusedIn(
+  context: OperationContext,
+  puts: readonly LeafPut[],
+): Promise<ApplyNotes['unused']> {
+  return (await dataChangesOf(context, puts)).map(({ key: _key, ...change }) => change);
 }
 
 /** Describes the edit that applying the file would make. */
@@ -323,15 +360,13 @@ async function waitUntilRunning(
 }
 
 /**
- * Shows the plan's warnings, any root-level host access that it grants to containers, and the data that is no longer
- * mounted. This happens before anything is written, so that the operator sees them even if the apply fails later.
+ * Shows the plan's warnings, and any root-level host access that it grants to containers. This happens before anything is written, so that the operator sees them even if the apply fails later.
  */
 function reportWarnings(
   context: OperationContext,
   { powers = [], warnings, outline }: PlanAnswer,
-  unused: readonly string[],
 ): void {
-  for (const words of new Set([...powers, ...unused, ...warnings]))
+  for (const words of new Set([...powers, ...warnings]))
     if (!outline?.verdictWarnings.includes(words)) context.progress(`${warningMark}${words}`);
 }
 
@@ -353,7 +388,7 @@ function notesOn(
   file: DesiredFile,
   applied: Applied,
   { images, beginOn }: { images: ImagesOfFile | null; beginOn?: string | undefined },
-): ApplyNotes {
+): Omit<ApplyNotes, 'unused'> {
   const unseenImages = images === null ? [] : unseenOf(applied.after, images);
   const settled = existingStorageNotes(node, file, beginOn);
   return {

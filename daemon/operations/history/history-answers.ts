@@ -126,5 +126,9 @@ export interface ProjectVersion extends Pick<HistoryRow, 'at' | 'operator' | 'me
 }
 
 export interface ProjectRollback extends EditAnswer {
+  /** The snapshot from before the deployment that is undone. Omitted if there is none, and by older releases. */
+  readonly snapshot?: string;
+  /** Set if that snapshot is restored too. */
+  readonly withData?: true;
   readonly diff: readonly ObjectDiff[];
 }

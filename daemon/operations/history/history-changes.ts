@@ -7,6 +7,7 @@ import type { NodeApi, PastChange, PastEdit } from '../../node-api.ts';
 import type { HistoryRow, ValueChange } from './history-answers.ts';
 import type { Subjects, Field } from './subjects.ts';
 import { isShownLeaf } from '../../../crdt/kinds/shown-leaves.ts';
+import { isProgress } from '../../../crdt/deployment-records.ts';
 import { isSecretName } from '../audit/audited-params.ts';
 
 /** Maximum number of changes shown per edit. */
@@ -67,14 +68,14 @@ export function isVisibleChange(change: Omit<PastChange, 'now'>): boolean {
 }
 
 /**
- * Whether a field is internal bookkeeping: the name index, port numbers, addresses, the record of a promotion, or
- * the marker of a resolved conflict or of an approval.
+ * Whether a field is internal bookkeeping: the name index, port numbers, addresses, the record of a promotion or
+ * a deployment, or the marker of a resolved conflict or of an approval.
  */
 export function isInternal(field: Field): boolean {
   const { object, pointer } = field;
   const isOwn =
     object === 'settings' && /^\/(numbers|addresses|exposed|approvals|changes)\//.test(pointer);
-  return object === 'names' || isOwn || isPick(field);
+  return object === 'names' || isOwn || isPick(field) || isProgress(field);
 }
 
 export function isPick({ object, pointer }: Field): boolean {

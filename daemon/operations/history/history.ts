@@ -27,10 +27,12 @@ import { resumeLaterStorage } from '../data/resumed-storage.ts';
 import { operationHooks } from '../../../plugins/generated/hooks.ts';
 import { formatUndoChange, formatKeptField } from './format-change.ts';
 import { parsePartMessage } from '../../../crdt/older-reasons.ts';
+import { isProgress } from '../../../crdt/deployment-records.ts';
 import { forbidden, mayView } from '../environments/access.ts';
 
 /** The maximum number of history entries listed when old and new values are included. */
 const valuedEntriesMax = 500;
+const progressFieldsMax = 10;
 
 const filterShape = {
   path: z.string().max(500).optional(),
@@ -65,6 +67,7 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
     await turn(subjects === null && context.scope === undefined ? 0 : edit.opCount);
     if (edit.doc.startsWith('env/') && !mayView(context, edit.doc.slice('env/'.length))) continue;
     if (filter?.isMeant(edit) === false || !isInScope(context, edit)) continue;
+    if (isOnlyProgress(node, edit)) continue;
     const row = rowOf(node, edit);
     if (values && subjects !== null && edit.doc === envDoc(node)) {
       const details = changesOf(node, subjects, edit, filter?.concerns);
@@ -72,6 +75,13 @@ async function list(context: OperationContext, given: HistoryParams): Promise<Hi
     } else rows.push(row);
   }
   return rows;
+}
+
+/** Whether an edit only records how far a deployment has got. */
+function isOnlyProgress(node: NodeApi, edit: PastEdit): boolean {
+  const isSmall = edit.doc.startsWith('env/') && edit.opCount <= progressFieldsMax;
+  const writes = isSmall ? node.past.writes(edit) : [];
+  return writes.length > 0 && writes.every(isProgress);
 }
 
 function isInScope({ scope, node }: OperationContext, edit: PastEdit): boolean {
@@ -155,6 +165,8 @@ async function undo(
   sessionOf(context, 'history undo');
   const edit = findEdit(node, given.hash);
   refuseClusterEdit(node, edit);
+  if (isOnlyProgress(node, edit))
+    refuse('that edit only records the progress of a deployment', 'use `trellis project rollback`');
   if (!isInScope(context, edit)) throw forbidden(context, 'undo edits of other projects');
   const subjects = await subjectsOf(node);
   const { puts, kept } = revertEdit(node, await ownChanges(node, allPartsOf(node, edit)));

@@ -12,6 +12,7 @@ import type { ChangeBy, NodeApi, PastChange, PastEdit } from '../../node-api.ts'
 import { boundWorkOn } from '../services/host-bound-services.ts';
 import { envDoc } from '../operation.ts';
 import { isInternal, isPick, removedSince } from './history-changes.ts';
+import { isProgress } from '../../../crdt/deployment-records.ts';
 import { revertible } from './revertible.ts';
 
 /** A change to one field, together with the history entry that it belongs to. */
@@ -42,7 +43,9 @@ export function revertEdit(node: NodeApi, all: readonly OwnChange[]): RevertResu
   const reader = node.reader(envDoc(node));
   const changes = all.filter(
     (change) =>
-      !isPick(change) && (change.before === undefined || !equalLeaves(change.before, change.value)),
+      !isPick(change) &&
+      !isProgress(change) &&
+      (change.before === undefined || !equalLeaves(change.before, change.value)),
   );
   const gone = removedSince(reader, changes);
   const made = new Set(changes.filter(isCreation).map(({ object }) => object));

@@ -12,6 +12,10 @@ import { applyParsed } from '../desired/run-apply.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { envDoc, nodeOf, type Operation, type OperationContext } from '../operation.ts';
 import { viewAfter } from '../planning/plan-after.ts';
+import { previewData, restoreData, runningIn } from '../../projects/restore-data.ts';
+import { rollbackTarget } from '../../projects/rollback-target.ts';
+import { formatUnusedFiles } from '../desired/format-notes.ts';
+import { workPuts } from '../services/service-change.ts';
 import { warningMark } from '../wire.ts';
 import { compareDefinitions } from './compare-definitions.ts';
 import type { ProjectRollback, ProjectVersion } from './history-answers.ts';
@@ -75,7 +79,9 @@ async function rollBack(
   const node = nodeOf(context, given);
   const [view, history] = [node.envView(), new ProjectHistory(node, given.project)];
   const { project, current } = history;
-  const version = await history.find(given.to);
+  const { version, undone, commit } = await rollbackTarget(node, history, given);
+  const { snapshot, notes } = await previewData(context, project, undone, given);
+  if (context.editing) context.editing.deploying.details.commit = commit;
   const fileName = `version ${version.edit.hash.slice(0, 12)}`;
   const state = restoredState(view, current, version.after, given.keepSecrets);
   const extraPuts = await extraPutsOf(context, project, state);
@@ -87,19 +93,30 @@ async function rollBack(
   refuseOrphans(view, after);
   await fetchContents(context, view, after);
   const diff = await compareDefinitions(current, state, context.isViewer);
-  const kept = [...keptWarnings(state, version.after), ...secretWarnings(current, state)];
-  const { hash, changed, plan, seenBy } = await applyParsed(context, params, {
+  const kept = [...keptWarnings(state, version.after), ...secretWarnings(current, state), ...notes];
+  const stopped = given.withData ? runningIn(after, project) : [];
+  const stops = stopped.flatMap((one) =>
+    workPuts.stop(one).map((put) => ({ object: one.id, ...put })),
+  );
+  const atOnce = given.withData && {
+    extraPuts: [...extraPuts, ...stops],
+    wait: false,
+    watchMs: undefined,
+  };
+  const all = { ...params, ...atOnce };
+  const { hash, changed, plan, seenBy, unused } = await applyParsed(context, all, {
     file,
     was,
     hasImages: true,
-    warnsOfUnused: true,
     beforeWrite: ({ puts }) => {
       for (const text of kept) context.progress(`${warningMark}${text}`);
       const message = `roll back project ${project} to ${fileName}`;
       return { message, isAtomic: true, puts: [...puts, ...rolledBackPuts(node, puts)] };
     },
   });
-  const warnings = [...kept, ...(plan?.warnings ?? [])];
+  if (given.withData && !given.dryRun)
+    await restoreData(context, { project, snapshot: snapshot!, stopped }, given);
+  const warnings = [...kept, ...unused.map(formatUnusedFiles), ...(plan?.warnings ?? [])];
   const planned = plan && { ...plan, warnings };
   return {
     hash,
@@ -107,6 +124,8 @@ async function rollBack(
     planned,
     warnings,
     diff,
+    ...(snapshot !== null && { snapshot }),
+    ...(given.withData && { withData: true }),
     ...(seenBy && { seenBy }),
     ...(given.dryRun && { dryRun: true }),
   };

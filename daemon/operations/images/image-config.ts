@@ -12,12 +12,16 @@ import type { Hash } from '../../../crdt/ids.ts';
 import { equalLeaves, pointerOf, segmentsOf, type LeafPut } from '../../../crdt/document/leaves.ts';
 import { decodeManifest } from '../../../plugins/docker/images/manifest.ts';
 import { asClusterError, reasonOf } from '../../errors.ts';
-import type { ImageEntry } from '../../../crdt/objects.ts';
+import type { ImageEntry, Service } from '../../../crdt/objects.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
 import { envDoc, nodeOf, type OperationContext } from '../operation.ts';
 import { hasHealthCheck } from '../../../crdt/containers/image-health.ts';
 import { hasImagePorts, type Claimant } from '../../../crdt/addresses/host-claims.ts';
 import { settingPut } from '../edit-document.ts';
+import type { EnvView } from '../../../crdt/model.ts';
+
+/** The hash of an image that has not been pushed yet. */
+const notKnown = '0'.repeat(64);
 
 /**
  * Extends `puts`, a list of writes that add or remove images, with writes that record those images' exposed ports. Also
@@ -125,7 +129,26 @@ export async function imageUsers(
   return Object.fromEntries(found);
 }
 
-function parseConfig(bytes: Buffer): { created?: string; config?: { User?: string } | null } {
+/** Returns the VOLUME paths of a service's image, or undefined if neither the cluster nor this host has the image. */
+export async function declaredVolumes(
+  context: OperationContext,
+  { images }: Pick<EnvView, 'images'>,
+  { image, imageVersion = image }: Pick<Service, 'image' | 'imageVersion'>,
+): Promise<readonly string[] | undefined> {
+  const found = await readEach(context, [image], 'image.volumes-unknown', async () => {
+    const entry = images.get(image);
+    const isStored = entry !== undefined && entry.manifest !== notKnown;
+    const stored = isStored ? await readConfig(context, entry, parseConfig) : null;
+    if (stored !== null) return Object.keys(stored.config?.Volumes ?? {});
+    return (await context.runtime?.imageHints(imageVersion))?.volumes ?? null;
+  });
+  return found.get(image);
+}
+
+function parseConfig(bytes: Buffer): {
+  created?: string;
+  config?: { User?: string; Volumes?: object | null } | null;
+} {
   return JSON.parse(bytes.toString()) as ReturnType<typeof parseConfig>;
 }
 
@@ -157,7 +180,6 @@ async function checkInBlobs({ blobs }: OperationContext, manifest: Hash): Promis
  * instances the push will recreate.
  */
 export function expectedImage(reference: string): LeafPut {
-  const notKnown = '0'.repeat(64);
   return settingPut(['images', reference], [notKnown, `sha256:${notKnown}`, 0]);
 }
 

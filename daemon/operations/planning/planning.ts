@@ -36,8 +36,7 @@ import { envDoc, nodeOf, sessionOf, type OperationContext } from '../operation.t
 import { waitForSpread } from '../until.ts';
 import { withDelays, adjustStepsForLeases, leftUnserved } from './live-steps.ts';
 import { inputsAfter, viewAfter } from './plan-after.ts';
-import { unusedFiles } from '../desired/apply-notes.ts';
-import { formatUnusedFiles } from '../desired/format-notes.ts';
+import { dataChangesOf } from '../../projects/data-changes.ts';
 import { stepLines } from './format-steps.ts';
 import { isApprovalOn, isFreeze, needsApproval, requestApproval } from './approval.ts';
 import { decidedOf, isSameDecision } from '../../../crdt/decided.ts';
@@ -400,12 +399,6 @@ export function refuseOtherPlan(seenPlan: string | undefined, { answer }: Propos
   });
 }
 
-/** Warns of data that a service stops mounting. That a removed service does so needs no warning. */
-function unusedDataWarnings(before: EnvView, after: EnvView): readonly string[] {
-  const services = new Map([...before.services].filter(([name]) => after.services.has(name)));
-  return unusedFiles({ ...before, services }, after).map(formatUnusedFiles);
-}
-
 /** Writes an edit, then plans and commits. With `wait`, it returns once all online members have received the edit. */
 export async function editAndPlan(
   context: OperationContext,
@@ -422,7 +415,7 @@ export async function editAndPlan(
   // Planning first lets a role refuse the change before it is written.
   if (isPlanned && [...node.envView().roles.values()].some(hasDemands))
     proposeAfter(node, edit.puts, how);
-  const unused = isPlanned ? unusedDataWarnings(node.envView(), viewAfter(node, edit.puts)) : [];
+  const unused = isPlanned ? (await dataChangesOf(context, edit.puts)).map(({ text }) => text) : [];
   const { hash, changed } = dryRun
     ? tryDocument(context, edit, doc)
     : await editDocument(context, edit, doc);

@@ -62,6 +62,8 @@ export interface Wait {
   readonly timeoutMs: number | undefined;
   /** How long all instances must stay running and healthy. */
   readonly watchMs: number;
+  /** Set to check at this interval, and not after every change. */
+  readonly everyMs?: number | undefined;
 }
 
 /**
@@ -79,6 +81,7 @@ export async function waitForServices(context: OperationContext, wanted: Wait): 
   while (!isSure) {
     const failed = await until<readonly ServiceStatus[]>(context, {
       timeoutMs: leftMs(),
+      everyMs: wanted.everyMs,
       isProgressing: () => waiting.isProgressing,
       check: () => {
         const found = waiting.look();

@@ -12,6 +12,7 @@ import { replaceCliFlags } from './cli-flags.ts';
 import {
   replicationLines,
   formatExistingStorage,
+  formatUnusedFiles,
   splitNetworkGroups,
   formatUnseenImage,
 } from '../../operations/desired/format-notes.ts';
@@ -216,11 +217,7 @@ function notesOf(answer: ApplyAnswer): readonly string[] {
       : [`Role ${madeRole.name} will be created and assigned to ${madeRole.hosts.join(', ')}`]),
     ...(answer.costs ?? []),
     ...(answer.secrets ?? []).map((name) => `Secret ${name} will get a new value`),
-    ...unused.map(({ path, service, instead }) =>
-      service === undefined
-        ? `${path} will no longer be used; its files are not deleted`
-        : `${service} will use ${instead} instead; the files in ${path} are neither copied nor deleted`,
-    ),
+    ...unused.map(formatUnusedFiles),
     ...splitNetworkGroups(apart).map(
       ({ services, networks }) =>
         `${services} share ${networks} only while they run on the same host`,

@@ -30,6 +30,8 @@ export interface CallOptions {
   readonly onCall?: ((number: string) => void) | undefined;
   /** Called whenever a stream receives data, including heartbeats. */
   readonly onHeard?: (() => void) | undefined;
+  /** Makes a data change fail with REFUSED_UNCONFIRMED, unless this is the `dataTicket` of that error. */
+  readonly confirmedData?: string | undefined;
 }
 
 interface Failure extends Partial<Pick<Fault, 'details'>> {
@@ -62,6 +64,7 @@ export function makeApi({ base = '', token }: ApiOptions) {
       headers: {
         'content-type': 'application/json',
         accept: `${onProgress === undefined ? 'application/json' : 'application/x-ndjson'}; beat=yes`,
+        ...(options.confirmedData && { 'trellis-confirmed-data': options.confirmedData }),
         ...(held === null ? {} : { authorization: `Bearer ${held}` }),
       },
       body: JSON.stringify(params),

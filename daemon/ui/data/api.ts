@@ -12,6 +12,7 @@ import type { AnswerTo } from '../../operations/call.ts';
 import { root } from './base-path.ts';
 import { end, session } from './session.ts';
 import { selectedEnv } from './environment.ts';
+import { confirmDataChange } from './data-changes.ts';
 import { confirmChainWarning } from './chain-warnings.ts';
 
 export { ApiError };
@@ -62,9 +63,12 @@ export async function call<Name extends Operation, Given>(
   const scoped = { ...scope, ...params };
   try {
     return (await (onOpen === undefined
-      ? post(name, scoped, hooks)
+      ? post(name, scoped, { confirmedData: 'none', ...hooks })
       : post('calls', { group, command, params: scoped }, { ...hooks, onCall }))) as Answer<Name>;
   } catch (error) {
+    const confirmedData = await confirmDataChange(error);
+    if (confirmedData !== null)
+      return await call<Name, Given>(name, params, { ...hooks, confirmedData });
     const confirmation = await confirmChainWarning(error);
     if (confirmation === null) throw error;
     return await call<Name, Given>(name, { ...params, ...confirmation }, hooks);

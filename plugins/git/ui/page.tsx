@@ -58,7 +58,7 @@ function showWebhook({ url, secret }: Webhook): void {
   );
 }
 
-function actionsOf({ project, state, branch }: GitRow): Action[] {
+function actionsOf({ project, state, branch, isHeld, problem }: GitRow): Action[] {
   const common = { params: { project }, hasNoPlan: true } as const;
   const texts = (word: string, done: string, about: string) => ({
     ...common,
@@ -78,6 +78,13 @@ function actionsOf({ project, state, branch }: GitRow): Action[] {
     { ...webhook, call: 'git/webhook', onDone: showWebhook },
     { ...remove, call: 'git/rm' },
   ];
+  if (isHeld && problem) {
+    const confirm = texts('Confirm', 'Confirmed the deployment of', problem.text);
+    return [
+      { ...confirm, call: 'project/confirm-deployment', params: { project, noWait: true } },
+      ...setup,
+    ];
+  }
   if (state === 'paused')
     return [{ ...resume, call: 'git/resume', params: { project, noWait: true } }, ...setup];
   return [

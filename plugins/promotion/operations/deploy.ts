@@ -102,13 +102,12 @@ export async function deploy(
   const images = objects.puts.filter(({ pointer }) => pointer.startsWith('/images/'));
   const imagePuts = await withImagePorts(context, images);
   const extraPuts = [...objects.puts, ...imagePuts, ...choices.puts, ...review.puts];
-  const { plan, hash } = await applyParsed(
+  const { plan, hash, unused } = await applyParsed(
     context,
     { ...given, noPush: true, text, fileName, set, secrets, extraPuts },
     {
       ...objects.files(fileName),
       hasImages: true,
-      warnsOfUnused: true,
       beforeWrite: async (edit) => {
         tryDocument(context, edit);
         const mark = isIncoming && { source: promotionSource };
@@ -116,7 +115,8 @@ export async function deploy(
       },
     },
   );
-  return { ...answer, plan, hash };
+  const warnings = [...unused.flatMap(({ text }) => text ?? []), ...(plan?.warnings ?? [])];
+  return { ...answer, plan: plan && { ...plan, warnings }, hash };
 }
 
 /** Combines the operator's choices with those that the environment remembers. `--take` ends an earlier `--stay`. */

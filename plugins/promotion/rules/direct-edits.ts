@@ -21,7 +21,7 @@ import { isSupported } from '../model/sites.ts';
 import { refuseTakenName } from '../operations/publish.ts';
 import { confirmUntested, untestedIn } from './untested.ts';
 import type { EnvView } from '../../../crdt/model.ts';
-import { isAutomation } from '../../tokens/service.ts';
+import { isAutomation } from '../../../daemon/sdk/services.ts';
 
 /** These commands check the rules themselves, or restore or repair the environment, which must work in an emergency. */
 const exemptCalls = new Set([

@@ -302,7 +302,7 @@ export class ManagedStorage {
     const isTaken =
       label !== '' &&
       this.snapshots.beforeUpdates.some((one) => one.label === label && one.atMs > recentMs);
-    if (isUpdate && !isTaken && this.desired.epoch !== null)
+    if (isUpdate && !isTaken && planned.isRollback !== true && this.desired.epoch !== null)
       await this.withSnapshots('primary', (snapshots) => snapshots.take('before-update', label));
   }
 

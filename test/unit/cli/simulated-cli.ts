@@ -55,9 +55,18 @@ export async function runLine(
 function clientOf(world: PageWorld, signal: AbortSignal): Client {
   const overWire = (data: unknown): unknown => JSON.parse(JSON.stringify(data ?? null));
   const noInput = (async function* () {})();
-  const run = async (call: string, params: Params, control: CallControl): Promise<unknown> => {
+  const run = async (
+    call: string,
+    params: Params,
+    control: CallControl,
+    confirmedData?: string,
+  ): Promise<unknown> => {
     const [group = '', command = ''] = call.split('/');
-    const caller = { via: 'socket', session: world.session({}) } as const;
+    const caller = {
+      via: 'socket',
+      session: world.session({}),
+      ...(confirmedData && { confirmedData }),
+    } as const;
     const asked = { group, command, params: overWire(params) };
     try {
       return overWire(await world.host(0).daemon.bus.run(asked, caller, { signal, ...control }));
@@ -67,10 +76,15 @@ function clientOf(world: PageWorld, signal: AbortSignal): Client {
   };
   return {
     call: (call, params, hooks = {}) =>
-      run(call, params, {
-        progress: (...line) => hooks.onProgress?.(...line),
-        io: { send: async (data) => hooks.onData?.(overWire(data)), input: noInput },
-      }),
+      run(
+        call,
+        params,
+        {
+          progress: (...line) => hooks.onProgress?.(...line),
+          io: { send: async (data) => hooks.onData?.(overWire(data)), input: noInput },
+        },
+        hooks.confirmedData,
+      ),
     open: async (call, params) => ({
       send: () => true,
       drained: async () => {},

@@ -4,7 +4,6 @@ import {
   daemonPluginOwners as owners,
   daemonPlugins as all,
 } from '../../../../plugins/generated/daemon.ts';
-import { plugins as names } from '../../../../plugins/list.ts';
 import { backgroundPlugin } from '../../../../plugins/shared/background-plugin.ts';
 import { currentOrNull } from '../kernel.ts';
 
@@ -26,7 +25,7 @@ const running = new Set([
 
 const listed = all.map((plugin, index): DaemonPlugin => {
   const idle: DaemonPlugin = { operations: (tools) => plugin.operations?.(tools) ?? [] };
-  if (names[index] !== 'updates') return running.has(names[index]!) ? plugin : idle;
+  if (owners[index] !== 'updates') return running.has(owners[index]!) ? plugin : idle;
   // Automatic updates run only in clusters with the extra `registry`.
   return Object.defineProperty(idle, 'host', {
     get: () => (currentOrNull()?.kernel.imageBuilds === 0 ? undefined : plugin.host?.bind(plugin)),

@@ -1,0 +1,40 @@
+/** Implements `trellis project deployments` with its `--log` and `--confirm`. */
+import { definedFields } from '../../../plugins/shared/defined.ts';
+import { ClusterError } from '../../errors.ts';
+import type { DeploymentOutput } from '../../projects/deployment-answers.ts';
+import { askForConfirmation } from '../confirm.ts';
+import { plainText } from '../plain-text.ts';
+import { progressHooks, show } from '../show.ts';
+import type { Run } from '../spec.ts';
+
+export async function run(run: Run): Promise<void> {
+  const { client, terminal, params } = run;
+  const [isLog, isConfirm] = [params['log'] ?? params['follow'], params['confirm']];
+  const named = {
+    project: String(params['project']),
+    ...definedFields({
+      number: params['number'] as number | undefined,
+      env: params['env'] as string | undefined,
+    }),
+  };
+  if (isLog && isConfirm) {
+    const reason = '--log and --confirm cannot be combined';
+    throw new ClusterError('USAGE', { reason, command: 'project deployments' });
+  }
+  if (isLog) {
+    const onData = (data: unknown): void => {
+      const lines = (data as DeploymentOutput).text.split('\n').map((line) => plainText(line));
+      terminal.out(run.options.isJson ? `${JSON.stringify(data)}\n` : lines.join('\n'));
+    };
+    await client.call(
+      'project/deployment-log',
+      { ...named, follow: params['follow'] === true },
+      { onData },
+    );
+  } else if (isConfirm) {
+    const held = await client.call('project/confirm-deployment', { ...named, dryRun: true });
+    await askForConfirmation(run, held.dataChanges);
+    const confirmed = { ...named, number: held.number, noWait: params['noWait'] === true };
+    show(run, [await client.call('project/confirm-deployment', confirmed, progressHooks(run))]);
+  } else show(run, await client.call('project/deployments', named));
+}

@@ -1,0 +1,119 @@
+/** Compares the data that each path in each container has before and after an edit. All functions are pure. */
+import { posix } from 'node:path';
+import { isHostSpecific } from '../../crdt/compose/host-paths.ts';
+import { networkVolumesOf, shareName } from '../../crdt/containers/network-volume.ts';
+import { isAtOrBelow } from '../../crdt/files/names.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import type { Service, Storage } from '../../crdt/objects.ts';
+import { freePaths, volumeParts } from '../../plugins/shared/volume-parts.ts';
+import { mountsOf } from '../plan/render/render-settings.ts';
+
+/** A configuration, with the VOLUME paths of the images of the services that change. */
+export interface Side {
+  readonly view: EnvView;
+  readonly declared: ReadonlyMap<string, readonly string[]>;
+}
+
+export interface Difference {
+  /** `moved`: the data stays mounted, but the image expects it at another path. */
+  readonly kind: 'unmounted' | 'replaced-file' | 'moved';
+  readonly service: string;
+  /** The path in the container. */
+  readonly target: string;
+  /** Where the data is, and its storage if it is in one. */
+  readonly path: string;
+  readonly storage: Storage | undefined;
+  /** What the container gets in its place: another directory or, for a file, the hash of its content. */
+  readonly instead: string | undefined;
+}
+
+interface Mount {
+  readonly target: string;
+  readonly source: string;
+  /** For a writable file, the hash of the content that it starts with. */
+  readonly seed?: string;
+}
+
+function mountsIn({ view, declared }: Side, service: Service | undefined): readonly Mount[] {
+  if (service === undefined) return [];
+  const stored = mountsOf(service, view.storage.get(service.follows ?? ''));
+  const implied = volumeParts({ ...stored, settings: service }, declared.get(service.name) ?? []);
+  const onHost = Object.entries(service.hostPaths ?? {}).flatMap(([target, text]) => {
+    const [source = '', options = ''] = text.split(':');
+    return isHostSpecific(source) && !options.split(',').includes('ro') ? { target, source } : [];
+  });
+  const shares = networkVolumesOf(service).filter(({ isReadOnly }) => !isReadOnly);
+  return [
+    ...[...(stored.mounts ?? []), ...implied].map(({ target, source, part }) => ({
+      target,
+      source,
+      ...(part?.isBrought === true && typeof part.begin === 'object' && { seed: part.begin.blob }),
+    })),
+    ...onHost,
+    ...shares.map((share) => ({ target: share.target, source: shareName(share) })),
+  ];
+}
+
+/** Returns the place of the data at a path in the container. */
+function resolve(mounts: readonly Mount[], path: string): string | undefined {
+  const [closest] = mounts
+    .filter(({ target }) => isAtOrBelow(path, target))
+    .toSorted((a, b) => b.target.length - a.target.length);
+  const rest = closest && posix.relative(closest.target, path);
+  return rest ? `${closest!.source}/${rest}` : closest?.source;
+}
+
+/** Lists the data that the named services no longer find where it was, whether or not it is empty. */
+export function differences(before: Side, after: Side, names: readonly string[]): Difference[] {
+  const kept = [...after.view.services.values()].flatMap((one) => mountsIn(after, one));
+  const found = new Map<string, Difference>();
+  for (const service of names) {
+    const old = before.view.services.get(service);
+    const storage = before.view.storage.get(old?.follows ?? '');
+    // Removing or moving a whole storage has its own confirmation.
+    if (storage !== undefined && after.view.storage.get(storage.name)?.path !== storage.path)
+      continue;
+    const [was, now] = [mountsIn(before, old), mountsIn(after, after.view.services.get(service))];
+    const add = (kind: Difference['kind'], target: string, instead: string | undefined): void => {
+      const path = resolve(was, target);
+      if (path === undefined || found.has(path)) return;
+      const own = storage && isAtOrBelow(path, storage.path) ? storage : undefined;
+      found.set(path, { kind, service, target, path, storage: own, instead });
+    };
+    for (const target of new Set([...was, ...now].map((one) => one.target))) {
+      const [path, instead] = [resolve(was, target), resolve(now, target)];
+      const [seed, next] = [was, now].map((all) => all.find((one) => one.target === target)?.seed);
+      if (path === undefined) continue;
+      if (instead === undefined) {
+        if (kept.every(({ source }) => !isAtOrBelow(path, source)))
+          add('unmounted', target, successorOf(before, after, target));
+      } else if (instead !== path) add('unmounted', target, instead);
+      else if (seed !== undefined && next !== undefined && seed !== next)
+        add('replaced-file', target, next);
+    }
+    const [from = [], to = from] = [before, after].map(({ declared }) => declared.get(service));
+    const [added] = freePaths(to, from);
+    if (added !== undefined)
+      for (const target of freePaths(from, to)) add('moved', target, resolve(now, added));
+  }
+  return [...found.values()];
+}
+
+/** Returns what a new service, which may be the old one under another name, mounts at the same path. */
+function successorOf(before: Side, after: Side, target: string): string | undefined {
+  const added = [...after.view.services.values()].filter(
+    ({ name }) => !before.view.services.has(name),
+  );
+  return added.flatMap((one) => mountsIn(after, one)).find((one) => one.target === target)?.source;
+}
+
+/** Whether a Docker volume that a service without storage has at `target` is no longer used after the edit. */
+export function losesVolume(after: Side, name: string, target: string): boolean {
+  const service = after.view.services.get(name);
+  if (service === undefined) return true;
+  const declared = after.declared.get(name);
+  return (
+    resolve(mountsIn(after, service), target) !== undefined ||
+    (declared !== undefined && freePaths([target], declared).length > 0)
+  );
+}

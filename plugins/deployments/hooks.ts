@@ -1,0 +1,57 @@
+/** Reports deployments that wait for a person, and those whose services keep crashing. */
+import { firstOf } from '../../crdt/listed.ts';
+import { defineHooks, type Check } from '../../daemon/operations/operation-hooks.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import {
+  confirmCommand,
+  crashingServices,
+  heldDeployment,
+  lastApplied,
+  rollbackCommand,
+  titleOf,
+} from '../../daemon/sdk/services.ts';
+
+function about(project: string) {
+  return { objects: [{ kind: 'project', name: project }], statusField: 'deployments' } as const;
+}
+
+function held(node: NodeApi): ReturnType<Check['find']> {
+  const { gitProjects = new Map(), autoUpdates = new Map() } = node.envView();
+  return [
+    ...gitProjects.keys().map((project: string) => heldDeployment(node, project, 'git')),
+    ...autoUpdates.keys().map((project: string) => heldDeployment(node, project, 'image-update')),
+  ].flatMap((one) =>
+    one?.result?.state === 'held'
+      ? {
+          ...about(one.project),
+          subject: `${one.project}@${one.number}`,
+          text: `${titleOf(one)} is held, and the running version stays: ${one.dataChanges.join('; ')}`,
+          todo: `to deploy it, run \`${confirmCommand(one.project)}\``,
+        }
+      : [],
+  );
+}
+
+function unstable(node: NodeApi, nowMs: number): ReturnType<Check['find']> {
+  return [...node.envView().storage.keys()].flatMap((project) => {
+    const services = crashingServices(node, project, nowMs);
+    const last = lastApplied(node, project);
+    if (services.length === 0 || last === undefined) return [];
+    const logs = `see \`trellis logs ${services[0]}\``;
+    return {
+      ...about(project),
+      subject: `${project}@${last.number}`,
+      text: `${titleOf(last)} is unstable: ${firstOf(services)} ${services.length === 1 ? 'keeps' : 'keep'} crashing`,
+      todo: last.isFirst ? logs : `${logs}, or undo it with \`${rollbackCommand(last)}\``,
+    };
+  });
+}
+
+const advisory = { severity: 'warn', isAdvisory: true, skipsDoctor: true } as const;
+
+export default defineHooks({
+  checks: [
+    { code: 'deployment-held', ...advisory, find: held },
+    { code: 'deployment-unstable', ...advisory, find: unstable },
+  ],
+});

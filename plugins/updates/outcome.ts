@@ -1,0 +1,65 @@
+/** Remembers the images that a rollback has replaced, and announces the outcome of automatic updates. */
+import type { Deployment } from '../../crdt/deployment-records.ts';
+import { pointerOf, type Edit, type LeafPut } from '../../crdt/document/leaves.ts';
+import { namesIn } from '../../crdt/file/project-origin.ts';
+import type { EnvView } from '../../crdt/model.ts';
+import { envDoc, nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { viewAfter } from '../../daemon/sdk/edits.ts';
+import { logCommand, restoreAdvice } from '../../daemon/sdk/services.ts';
+import { announce } from '../notifications/service.ts';
+
+const rejectedMax = 50;
+
+function pointerFor(project: string): string {
+  return pointerOf('deployments', project, 'triedImages');
+}
+
+/** Returns the IDs and digests of the images that must not return without a person. */
+export function rejectedImages(node: NodeApi, project: string): readonly string[] {
+  return namesIn(node.reader(envDoc(node)).leaf('settings', pointerFor(project)));
+}
+
+function imagesOf({ services, images }: EnvView, project: string): ReadonlySet<string> {
+  const pulled = [...services.values()].filter(
+    ({ source, image }) => source === project && !image.startsWith(`${project}-`),
+  );
+  return new Set(
+    pulled.flatMap(
+      (one) => images.get(one.image)?.imageId ?? one.imageVersion?.split('@')[1] ?? [],
+    ),
+  );
+}
+
+export function deploymentPuts(
+  context: OperationContext,
+  { project, trigger, result }: Deployment,
+  edit?: Edit,
+): readonly LeafPut[] {
+  if (edit === undefined || (trigger !== 'rollback' && result?.state !== 'undoing')) return [];
+  const node = nodeOf(context);
+  const left = imagesOf(node.envView(), project).difference(
+    imagesOf(viewAfter(node, edit.puts), project),
+  );
+  const value = [...new Set([...rejectedImages(node, project), ...left])].slice(-rejectedMax);
+  return left.size === 0 ? [] : [{ object: 'settings', pointer: pointerFor(project), value }];
+}
+
+export function describeFailure(deployment: Deployment): { reason: string; todo: string } {
+  const { message, result } = deployment;
+  const todo = result?.snapshot
+    ? restoreAdvice(deployment, result.snapshot)
+    : `see \`${logCommand(deployment)}\``;
+  return { reason: `failed to ${message}: ${result?.error}`, todo };
+}
+
+export function afterOutcome(node: NodeApi, deployment: Deployment): void {
+  const { project, trigger, isAutomatic, message, result } = deployment;
+  if (trigger !== 'image-update' || !isAutomatic) return;
+  const kept = result?.snapshot ? `, after taking the snapshot ${result.snapshot}` : '';
+  if (result?.state === 'deployed')
+    announce(node, 'image.updated', project, message.replace(/^\w+/, 'updated') + kept);
+  if (result?.state !== 'failed' && result?.state !== 'rolled-back') return;
+  const { reason, todo } = describeFailure(deployment);
+  announce(node, 'image.not-updated', project, `${reason}; ${todo}`);
+}

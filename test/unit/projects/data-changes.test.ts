@@ -1,0 +1,192 @@
+/** Crosses the ways to deploy with the kinds of data change. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import type { DeploymentRow } from '../../../daemon/projects/deployment-answers.ts';
+import { PageWorld } from '../../page/world.ts';
+import { runLine } from '../cli/simulated-cli.ts';
+
+const dir = mkdtempSync(join(tmpdir(), 'trellis-data-'));
+const volumesOf = {
+  'demo/db:1': ['/var/lib/db'],
+  'demo/db:2': ['/var/db'],
+  'demo/db:3': ['/var/lib/db'],
+};
+let world: PageWorld;
+
+const own = { role: 'web', image: 'demo/db:1', follows: 'shop', imageVolumes: true };
+const named = (part: string, more = {}) => ({
+  'shop-db': { ...own, mounts: { '/var/lib/db': part }, ...more },
+});
+const withFile = (seed: string) => ({
+  'shop-db': {
+    ...own,
+    carries: { '/app.db': seed.repeat(64) },
+    keeps: { '/app.db': 'single/app.db' },
+  },
+});
+const imageData = '/srv/trellis/shop/image/shop-db/var_lib_db';
+
+const kinds = [
+  [
+    'a renamed volume',
+    named('volumes/data'),
+    named('volumes/new'),
+    'storage copy shop volumes/data volumes/new',
+  ],
+  [
+    'a renamed service',
+    { 'shop-db': own },
+    { 'shop-pg': own },
+    'image/shop-db/var_lib_db image/shop-pg/var_lib_db',
+  ],
+  ["a named volume over an image's", { 'shop-db': own }, named('volumes/data'), imageData],
+  [
+    'a moved VOLUME',
+    named('volumes/data'),
+    named('volumes/data', { image: 'demo/db:2' }),
+    'no longer keeps its data at /var/lib/db',
+  ],
+  ['a replaced writable file', withFile('a'), withFile('b'), 'has written to /app.db'],
+  [
+    'spreading',
+    { 'shop-db': own },
+    { 'shop-db': { role: 'web', image: 'demo/db:1', count: { perRole: 2 } } },
+    imageData,
+  ],
+] as const;
+
+const storage = {
+  shop: { role: 'web', path: '/srv/trellis/shop', driver: 'sync', exclusive: true },
+};
+const paramsOf = (services: object) => ({
+  text: JSON.stringify({ apiVersion: 'trellis/v1', storage, services }),
+  source: 'shop',
+  prune: true,
+  overwrite: true,
+});
+const deploy = (services: object) =>
+  world.call<{ hash: string }>('desired/apply', paramsOf(services));
+const running = () =>
+  JSON.stringify(
+    [...world.host(0).node.envView().services.values()].map(({ id: _id, ...one }) => one),
+  );
+const latest = async () =>
+  (await world.call<DeploymentRow[]>('project/deployments', { project: 'shop' }))[0]!;
+
+function applyLine(services: object): string {
+  writeFileSync(join(dir, 'shop.json'), paramsOf(services).text);
+  return `apply -f ${dir}/shop.json --source shop --prune --overwrite`;
+}
+
+/** Each leaves the project at `before`, and returns a command that changes it to `after`. */
+const commands = {
+  apply: async (before: object, after: object) => (await deploy(before)) && applyLine(after),
+  'project rollback': async (before: object, after: object) => {
+    await deploy(after);
+    await deploy(before);
+    return 'project rollback shop';
+  },
+  'history undo': async (before: object, after: object) => {
+    await deploy(after);
+    return `history undo ${(await deploy(before)).hash}`;
+  },
+};
+
+beforeAll(async () => {
+  world = await PageWorld.make('shop', { hostCount: 2, roles: ['web'], startWallMs: Date.now() });
+  world.services.set('runtime', {
+    imageHints: async (image: keyof typeof volumesOf) => ({
+      volumes: volumesOf[image],
+      ports: [],
+      labels: {},
+    }),
+  });
+  world.services.set('blobs', { has: () => true, path: () => '/dev/null' });
+  world.addOperator('robot', [{ right: 'operator' }]);
+  const secrets = { 'trellis:token:robot': 'its token' };
+  await world.call('secret/import', { secrets });
+  await deploy(named('volumes/data'));
+  world.pass(10_000);
+});
+
+afterAll(async () => {
+  await world.stop();
+  rmSync(dir, { recursive: true });
+});
+
+describe.each(kinds)('%s', (_kind, before, after, words) => {
+  test.each(Object.entries(commands))(
+    '%s asks first, and prints the same with --yes',
+    async (_name, prepare) => {
+      const line = await prepare(before, after);
+      const was = running();
+      expect((await runLine(world, `${line} --dry-run`)).output).toContain(words);
+      // A command may have a question of its own.
+      const asksTwice = !line.startsWith('apply') || !('shop-db' in after);
+      const declined = await runLine(world, line, { answers: asksTwice ? ['y', 'n'] : ['n'] });
+      expect(declined).toMatchObject({ exit: 3, output: expect.stringContaining(words) });
+      expect(declined.output).toContain('42 MB');
+      expect(running()).toBe(was);
+      const done = await runLine(world, `${line} --yes`);
+      expect(done.exit, done.output).toBe(0);
+      expect(done.output.split(words)).toHaveLength(2);
+      expect(running()).not.toBe(was);
+      expect((await latest()).dataChanges.join()).toContain(words);
+    },
+  );
+
+  test('an automatic deployment is held until a person confirms it', async () => {
+    await deploy(before);
+    const was = running();
+    const push = (services: object) =>
+      world.call(
+        'desired/apply',
+        { ...paramsOf(services), commit: 'c0ffee1' },
+        { operator: 'robot' },
+      );
+    await expect(push(after)).rejects.toMatchObject({ code: 'DEPLOYMENT_HELD' });
+    const held = await latest();
+    expect(held).toMatchObject({ state: 'held', dataChanges: [expect.stringContaining(words)] });
+    expect(running()).toBe(was);
+    const confirmed = await runLine(world, 'project deployments shop --confirm --no-wait');
+    expect(confirmed).toMatchObject({ exit: 0, output: expect.stringContaining(words) });
+    await push(after);
+    expect(await latest()).toMatchObject({ number: held.number, state: 'rolling-out' });
+    expect(running()).not.toBe(was);
+  });
+});
+
+test('a confirmation covers no other data change', async () => {
+  await deploy(named('volumes/data'));
+  const push = (part: string) =>
+    world.call(
+      'desired/apply',
+      { ...paramsOf(named(part)), commit: 'c0ffee2' },
+      { operator: 'robot' },
+    );
+  await expect(push('volumes/one')).rejects.toMatchObject({ code: 'DEPLOYMENT_HELD' });
+  await world.call('project/confirm-deployment', { project: 'shop', noWait: true });
+  await expect(push('volumes/two')).rejects.toMatchObject({ code: 'DEPLOYMENT_HELD' });
+  await expect(
+    world.call('project/confirm-deployment', { project: 'shop' }, { operator: 'robot' }),
+  ).rejects.toMatchObject({ code: 'CONFLICT' });
+});
+
+test.each([
+  ['an empty volume is renamed', named('volumes/empty'), named('volumes/new')],
+  [
+    'a new image has the same volumes',
+    { 'shop-db': own },
+    { 'shop-db': { ...own, image: 'demo/db:3' } },
+  ],
+  [
+    'a renamed service keeps its named volume',
+    named('volumes/data'),
+    { 'shop-pg': named('volumes/data')['shop-db'] },
+  ],
+])('nothing is asked if %s', async (_case, before, after) => {
+  await deploy(before);
+  expect(await world.call('desired/apply', paramsOf(after))).toMatchObject({ unused: [] });
+});
