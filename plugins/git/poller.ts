@@ -142,7 +142,7 @@ export class Poller {
     const credentials = source.hasCredentials
       ? await readSecret(this.#context, automationSecret('git', project))
       : null;
-    const options = { source, credentials, runDir: this.runDir, signal: timers.stopped };
+    const options = { source, credentials, runDir: this.runDir, timers, signal: timers.stopped };
     const head = await new Remote(options).head();
     const due = (): GitProject | null => {
       const git = this.#node.envView().gitProjects?.get(project);

@@ -84,7 +84,8 @@ async function add(context: OperationContext, runDir: string, given: AddParams):
   // This host may not have stored credentials. The deployment then reports what is wrong.
   if (!isStored || given.newHostKey) {
     reportStep(context, `contacting ${source.url}`);
-    const remote = new Remote({ source, credentials, runDir, signal: context.signal });
+    const { timers, signal } = context;
+    const remote = new Remote({ source, credentials, runDir, timers, signal });
     await remote.head().catch((error: unknown) => {
       if (!(needsKey || isStored) || remote.learnedHostKey === '') throw error;
     });
