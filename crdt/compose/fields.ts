@@ -119,6 +119,8 @@ export const fieldAlternatives = {
   isolation: 'remove it',
   models: 'run the model as a separate service and set its address in `environment`',
   post_start: 'move it into the command, or into a separate service with `depends_on`',
+  pre_start:
+    'run each step as a separate service, and wait for it with `depends_on` and `condition: service_completed_successfully`',
   pre_stop: 'have the process do this when it receives its `stop_signal`',
   provider: 'run the provider as a separate service, or set its address in `environment`',
   volumes_from: 'copy the `volumes` of that service into this one',

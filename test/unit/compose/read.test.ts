@@ -101,7 +101,7 @@ describe('a project', () => {
 
 test('rejects all unsupported fields by name and line, and suggests corrections for unknown ones', () => {
   const made = service(
-    'volumes_from: [b]\nsecrets: [a]\nexternal_links: [c]\nimagee: b\nx-trellis: { spred: true }\npost_start: []',
+    'volumes_from: [b]\nsecrets: [a]\nexternal_links: [c]\nimagee: b\nx-trellis: { spred: true }\npost_start: []\npre_start: []',
   );
   expect(made.errors).toEqual([
     '4: services.a.volumes_from is not supported yet; copy the `volumes` of that service into this one',
@@ -114,6 +114,7 @@ test('rejects all unsupported fields by name and line, and suggests corrections 
     expect.stringMatching(
       /^9: services\.a\.post_start is not supported yet; move it into the command/,
     ),
+    expect.stringMatching(/^10: services\.a\.pre_start is not supported yet; run each step as/),
   ]);
 });
 
