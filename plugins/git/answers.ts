@@ -35,6 +35,9 @@ export interface GitAdded extends GitRow {
   readonly needsKey: boolean;
 }
 
+export const webhookAdvice =
+  'In GitLab, enter the secret as "Secret token", not as "Signing token". Gitea and Forgejo reach a private address only if their ALLOWED_HOST_LIST has it.';
+
 export interface Webhook {
   readonly url: string;
   readonly secret: string;

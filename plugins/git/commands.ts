@@ -18,6 +18,7 @@ import {
   type GitAdded,
   type GitRow,
   type Webhook,
+  webhookAdvice,
 } from './answers.ts';
 
 const ofProject = { ...changes, positionals: [projectArg] } as const;
@@ -135,7 +136,7 @@ export default section('desired state', {
     examples: ['trellis git webhook shop'],
     answer: typed<Webhook>(),
     view: ({ url, secret }) =>
-      `Add a webhook for push events to the repository. The secret is shown only once.\nURL:    ${url}\nSecret: ${secret}`,
+      `Add a webhook for push events to the repository. The secret is shown only once.\n${webhookAdvice}\nURL:    ${url}\nSecret: ${secret}`,
   }),
   'git rm': command({
     summary: 'Stop deploying a project from Git, and delete its credentials',

@@ -37,6 +37,12 @@ export function webhookMount(
       const isValid = Object.entries(expected).some(([name, value]) =>
         isSame(String(request.headers[name] ?? ''), value),
       );
+      if (
+        'webhook-signature' in request.headers &&
+        !('x-gitlab-token' in request.headers) &&
+        !isValid
+      )
+        return answer(401, 'Enter the secret as "Secret token"; a signing token is not supported.');
       if (!secret || !isValid)
         return answer(401, 'The project or its secret is wrong; see `trellis git webhook`.');
     } catch (error) {

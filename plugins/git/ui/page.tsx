@@ -17,7 +17,7 @@ import {
   at,
 } from '../../../daemon/sdk/ui-data.ts';
 import { Age, Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.ts';
-import { shortCommit, type GitRow, type Webhook } from '../answers.ts';
+import { shortCommit, webhookAdvice, type GitRow, type Webhook } from '../answers.ts';
 
 const badges = {
   waiting: { tone: 'idle', label: 'Waiting' },
@@ -53,7 +53,7 @@ export default function Git({ project }: Partial<ProjectProps>) {
 function showWebhook({ url, secret }: Webhook): void {
   showOnce(
     'Webhook',
-    'Add a webhook for push events with this secret.',
+    `${webhookAdvice} Add a webhook for push events with this secret.`,
     `URL:    ${url}\nSecret: ${secret}`,
   );
 }
