@@ -318,6 +318,8 @@ export interface ImageEntry {
   readonly sizeBytes: number;
   /** The image's platform, such as 'linux/arm64'. Omitted if it is unknown. */
   readonly platform?: string;
+  /** The repository from which Trellis pulled the image, such as 'ghcr.io/team/shop'. Omitted if it was pushed, or is unknown. */
+  readonly pulledFrom?: string;
   /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected. */
   readonly ports?: readonly string[];
 }

@@ -117,9 +117,12 @@ function votersOf(value: LeafValue): EnvView['voters'] {
 
 function imageOf(reference: string, value: LeafValue): ImageEntry | null {
   if (!Array.isArray(value)) return null;
-  const [manifest, imageId, sizeBytes, platform] = value as readonly unknown[];
+  const [manifest, imageId, sizeBytes, platform, pulledFrom] = value as readonly unknown[];
   if (typeof manifest !== 'string' || !/^[0-9a-f]{64}$/.test(manifest)) return null;
   if (typeof imageId !== 'string' || typeof sizeBytes !== 'number') return null;
-  const more = typeof platform === 'string' ? { platform } : {};
+  const more = {
+    ...(typeof platform === 'string' && { platform }),
+    ...(typeof pulledFrom === 'string' && { pulledFrom }),
+  };
   return { reference, manifest: manifest as Hash, imageId, sizeBytes, ...more };
 }

@@ -7,10 +7,12 @@ export interface OutdatedRow {
   readonly movedTo: string | null;
   /** The newest tag of the same major version, and the newest of all. */
   readonly newerTags: readonly string[];
-  /** Whether the registry has the running image. If not, that one may have been built locally. */
+  /** Whether the running image was pulled from the registry, or the registry has it. If not, that one may have been built locally. */
   readonly isFromRegistry: boolean;
   /** Why the check is incomplete. */
   readonly error: string | null;
+  /** Set if no registry was contacted, because of `ifEnabled`. */
+  readonly isSkipped?: true;
   /** The window of the project's automatic updates, '' for any time, or null if they are off. */
   readonly window: string | null;
 }

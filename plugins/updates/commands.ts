@@ -32,10 +32,11 @@ export default section('services', {
     ...reads,
     timeLimitMs: waitTimeLimitMs,
     positionals: [{ ...projectArg, isOptional: true }],
+    flags: [booleanFlag('if-enabled', 'Only list the images if the setting updates.check is off')],
     examples: ['trellis image outdated', 'trellis image outdated shop'],
     answer: typed<readonly OutdatedRow[]>(),
     view: outdatedTable,
-    isFailure: (rows) => rows.some(({ error }) => error !== null),
+    isFailure: (rows) => rows.some(({ error, isSkipped }) => error !== null && !isSkipped),
   }),
   'image update': command({
     summary: "Deploy the new images of a project's tags, after a snapshot",

@@ -28,7 +28,9 @@ export default definePlugin({
   operations: () => {
     const [memory, inTurn] = [new RegistryMemory(), oneAtATime()];
     return [
-      handle(commands['image outdated'], (context, { project }) => {
+      handle(commands['image outdated'], (context, { project, ifEnabled }) => {
+        if (ifEnabled && nodeOf(context).envView().skipsUpdateCheck)
+          return outdatedImages(context, null, project);
         const host = registryHost(context);
         if (host.id !== nodeOf(context).self.host && context.caller.via !== 'peer')
           return runOn(context, host, callOf('image/outdated', { project }));

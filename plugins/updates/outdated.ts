@@ -2,6 +2,7 @@
 import { apiDomains } from '../../crdt/addresses/api-site.ts';
 import { compareText } from '../../crdt/codec.ts';
 import { isContainer } from '../../crdt/containers/host-services.ts';
+import { imageWithoutTag } from '../../crdt/containers/image-name.ts';
 import { isRegistrySecret, registryOf } from '../../crdt/containers/registries.ts';
 import { isOnline, type HostView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
@@ -17,7 +18,8 @@ import { hasVersionTag, newerTags, tagOf } from './versions.ts';
 
 export async function outdatedImages(
   context: OperationContext,
-  memory: RegistryMemory,
+  /** With null, the images are only listed. */
+  memory: RegistryMemory | null,
   only?: string,
 ): Promise<readonly OutdatedRow[]> {
   const node = nodeOf(context);
@@ -34,8 +36,10 @@ export async function outdatedImages(
   const byVersion = Map.groupBy(services, ({ image, imageVersion }) => imageVersion ?? image);
   for (const users of byVersion.values()) {
     context.signal.throwIfAborted();
-    reportStep(context, `checking ${users[0]!.image}`);
-    const found = await checkImage(context, memory, users[0]!);
+    const found =
+      memory === null
+        ? { ...noNews(users[0]!.image), error: 'updates.check is off', isSkipped: true as const }
+        : await checkImage(context, memory, users[0]!);
     for (const project of new Set(users.map(({ source }) => source)))
       rows.push({ project, ...found, window: view.autoUpdates?.get(project)?.window ?? null });
   }
@@ -44,19 +48,18 @@ export async function outdatedImages(
   );
 }
 
+function noNews(image: string): Omit<OutdatedRow, 'project' | 'window'> {
+  return { image, movedTo: null, newerTags: [], isFromRegistry: true, error: null };
+}
+
 async function checkImage(
   context: OperationContext,
   memory: RegistryMemory,
   { image, imageVersion = image }: Service,
 ) {
   const { clock, signal } = context;
-  let row: Omit<OutdatedRow, 'project' | 'window'> = {
-    image,
-    movedTo: null,
-    newerTags: [],
-    isFromRegistry: true,
-    error: null,
-  };
+  reportStep(context, `checking ${image}`);
+  let row = noNews(image);
   try {
     const access = await runtimeOf(context).registryAccess(image);
     const registry = new RegistryClient(image, { ...access, memory, clock, signal });
@@ -67,8 +70,14 @@ async function checkImage(
     if (stored !== undefined && planned !== undefined && planned.imageId !== stored.imageId)
       row = { ...row, error: 'another version is saved but not deployed; see `trellis plan`' };
     else if (stored !== undefined) {
+      // Some registries delete an image soon after its tag has moved.
+      const isPulled = stored.pulledFrom === imageWithoutTag(image);
       if ((await registry.imageId(digest, stored.platform ?? 'linux/amd64')) !== stored.imageId)
-        row = { ...row, movedTo: digest, isFromRegistry: await registry.hasImage(stored.imageId) };
+        row = {
+          ...row,
+          movedTo: digest,
+          isFromRegistry: isPulled || (await registry.hasImage(stored.imageId)),
+        };
     } else if (pinned === undefined)
       row = { ...row, error: 'each host has pulled its own version; run `trellis apply --pull`' };
     else if (pinned !== digest) row = { ...row, movedTo: digest };

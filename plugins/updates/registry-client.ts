@@ -8,7 +8,7 @@ import { isoOf } from '../../daemon/sdk/cluster.ts';
 import type { RegistryAccess } from '../container-runtime.ts';
 import { requireProgram } from '../shared/installation.ts';
 import { runTool } from '../shared/tools.ts';
-import { tagOf } from './versions.ts';
+import { isVersion, tagOf } from './versions.ts';
 
 const manifestTypes = [
   'oci.image.index.v1',
@@ -16,7 +16,10 @@ const manifestTypes = [
   'docker.distribution.manifest.list.v2',
   'docker.distribution.manifest.v2',
 ].map((type) => `application/vnd.${type}+json`);
-const pagesMax = 50;
+/** Registries list tags in no common order, so all pages are read. Some images have 200,000 tags, and some pages only 100. */
+const [pagesMax, listMsMax] = [2_500, 300_000];
+/** A list with more pages is remembered. */
+const [shortListPagesMax, longListKeptMs] = [50, 12 * 3_600_000];
 const limitedMsDefault = 3_600_000;
 /** Docker Hub counts a downloaded manifest as a pull. This many are left to deployments. */
 const pullsReserved = 10;
@@ -40,6 +43,11 @@ export class RegistryMemory {
   readonly blocked = new Map<string, { readonly untilMs: number; readonly reason: string }>();
   /** The last digest of each image name, with the ID of its image. */
   readonly ids = new Map<string, readonly [digest: string, id: string]>();
+  /** The version tags of each repository with a long list, or null if it is too long to read. */
+  readonly longLists = new Map<
+    string,
+    { readonly untilMs: number; readonly tags: readonly string[] | null }
+  >();
 }
 
 interface Options extends RegistryAccess, Pick<OperationContext, 'clock' | 'signal'> {
@@ -96,16 +104,33 @@ export class RegistryClient {
     return (await this.#request(`blobs/${id}`, true)).status !== 404;
   }
 
+  /** Returns the tags that are versions. */
   async tags(): Promise<readonly string[]> {
-    const pages: unknown[] = [];
-    for (let query: string | undefined = 'n=1000'; query !== undefined;) {
-      if (pages.length === pagesMax)
-        throw new Error('the image has too many tags to look for newer versions');
-      const reply = await this.#request(`tags/list?${query}`);
-      pages.push((jsonOrNull(reply.body) as { tags?: unknown } | null)?.tags);
+    const { memory, clock } = this.#options;
+    const known = memory.longLists.get(imageWithoutTag(this.#image));
+    const tags = known && known.untilMs > clock.wallMs() ? known.tags : await this.#listTags();
+    if (tags === null) throw new Error('the image has too many tags to look for newer versions');
+    return tags;
+  }
+
+  async #listTags(): Promise<readonly string[] | null> {
+    const { memory, clock } = this.#options;
+    const endMs = clock.monotonicMs() + listMsMax;
+    const pages: string[][] = [];
+    let query: string | undefined = 'n=1000';
+    while (query !== undefined && pages.length < pagesMax && clock.monotonicMs() < endMs) {
+      const reply: Reply = await this.#request(`tags/list?${query}`);
+      const page = [(jsonOrNull(reply.body) as { tags?: unknown } | null)?.tags].flat();
+      pages.push(page.filter((tag) => typeof tag === 'string').filter(isVersion));
       query = /\?([^>]*)>; *rel="next"/.exec(reply.header('link') ?? '')?.[1];
     }
-    return pages.flat().filter((tag) => typeof tag === 'string');
+    const tags = query === undefined ? pages.flat() : null;
+    if (pages.length > shortListPagesMax)
+      memory.longLists.set(imageWithoutTag(this.#image), {
+        untilMs: clock.wallMs() + longListKeptMs,
+        tags,
+      });
+    return tags;
   }
 
   /** Throws for every error status except 404. */

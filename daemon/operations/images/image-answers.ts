@@ -15,6 +15,8 @@ export interface ImageRow {
   readonly sizeBytes: number;
   /** The image's OS and CPU architecture, such as 'linux/arm64'. Omitted if unknown. */
   readonly platform?: string;
+  /** The repository from which Trellis pulled the image. Omitted if it was pushed, or is unknown. */
+  readonly pulledFrom?: string;
   /** The ports that the image exposes, such as '5432/tcp'. Omitted if the image has not been inspected yet. */
   readonly ports?: readonly string[];
 }

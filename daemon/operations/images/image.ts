@@ -9,6 +9,7 @@ import { asClusterError, ClusterError } from '../../errors.ts';
 import type { NodeApi } from '../../node-api.ts';
 import type { ImageRow } from './image-answers.ts';
 import type { ImagesFound } from '../desired/apply-answers.ts';
+import { imageWithoutTag } from '../../../crdt/containers/image-name.ts';
 import { withImagePorts, expectedImage, storedVersion } from './image-config.ts';
 import { uploadedImage } from './convert-image.ts';
 import { commonArchitecture } from './image-hosts.ts';
@@ -21,6 +22,7 @@ import { callOf } from '../call.ts';
 import { definedFields } from '../../../plugins/shared/defined.ts';
 
 const platformLevel = 4;
+const pulledFromLevel = 9;
 const progressEveryMs = 3_000;
 
 export const imageOperations: readonly Operation[] = [
@@ -132,6 +134,10 @@ export async function pushImage(
   const runtime = runtimeOf(context);
   if (!options.mayPull) reportStep(context, `pushing image ${reference} to the cluster`);
   else reportStep(context, `fetching image ${reference} for the cluster`);
+  const isPulled =
+    options.mayPull === 'always' ||
+    (options.mayPull === true &&
+      (reference.includes('@') || (await runtime.localImageId(reference)) === null));
   // Throttle progress messages, so that a fast push prints none.
   let reportedMs = context.clock.monotonicMs();
   const pushed = await runtime.pushImage(reference, {
@@ -146,14 +152,17 @@ export async function pushImage(
   });
   const { manifest, imageId, sizeBytes, platform } = pushed;
   const row = { reference: pushed.reference, manifest, imageId, sizeBytes };
-  return platform == null ? row : { ...row, platform };
+  if (platform == null) return row;
+  return { ...row, platform, ...(isPulled && { pulledFrom: imageWithoutTag(reference) }) };
 }
 
 /** Builds the field write that adds an image to the cluster's configuration, once its layers have been stored. */
 export function putOf(node: NodeApi, row: ImageRow): LeafPut {
-  const { reference, manifest, imageId, sizeBytes, platform } = row;
-  const isKnown = platform !== undefined && (node.envView().needs ?? firstLevel) >= platformLevel;
-  const value = [manifest, imageId, sizeBytes, ...(isKnown ? [platform] : [])];
+  const { reference, manifest, imageId, sizeBytes, platform, pulledFrom } = row;
+  const level = node.envView().needs ?? firstLevel;
+  const origin = pulledFrom !== undefined && level >= pulledFromLevel ? [pulledFrom] : [];
+  const isKnown = platform !== undefined && level >= platformLevel;
+  const value = [manifest, imageId, sizeBytes, ...(isKnown ? [platform, ...origin] : [])];
   return { object: 'settings', pointer: pointerOf('images', reference), value };
 }
 

@@ -1,8 +1,10 @@
-/** The Image updates view. It asks the registries when it is opened, and after each action. */
-import { useSignal } from '@preact/signals';
+/** The Image updates view. It asks the registries when it is opened and after each action, unless `updates.check` is off. */
+import { signal, useSignal } from '@preact/signals';
+import { useMemo } from 'preact/hooks';
 import {
   ActionButton,
   AdminButton,
+  Button,
   Field,
   notice,
   Switch,
@@ -14,9 +16,13 @@ import { Badge, Reason, PageOrCard, Table } from '../../../daemon/sdk/ui-parts.t
 import { describeNews, describeSchedule, describeUpdate, type OutdatedRow } from '../answers.ts';
 
 export default function Updates({ project }: Partial<ProjectProps>) {
-  const all = usePolled('image/outdated', { project }, 86_400_000);
+  const asked = useMemo(() => signal(false), [project]);
+  const all = usePolled('image/outdated', { project, ifEnabled: !asked.value }, 86_400_000);
+  const check = all.data?.some(({ isSkipped }) => isSkipped) && (
+    <Button onClick={() => (asked.value = true)}>Check now</Button>
+  );
   return (
-    <PageOrCard title="Image updates" project={project} of={all}>
+    <PageOrCard title="Image updates" project={project} of={all} buttons={check}>
       <Table
         label="Images"
         rows={all.data}
@@ -49,7 +55,7 @@ function imageCells(row: OutdatedRow) {
     Details: (
       <>
         {describeNews(row) || (error === null && <Badge tone="ok" label="Up to date" />)}
-        {error !== null && <Reason text={error} />}
+        {error !== null && <Reason text={row.isSkipped ? `Not checked: ${error}` : error} />}
       </>
     ),
     Automatic: window === '' ? 'Any time' : (window ?? 'Off'),

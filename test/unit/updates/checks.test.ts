@@ -24,6 +24,40 @@ test.each([
   ).toEqual(newer);
 });
 
+test.each([
+  ['4.0.9-ls285', '4.0.9-ls284 4.0.9-ls290 4.0.9-develop-ls300', ['4.0.9-ls290']],
+  ['1.26.2-r0-ls340', '1.26.3-r1-ls370 2.0.0-r0-ls400', ['1.26.3-r1-ls370', '2.0.0-r0-ls400']],
+  ['10.9.1ubu2204-ls10', '10.10.7ubu2404-ls70', ['10.10.7ubu2404-ls70']],
+  ['1.41.3-a0bfb8370-ls251', '1.42.1-4e8b05daf-ls280', ['1.42.1-4e8b05daf-ls280']],
+  [
+    '17.2-alpine3.20',
+    '17.6-alpine3.21 17.6-alpine3.22 17.7-alpine 18-alpine3.22',
+    ['17.6-alpine3.22'],
+  ],
+  ['16.4.0-debian-11-r5', '16.6.0-debian-12-r0', ['16.6.0-debian-12-r0']],
+  ['2.14-pg16', '2.17-pg16 2.18-pg17', ['2.17-pg16']],
+  ['1.0-arm32v6', '1.1-arm32v7', []],
+])('build numbers in the suffix of %s may change, but not the variant', (tag, all, newer) => {
+  expect(newerTags(tag, all.split(' '))).toEqual(newer);
+});
+
+test.each([
+  ['24.04', '', ''],
+  ['26.04', 'RUN a', ''],
+  ['15.6', 'LABEL VERSION=15.6; ADD a; CMD [sh]; RUN a', ''],
+  ['9', '/bin/sh -c #(nop)  LABEL VERSION="9" a=b; /bin/sh -c #(nop)  CMD [sh]; COPY a', ''],
+  ['2.1', 'LABEL VERSION=24.04; ADD a; CMD [sh]; RUN a', '2'],
+  ['2.1', 'ADD a; CMD [sh]; LABEL VERSION=2.1; RUN a; ENTRYPOINT [a]; CMD [b]', '2'],
+])('the label %s after the steps `%s` shows the major version "%s"', (version, steps, major) => {
+  const label = 'org.opencontainers.image.version';
+  const history = steps.split('; ').map((step) => ({
+    created_by: step.replace('VERSION', label),
+    empty_layer: !/^(RUN|ADD|COPY)/.test(step),
+  }));
+  const image = { config: { Labels: { [label]: version } }, history };
+  expect(declaredMajors(Buffer.from(JSON.stringify(image)))).toBe(major);
+});
+
 test("an image's major version is not that of its base", () => {
   const of = (version: string, Env: string[] = [], name = '') => {
     const Labels = {
@@ -102,7 +136,7 @@ test('a registry with tokens, pages and platforms is read, and left alone at its
     login: 'a:b',
     isInsecure: true,
     memory: new RegistryMemory(),
-    clock: { wallMs: () => state.nowMs },
+    clock: { wallMs: () => state.nowMs, monotonicMs: () => state.nowMs },
   };
   const client = new RegistryClient(
     `127.0.0.1:${(server.address() as AddressInfo).port}/app:1`,
@@ -119,4 +153,29 @@ test('a registry with tokens, pages and platforms is read, and left alone at its
   expect(state.requests).toBe(1);
   Object.assign(state, { isLimited: false, nowMs: 60_000 });
   expect(await client.digest()).toBe(digest);
+});
+
+test('a long list of tags is read to its end and remembered, within a time limit', async () => {
+  const state = { nowMs: 0, pageMs: 0, requests: 0 };
+  const server = createServer(({ url = '' }, response) => {
+    const page = Number(/last=(\d+)/.exec(url)?.[1] ?? 0) + 1;
+    state.requests++;
+    state.nowMs += state.pageMs;
+    if (page < 52) response.setHeader('link', `</v2/app/tags/list?last=${page}>; rel="next"`);
+    response.end(JSON.stringify({ tags: [page < 52 ? `pr-${page}` : 'v2.0'] }));
+  });
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const clock = { wallMs: () => state.nowMs, monotonicMs: () => state.nowMs };
+  const client = new RegistryClient(
+    `127.0.0.1:${(server.address() as AddressInfo).port}/app:v1.0`,
+    { login: null, isInsecure: true, memory: new RegistryMemory(), clock } as never,
+  );
+  expect([await client.tags(), await client.tags(), state.requests]).toEqual([
+    ['v2.0'],
+    ['v2.0'],
+    52,
+  ]);
+  Object.assign(state, { nowMs: 86_400_000, pageMs: 200_000 });
+  await expect(client.tags()).rejects.toThrow('too many tags');
 });
