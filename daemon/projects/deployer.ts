@@ -21,6 +21,7 @@ import { confirmCommand } from './deployment-answers.ts';
 import type { DeploymentLogs } from './deployment-log.ts';
 import { observedState } from './deployment-rows.ts';
 import {
+  dataAdvice,
   deploymentsOf,
   heldDeployment,
   isAutomation,
@@ -207,6 +208,14 @@ export class Deploying {
       .map(([project, services]) =>
         this.#recordOf(edit, project, { services, dataChanges, isApplied: true }),
       );
+    // `project rollback` names the snapshot in its preview.
+    const undone = records.flatMap(([{ project, trigger }]) =>
+      trigger === 'rollback' && context.editing?.call !== 'project/rollback'
+        ? (lastApplied(node, project) ?? [])
+        : [],
+    );
+    for (const advice of undone.flatMap((one) => dataAdvice(node, one) ?? []))
+      context.progress(advice);
     const receipt = await saveWith(
       records.flatMap(([deployment]) => [
         ...closingPuts(context, deployment.project),

@@ -7,6 +7,8 @@ import { isOnline, type EnvView } from '../../crdt/model.ts';
 import { storageFactsOf } from '../exclusive/storage-facts.ts';
 import type { NodeApi } from '../node-api.ts';
 import { envDoc, type OperationContext } from '../operations/operation.ts';
+import { hasWritableData } from '../plan/rollout/migrations.ts';
+import { restoreAdvice } from './deployment-answers.ts';
 
 /** A service is unstable if it begins to crash within this time after its deployment. */
 const watchedMs = 600_000;
@@ -68,6 +70,19 @@ export function snapshotOf(node: NodeApi, deployment: Deployment): string | null
   // After a later deployment, the next snapshot may be that one's.
   if (known !== null || lastApplied(node, project)?.id !== id) return known;
   return automaticSnapshots(node, project).find((one) => one > earlierSnapshot) ?? null;
+}
+
+/** Says how to return to the data from before a deployment. Null without a snapshot, or if the project mounts no data. */
+export function dataAdvice(node: NodeApi, deployment: Deployment): string | null {
+  const snapshot = snapshotOf(node, deployment);
+  const { services } = node.envView();
+  const hasData = services
+    .values()
+    .some(
+      (one) =>
+        one.source === deployment.project && (one.keeps !== undefined || hasWritableData(one)),
+    );
+  return snapshot !== null && hasData ? restoreAdvice(deployment, snapshot) : null;
 }
 
 /** Lists the services that have kept crashing since soon after the project's last deployment. */

@@ -2,8 +2,10 @@
 import type { Deployment } from '../../crdt/deployment-records.ts';
 import { Limiter } from '../../plugins/docker/queues.ts';
 import { asClusterError, reasonOf } from '../errors.ts';
-import type { OperationContext } from '../operations/operation.ts';
+import { nodeOf, type OperationContext } from '../operations/operation.ts';
 import type { Deployer } from './deployer.ts';
+import { logCommand } from './deployment-answers.ts';
+import { dataAdvice } from './deployments.ts';
 import { failureIn, finish, isUndoneOnFailure } from './finish.ts';
 
 /** Each waiting deployment checks its services once a second. */
@@ -41,4 +43,6 @@ export async function followUp(
   };
   const done = Promise.all(started.map(follow));
   if (seen !== undefined) await context.timers.within(recordMsMax, done, () => null);
+  for (const one of seen ? started : [])
+    context.progress(dataAdvice(nodeOf(context), one) ?? `the output is in \`${logCommand(one)}\``);
 }

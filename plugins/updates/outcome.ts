@@ -54,11 +54,16 @@ export function describeFailure(deployment: Deployment): { reason: string; todo:
 }
 
 export function afterOutcome(node: NodeApi, deployment: Deployment): void {
-  const { project, trigger, isAutomatic, message, result } = deployment;
+  const { project, trigger, isAutomatic, message, result, warnings } = deployment;
   if (trigger !== 'image-update' || !isAutomatic) return;
   const kept = result?.snapshot ? `, after taking the snapshot ${result.snapshot}` : '';
   if (result?.state === 'deployed')
-    announce(node, 'image.updated', project, message.replace(/^\w+/, 'updated') + kept);
+    announce(
+      node,
+      'image.updated',
+      project,
+      [message.replace(/^\w+/, 'updated') + kept, ...warnings].join('; '),
+    );
   if (result?.state !== 'failed' && result?.state !== 'rolled-back') return;
   const { reason, todo } = describeFailure(deployment);
   announce(node, 'image.not-updated', project, `${reason}; ${todo}`);

@@ -120,7 +120,7 @@ async function update(
         { signal },
       );
     }
-    return answer.skipped.join('; ');
+    return answer.updated.length > 0 ? '' : answer.skipped.join('; ');
   }).catch((error: unknown) =>
     ['DEPLOYMENT_HELD', 'DEPLOYMENT_FAILED'].includes(asClusterError(error).code)
       ? ''

@@ -52,6 +52,7 @@ export async function updateImages(
   if (!given.dryRun) await deploying.confirmData(review(edit));
   const snapshot = given.noSnapshot ? null : await takeSnapshot(context, project, given.dryRun);
   deploying.details.snapshot = snapshot;
+  deploying.details.warnings.push(...skipped);
   const options = { wait: false, timeoutMs: undefined, changesPlan: true, dryRun: given.dryRun };
   const { warnings = [] } = await editAndPlan(context, options, edit);
   for (const text of given.dryRun ? warnings : []) context.progress(warningMark + text);

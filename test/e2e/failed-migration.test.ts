@@ -8,7 +8,7 @@ const composeFile = (tag: number): string => `name: notes
 services:
   migrate:
     image: notes:${tag}
-    command: [sh, -c, 'cat /tag >>/data/schema']
+    command: [sh, -c, 'cat /tag >>/data/schema; grep -qv 3 /tag || { echo column is missing; exit 1; }']
     volumes: ['data:/data']
   app:
     image: notes:${tag}
@@ -23,15 +23,15 @@ let cluster: TestCluster;
 
 beforeAll(async () => {
   cluster = await TestCluster.create({ hosts: 1 });
-  for (const tag of [1, 2])
+  for (const tag of [1, 2, 3])
     await makeImage(cluster.bed.host(0), `notes:${tag}`, { files: { '/tag': `${tag}` } });
 }, 240_000);
 
 afterAll(() => cluster?.destroy());
 
-function apply(tag: number): Promise<CliResult> {
+function apply(tag: number, ...flags: string[]): Promise<CliResult> {
   cluster.bed.host(0).writeFile('/root/compose.yaml', composeFile(tag));
-  return cluster.trellis(0, ['apply', '-f', '/root/compose.yaml', '--wait']);
+  return cluster.trellis(0, ['apply', '-f', '/root/compose.yaml', '--wait', ...flags]);
 }
 
 it('the rollback names a snapshot that has the data from before the migration', async () => {
@@ -51,3 +51,22 @@ it('the rollback names a snapshot that has the data from before the migration', 
   await cluster.json(0, [...command.split(' '), '--yes']);
   expect(schema()).toBe('1');
 }, 180_000);
+
+it("a failed migration's error is in the log, and one command returns both code and data", async () => {
+  const run = (line: string) => cluster.bed.host(0).mustExec(`trellis ${line} 2>&1`);
+  const schema = (): string =>
+    cluster.bed.host(0).readFile('/srv/trellis/notes/volumes/data/schema');
+  await run(
+    'project rollback notes --to $(trellis project versions notes | tail -1 | cut -c1-12) --wait --yes',
+  );
+  const before = schema();
+  const { code, stderr } = await apply(3, '--overwrite');
+  expect([code, schema()], stderr).toEqual([1, `${before}3`]);
+  expect(await run('project deployments notes --log')).toContain('| column is missing');
+
+  const [, command] =
+    /`trellis (project rollback notes --before \d+ --with-data)`/.exec(stderr) ?? [];
+  expect(await run(`${command} --wait --yes`)).toContain('restored snapshot');
+  expect(schema()).toMatch(/^1+$/);
+  expect(await run('exec notes-app -- cat /tag')).toBe('1');
+}, 240_000);

@@ -2,6 +2,7 @@
 import { createHmac } from 'node:crypto';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { GitAdded, GitRow, Webhook } from '../../plugins/git/answers.ts';
+import type { DeploymentRow } from '../../daemon/projects/deployment-answers.ts';
 import { eventually } from '../await.ts';
 import { relaxedTimeouts, TestCluster } from '../testbed/cluster.ts';
 import { importImage } from '../testbed/debian-image.ts';
@@ -144,6 +145,43 @@ describe('a project from Git', { timeout: 480_000 }, () => {
       commit: await push({ 'web/index.html': 'three', ...dockerfile() }),
     });
     expect(await applies(broken[2]!)).toHaveLength(1);
+  });
+
+  test('holds a commit that renames a volume, whose long build can be followed from another host', async () => {
+    const { commit: good } = await row();
+    const deployments = () =>
+      cluster.ask<DeploymentRow[]>(at, 'project/deployments', { project: 'shop' });
+    const commit = await push({
+      'deploy/compose.yaml': compose.replaceAll(/\bdata:/g, 'pg:'),
+      ...dockerfile('RUN seq 50000'),
+    });
+    await eventually(async () => (await deployments())[0]!.commit === commit, {
+      ...patience,
+      everyMs: 50,
+    });
+    const log = await cluster.bed
+      .host(at)
+      .mustExec('trellis project deployments shop --log --follow', { timeoutMs: 180_000 });
+    expect(log.match(/(^| )\d+$/gm)!.length).toBeGreaterThanOrEqual(50_000);
+    expect(log).toMatch(/volumes\/data \(\d.* MB\).*held\n$/s);
+    expect(await row()).toMatchObject({ commit: good, isHeld: true, attemptedCommit: commit });
+    await eventually(
+      () => messagesWith(commit).some(({ text }) => text?.includes('is held')),
+      patience,
+    );
+    expect(await sql('SELECT id FROM orders')).toBe('42\n');
+
+    await json('project stop shop --wait --yes');
+    await json('storage copy shop volumes/data volumes/pg --yes');
+    expect(await fails('project deployments shop --confirm')).toContain('REFUSED_UNCONFIRMED');
+    await json('project deployments shop --confirm --yes');
+    await json('project start shop --wait');
+    expect(await eventually(() => sql('SELECT id FROM orders'), patience)).toBe('42\n');
+    await until({
+      state: 'deployed',
+      commit: await push({ 'web/index.html': 'two', ...dockerfile() }),
+    });
+    await until({ state: 'deployed', commit: await push({ 'web/index.html': 'three' }) });
   });
 
   test('is paused by a rollback, and held by a direct edit', async () => {

@@ -29,7 +29,7 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     secret/ls secret/vault server/ls service/load service/logs service/ls service/progress service/ps service/show
     site/ls site/show storage/ls storage/quarantined storage/snapshots system/diff system/ls system/show
     totp/disable totp/enable totp/prepare totp/status upgrade/status volume/ls
-    git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs`,
+    project/deployments storage/measure git/ls image/outdated project/grants token/ls project/adoptable project/host-dirs`,
   operator: `
     address/rm alert/ack backup/check backup/cluster backup/download backup/restore backup/resume backup/run
     backup/write cert/put cert/renew cert/rm cert/store change/publish change/revert change/rm channel/test
@@ -44,7 +44,8 @@ const commands: Readonly<Partial<Record<Needed, string>>> = {
     role/create role/delete role/rm role/start role/stop secret/compare secret/import secret/put secret/renew
     secret/rm secret/rollback secret/store service/exec service/move service/restart service/rm service/rollback
     service/scale service/split service/start service/stop service/update site/add site/hash-password site/rm
-    project/set-variables
+    project/set-variables project/deployment-log project/log-part project/log-build project/confirm-deployment
+    project/finish-deployment
     storage/begin storage/cat storage/clone storage/convert storage/copy storage/discard storage/files storage/grow
     storage/look storage/move storage/repair storage/restore storage/rm storage/rollback storage/snapshot
     storage/verify upgrade/approve volume/rm git/finish git/pause git/resume git/sync image/update`,
