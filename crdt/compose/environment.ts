@@ -1,6 +1,8 @@
 /** Reads `environment` and `env_file`. Later files override earlier ones, and `environment` overrides all files. */
 import { FileErrors, type FileNode } from '../file/file-tree.ts';
 import { literal } from '../file/templates.ts';
+import { firstOf } from '../listed.ts';
+import { joined } from './paths.ts';
 import { envWarnings, readEnvText } from './env-text.ts';
 import { itemsOf, textIn, scalarText } from './nodes.ts';
 import type { DesiredFields, ServiceReading } from './reading.ts';
@@ -57,14 +59,21 @@ function fromFile(
   const of = (key: string): string => textIn(node, key) ?? '';
   const path = node.kind === 'scalar' ? node.text : of('path');
   const text = path === '' ? null : project.files.text(path);
+  const isEnv = field === 'env_file' && path !== '';
+  const stored = isEnv ? storedVariables(service) : new Map<string, string>();
   if (text === null) {
-    const { vault } = project;
-    const isKept = field === 'env_file' && vault?.options.keepFrom?.[service.service] !== undefined;
-    if (isKept) vault.withoutEnvFile.add(service.name);
-    if (of('required') === 'false') return [];
-    if (isKept) service.warn(node, field, `${path} is missing, so the applied variables are kept`);
-    else service.error(node, field, `${path}: no such file`);
-    return [];
+    const kept = isEnv ? keepApplied(service, path, stored) : null;
+    const todo = `; add it, or store its variables with \`trellis project set-variables ${project.name} --from-file FILE\``;
+    if (of('required') === 'false') return [...stored];
+    if (kept === null && stored.size === 0)
+      service.error(node, field, `${path}: no such file${isEnv ? todo : ''}`);
+    else if (kept !== null && kept.length > 0)
+      service.warn(
+        node,
+        field,
+        `${path} is missing, so the applied variables are kept: ${firstOf(kept)}`,
+      );
+    return [...stored];
   }
   const errors = new FileErrors(path);
   const options = { isRaw: of('format') === 'raw', earlier, mark: project.mark };
@@ -82,5 +91,51 @@ function fromFile(
       ...envWarnings(lines, path),
       ...(field === 'env_file' ? templatesIn(lines, path) : []),
     );
-  return lines.flatMap(({ name, value }) => (value === null ? [] : [[name, value]]));
+  const own = new Map(lines.flatMap(({ name, value }) => (value === null ? [] : [[name, value]])));
+  if (isEnv)
+    noteOrigins(
+      service,
+      path,
+      [...own.keys()].filter((name) => !stored.has(name)),
+    );
+  // Stored variables extend `.env`. In other files, they only replace values.
+  const isDotEnv = joined('', path) === joined(project.base, '.env');
+  return [...own, ...[...stored].filter(([name]) => isDotEnv || own.has(name))];
+}
+
+function storedVariables({ project, variables }: ServiceReading): Map<string, string> {
+  const names = Object.keys(project.vault?.options.settings?.variables ?? {});
+  return new Map(names.map((name) => [name, variables[name] ?? '']));
+}
+
+function noteOrigins(service: ServiceReading, path: string, names: readonly string[]): void {
+  const { vault } = service.project;
+  if (vault === null) return;
+  vault.fromEnvFiles ??= new Set();
+  for (const name of names)
+    vault.fromEnvFiles.add(`${service.service} ${name} ${joined('', path)}`);
+}
+
+/** With `--keep-secrets`, keeps the applied variables that came from a missing file. Returns their names, or null if nothing is applied. */
+function keepApplied(
+  service: ServiceReading,
+  path: string,
+  stored: ReadonlyMap<string, string>,
+): readonly string[] | null {
+  const { vault } = service.project;
+  noteOrigins(service, path, []);
+  const applied = vault?.options.keepFrom?.[service.service];
+  if (vault === null || applied === undefined) return null;
+  const origins = vault.options.settings?.fromEnvFiles;
+  const written = new Map(service.pairs('environment') ?? []);
+  const isFromFile = (name: string): boolean =>
+    [joined('', path), '*'].some(
+      (one) => origins?.includes(`${service.service} ${name} ${one}`) ?? true,
+    );
+  const names = Object.keys(applied['env'] ?? {}).filter(
+    (name) => isFromFile(name) && !stored.has(name) && !written.has(name),
+  );
+  for (const name of names) vault.kept.add(`${service.name} ${name}`);
+  noteOrigins(service, path, names);
+  return names;
 }

@@ -122,6 +122,8 @@ export interface ComposeProject {
   readonly unpassed: readonly string[];
   /** The variables of each service whose values come from outside the Compose file. */
   readonly localVariables: Readonly<Record<string, readonly string[]>>;
+  /** The variables that are from an `env_file`, as 'SERVICE NAME PATH'. Undefined if no service has such a file. */
+  readonly fromEnvFiles?: readonly string[] | undefined;
   readonly images: {
     /** The images to build, in build order. */
     readonly builds: readonly ImageBuild[];
@@ -215,6 +217,7 @@ export function readCompose(input: ComposeInput): ComposeResult {
       unset: [...loading.unset],
       unpassed: [...project.unpassed],
       localVariables: localVariablesOf(active, services, 'ok' in parsed ? parsed.ok.services : []),
+      fromEnvFiles: vault?.fromEnvFiles && [...vault.fromEnvFiles].toSorted(),
       checkedImages: [...project.checkedImages],
       bound: [...project.bound],
       missing: [...project.missing],

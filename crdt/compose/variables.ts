@@ -29,6 +29,18 @@ export function unsetVariableMessage(variable: string | null): string {
 
 export type Variables = Readonly<Record<string, string>>;
 
+/** What the cluster stores about the variables of a project. */
+export interface StoredVariables {
+  /** The variables that take the place of `.env`. Null stands for the secret PROJECT.NAME. Viewers get only the secrets' names. */
+  readonly variables: Readonly<Record<string, string | null>>;
+  /** The names of the variables that are stored for one service, by service. */
+  readonly overrides: Readonly<Record<string, readonly string[]>>;
+  /** The secrets that hold the values of stored variables. */
+  readonly secrets: readonly string[];
+  /** The applied variables that came from an `env_file`, as 'SERVICE NAME PATH'. The path is * if it is unknown. */
+  readonly fromEnvFiles: readonly string[];
+}
+
 const name = /^[A-Za-z_][A-Za-z0-9_]*/;
 const depthMax = 16;
 /** Limits how much interpolation can grow a string. Variables that refer to each other can double a value on every line. */

@@ -60,6 +60,8 @@ export interface ApplyInputs {
   readonly was?: DesiredFile;
   /** With `was`, the project that gets the objects which the user added. Otherwise they belong to no file. */
   readonly project?: string | undefined;
+  /** Set if the file's backup schedule replaces one that is a setting of the project, which is not a conflict. */
+  readonly replacesBackup?: boolean;
   /** Returns a unique ID for a new object. */
   readonly newId: (kind: ObjectKind, name: string) => ObjectId;
 }
@@ -286,7 +288,12 @@ class EditBuilder {
     const after = isOurs ? inFile(kind, now, wanted) : new Map([...now, ...wanted]);
     // Adding or omitting a default value does not count as a change.
     const isSame = areEquivalent(kind, now, after);
-    const isChanged = changedSince(kind, applied, now);
+    const wasChanged = changedSince(kind, applied, now);
+    const isSetting = (pointer: string): boolean =>
+      kind === 'site'
+        ? owner === commandSource && current.view.storage.get(source)?.source === source
+        : this.#inputs.replacesBackup === true && pointer.startsWith('/backup/');
+    const isChanged = (pointer: string): boolean => !isSetting(pointer) && wasChanged(pointer);
     const rolledBack = now.get(rolledBackPointer) ?? null;
     const isNewer = (pointer: string, to: LeafValue): boolean =>
       Array.isArray(rolledBack) &&

@@ -35,7 +35,7 @@ function givenChoices(params: Params, project: string): Choices {
 export function secretOptions(
   params: Params,
   name: string,
-  { level = firstLevel, project, secrets: stored = {} }: ProjectGround,
+  { level = firstLevel, project, secrets: stored = {}, stored: settings }: ProjectGround,
   keepFrom?: SecretOptions['keepFrom'],
 ): SecretOptions | undefined {
   const given = givenChoices(params, name);
@@ -58,6 +58,7 @@ export function secretOptions(
     secret: secret.filter((one) => one !== '*'),
     plain,
     stored,
+    settings,
     ...(keepFrom && { keepFrom, protectsStored: params['confine'] !== undefined }),
   };
 }
@@ -127,7 +128,7 @@ export function secretNotes(
 /** With `--confine`, refuses a password that has no value, and notes those in `.env` that are ignored. */
 export function unattendedNotes(
   { name, unset }: ComposeProject,
-  { secrets = {} }: ProjectGround,
+  { secrets = {}, stored }: ProjectGround,
   variables: object,
 ): readonly string[] {
   const missing = unset.filter(isSecretName);
@@ -137,6 +138,7 @@ export function unattendedNotes(
       `${putSecretsAdvice(missing.map((one) => `${name}.${one}`))}, or write \${${missing[0]}:-} if it should be empty`,
     );
   return Object.entries(variables)
+    .filter(([key]) => !Object.hasOwn(stored?.variables ?? {}, key))
     .filter(([key, value]) => value !== '' && Object.hasOwn(secrets, `${name}.${key}`))
     .map(
       ([key]) =>

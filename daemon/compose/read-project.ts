@@ -9,14 +9,9 @@ import { ignoredDifferences } from '../../crdt/compose/ignored-differences.ts';
 import type { ProjectFiles } from '../../crdt/compose/project-files.ts';
 import { unreadableNotes } from '../../crdt/compose/unreadable-files.ts';
 import type { Variables } from '../../crdt/compose/variables.ts';
+import { labelPattern } from '../../crdt/file/field-reader.ts';
 import type { FileError } from '../../crdt/file/file-tree.ts';
-import {
-  hasImagePorts,
-  imageClaim,
-  loopbackKey,
-  type Claimant,
-} from '../../crdt/addresses/host-claims.ts';
-import { isHostAddress } from '../../crdt/addresses/host-address.ts';
+import { hostPorts, imagesOnHost } from './host-ports.ts';
 import { ClusterError, refuse } from '../errors.ts';
 import type { ProjectGround } from '../operations/projects/project-answers.ts';
 import { clusterName, projectsDir } from '../../crdt/compose/project-name.ts';
@@ -52,13 +47,8 @@ import type { ProjectSalt } from './salt.ts';
 import { projectTexts, type ComposeFile, type ProjectTexts } from './project-texts.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { refuseLost, type Trial } from './lost-variables.ts';
-import {
-  changedChoices,
-  secretNotes,
-  secretOptions,
-  secretsParam,
-  unattendedNotes,
-} from './project-secrets.ts';
+import { changedChoices, secretNotes, secretOptions, unattendedNotes } from './project-secrets.ts';
+import { originNotes, plainVariables, variableParams } from './stored-variables.ts';
 import { readAllVariables } from '../../crdt/compose/env-text.ts';
 import type { SecretOptions } from '../../crdt/compose/secrets/project-secrets.ts';
 import { environmentsLevel } from '../../crdt/environments.ts';
@@ -104,17 +94,16 @@ export async function readProject(
   given: ComposeFile,
 ): Promise<Omit<DesiredInput, 'send'>> {
   const { files } = client;
-  const texts = projectTexts(files, given, client.variables);
-  const file = { fileName: texts.first.fileName, directory: given.directory };
-  const reader = new Reader(client, texts, file);
-  const requested = requestedProfiles(client, texts.variables);
-  const keepFrom = await reader.keepSecrets();
+  const reader = new Reader(client, given);
+  const keepFrom = await reader.recall();
   // The file is read twice: first for the project name, and then with what the cluster knows about that project.
-  const named = reader.first(requested ?? []);
+  const named = reader.first(requestedProfiles(client, reader.texts.variables) ?? []);
   const { name } = named;
   const info = await fetchProjectInfo(client, named);
   const salt = await adoptSalt(client, name, info);
-  reader.secrets = secretOptions(client.params, name, info, keepFrom);
+  reader.use(name, info, keepFrom);
+  const { texts, file } = reader;
+  const requested = requestedProfiles(client, texts.variables);
   const role = chooseRole(info, textParam(client, 'role'), named.preferredRole);
   const stay = info.project === null ? noFailoverReason(info, role) : null;
   const previous = info.project?.profiles ?? [];
@@ -144,7 +133,7 @@ export async function readProject(
       source: name,
       fileName: file.fileName,
       text: bound === null ? text : pinToHost(text, name, bound.host),
-      ...secretsParam(made),
+      ...variableParams(made, info),
       ...volumeNamesParam(made, info),
       ...((info.level ?? 0) >= environmentsLevel && { localVariables: made.localVariables }),
       ...startParams(info, role, first),
@@ -159,6 +148,7 @@ export async function readProject(
       ...(requested === undefined && previous.length > 0 ? [profileNote(previous, client)] : []),
       ...(await reader.notesOn({ ...made, warnings }, info)),
       ...known.notes,
+      ...reader.originNotes(made, info),
       ...(reader.secrets?.protectsStored ? unattendedNotes(made, info, texts.variables) : []),
       ...secretNotes(made, info, applied, client.params),
       ...(stay === null ? notes : [stay, ...notes]),
@@ -299,24 +289,35 @@ class Reader {
   readonly client: ComposeClient;
   /** Until the cluster has been asked, assume that it can store secrets. */
   secrets: SecretOptions | undefined = { secret: [], plain: [], stored: {} };
-  readonly #texts: ProjectTexts;
-  readonly #file: FilePlace;
+  texts: ProjectTexts;
+  readonly file: FilePlace;
+  readonly #given: ComposeFile;
+  /** The variables that override those in `.env`. */
+  #variables: Variables;
 
-  constructor(client: ComposeClient, texts: ProjectTexts, file: FilePlace) {
-    this.client = client;
-    this.#texts = texts;
-    this.#file = file;
+  constructor(client: ComposeClient, given: ComposeFile) {
+    [this.client, this.#given, this.#variables] = [client, given, client.variables];
+    this.texts = projectTexts(client.files, given, client.variables);
+    this.file = { fileName: this.texts.first.fileName, directory: given.directory };
+  }
+
+  /** Reads the files with the project's stored variables and secrets from now on. */
+  use(project: string, info: ProjectGround, keepFrom: SecretOptions['keepFrom']): void {
+    const { params, files, variables } = this.client;
+    this.secrets = secretOptions(params, project, info, keepFrom);
+    this.#variables = { ...variables, ...plainVariables(info) };
+    this.texts = projectTexts(files, this.#given, this.#variables);
   }
 
   made(as: ReadingAs, tried: Trial = {}): ReturnType<typeof readCompose> {
-    const { first, more: others, base, variables, envFiles } = this.#texts;
+    const { first, more: others, base, variables, envFiles } = this.texts;
     const secrets = this.secrets && {
       ...this.secrets,
       plain: [...this.secrets.plain, ...(tried.plain ?? [])],
       variablesWith: (overrides: Variables) =>
-        readAllVariables(envFiles, { ...this.client.variables, ...overrides }).ok,
+        readAllVariables(envFiles, { ...this.#variables, ...overrides }).ok,
     };
-    const path = base === '' ? this.#file.directory : base;
+    const path = base === '' ? this.file.directory : base;
     return readCompose({
       ...first,
       ...as,
@@ -331,18 +332,25 @@ class Reader {
   }
 
   /**
-   * With `--keep-secrets`, fetches what the project has stored, because the files may be invalid without those values.
-   * Returns the applied services.
+   * Fetches what the project has stored if the files may be invalid without those values. With `--keep-secrets`,
+   * returns the applied services.
    */
-  async keepSecrets(): Promise<SecretOptions['keepFrom']> {
-    const { client } = this;
-    if (client.params['keepSecrets'] !== true) return undefined;
+  async recall(): Promise<SecretOptions['keepFrom']> {
+    const { client, texts } = this;
+    const isKeeping = client.params['keepSecrets'] === true;
+    const mayUseVariables = [texts.first, ...texts.more].some(({ text }) =>
+      /\$|env_file|include|extends/.test(text),
+    );
+    if (!isKeeping && !mayUseVariables) return undefined;
     const made = this.made({ role: firstRole, mayMove: true, profiles: [] });
     const project = 'ok' in made ? made.ok.name : made.name;
-    if (project === undefined) return undefined;
+    const isComplete = 'ok' in made && texts.errors.length === 0;
+    if (project === undefined || (isComplete && !isKeeping)) return undefined;
+    // The errors of the file say what is wrong with such a name.
+    if (project.length > 40 || !labelPattern.test(project)) return undefined;
     const info = await askCluster(client, project);
-    const { services = {} } = await appliedAs(client, project);
-    this.secrets = secretOptions(client.params, project, info, services);
+    const services = isKeeping ? ((await appliedAs(client, project)).services ?? {}) : undefined;
+    this.use(project, info, services);
     return services;
   }
 
@@ -350,10 +358,10 @@ class Reader {
     const { client } = this;
     return refuseLost({
       made,
-      fileName: this.#file.fileName,
+      fileName: this.file.fileName,
       applied,
       files: client.files,
-      variables: this.#texts.variables,
+      variables: this.texts.variables,
       isKeeping: client.params['keepSecrets'] === true,
       read: (trial) => {
         const tried = this.made(as, trial);
@@ -365,13 +373,13 @@ class Reader {
 
   read(as: ReadingAs): ComposeProject {
     const made = this.made(as);
-    const { errors, warnings, envFiles } = this.#texts;
+    const { errors, warnings, envFiles } = this.texts;
     if ('ok' in made) {
       if (errors[0] === undefined) return made.ok;
       throw fileError(errors[0].file, errors);
     }
-    const more = unsetLines(this.#file, [...warnings, ...made.unset], envFiles.length > 0);
-    throw fileError(this.#file.fileName, [...errors, ...made.errors], more);
+    const more = unsetLines(this.file, [...warnings, ...made.unset], envFiles.length > 0);
+    throw fileError(this.file.fileName, [...errors, ...made.errors], more);
   }
 
   /**
@@ -380,10 +388,17 @@ class Reader {
    */
   whole(as: ReadingAs): ComposeProject {
     const made = this.read(as);
-    requireServices(this.#file, made);
+    requireServices(this.file, made);
     if (this.client.params['strict'] === true)
-      refuseWarnings(this.#file.fileName, [...this.#texts.warnings, ...made.warnings]);
+      refuseWarnings(this.file.fileName, [...this.texts.warnings, ...made.warnings]);
     return made;
+  }
+
+  /** Git reports the notes as warnings, so its deployments get none of these. */
+  originNotes(made: ComposeProject, info: ProjectGround): readonly string[] {
+    const { params, isApplied } = this.client;
+    if (isApplied && params['confine'] !== undefined) return [];
+    return originNotes(made, info, this.texts, !isApplied || params['verbose'] === true);
   }
 
   async notesOn(made: ComposeProject, { users }: ProjectGround): Promise<readonly string[]> {
@@ -392,13 +407,13 @@ class Reader {
     const sites =
       siteHints.length === 0 ? [] : await this.client.call('site/ls', envOf(this.client));
     const names = new Set(sites.map(({ name }) => name));
-    const { warnings: before, envFiles } = this.#texts;
-    const { fileName } = this.#file;
+    const { warnings: before, envFiles } = this.texts;
+    const { fileName } = this.file;
     const hints = siteHints.filter(({ path }) => !names.has(path));
     return [
       // Remove duplicates, because `.env` can be read twice: for interpolation, and as a service's `env_file`.
       ...new Set(warningNotes(fileName, [...before, ...warnings])),
-      ...(unset.length > 0 && envFiles.length === 0 ? [noDotEnv(this.#file)] : []),
+      ...(unset.length > 0 && envFiles.length === 0 ? [noDotEnv(this.file)] : []),
       ...unreadableNotes(made.privateFiles, users),
       ...warningNotes(fileName, hints),
     ];
@@ -410,7 +425,7 @@ class Reader {
    */
   first(profiles: readonly string[]): ComposeProject {
     const as = { role: firstRole, mayMove: true, profiles };
-    if ('ok' in this.made(as) || this.#texts.errors.length > 0) return this.read(as);
+    if ('ok' in this.made(as) || this.texts.errors.length > 0) return this.read(as);
     const whole = this.made({ ...as, profiles: ['*'] });
     return 'ok' in whole ? whole.ok : this.read(as);
   }
@@ -498,39 +513,6 @@ async function chooseStart(
       ...(refusal === null ? [] : [`apply would fail: ${refusal.message}`]),
     ],
   };
-}
-
-/** Lists the ports and other host resources that a project cannot share with other services, as `HostClaim` keys. */
-function hostPorts(
-  { services = {} }: Desired,
-  { declared = {} }: ProjectGround,
-): readonly string[] {
-  const all = Object.values(services) as unknown as readonly (Omit<Claimant, 'ports'> & Ported)[];
-  return all.flatMap((service) => {
-    const isOnHost = service.networkMode === 'host';
-    const atAll = (port: string): string[] => (isOnHost ? [port, loopbackKey(port)] : [port]);
-    const requested = (service.ports ?? []).flatMap(({ host, protocol = 'tcp', reach }) => {
-      if (host === undefined || isHostAddress(reach)) return [];
-      const port = `${host}/${protocol}`;
-      return reach === 'loopback' && !isOnHost ? [loopbackKey(port)] : atAll(port);
-    });
-    const guessed = hasImagePorts(service) ? (declared[service.image] ?? []) : [];
-    return [...requested, ...guessed.flatMap(atAll), ...[imageClaim(service) ?? []].flat()];
-  });
-}
-
-/** Lists the images of host-network services whose ports are only known from the image. */
-function imagesOnHost({ services = {} }: Desired): readonly string[] {
-  const all = Object.values(services) as unknown as readonly Claimant[];
-  return [...new Set(all.filter(hasImagePorts).map(({ image }) => image))];
-}
-
-interface Ported {
-  readonly ports?: readonly {
-    readonly host?: number;
-    readonly protocol?: 'tcp' | 'udp';
-    readonly reach?: string;
-  }[];
 }
 
 function envOf(client: ComposeClient): { readonly env?: string } {

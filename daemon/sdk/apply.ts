@@ -14,3 +14,8 @@ export { changeServices, workPuts, type Change } from '../operations/services/se
 export { waitForServices, watchMsDefault } from '../operations/services/waiting.ts';
 export { projectDirectory } from '../cli/compose/project-directory.ts';
 export { describeDifference } from '../compose/project-report.ts';
+export {
+  isComposeProject,
+  storesSettings,
+  wasApplied,
+} from '../operations/projects/project-settings.ts';

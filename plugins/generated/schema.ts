@@ -19,6 +19,7 @@ import upgrade from '../upgrade/schema.ts';
 import permissions from '../permissions/schema.ts';
 import git from '../git/schema.ts';
 import updates from '../updates/schema.ts';
+import variables from '../variables/schema.ts';
 import promotion from '../promotion/schema.ts';
 
 export const pluginSchemas = [
@@ -42,5 +43,6 @@ export const pluginSchemas = [
   permissions,
   git,
   updates,
+  variables,
   promotion,
 ] as const;

@@ -4,8 +4,12 @@ import { hex } from '../../crdt/ids.ts';
 import { objectsOf } from '../../crdt/kinds/kinds.ts';
 import { objectInFile } from '../../crdt/kinds/object.ts';
 import { memoized } from '../../crdt/memoized.ts';
-import { systemCrypto } from '../../daemon/sdk/codes.ts';
+import { projectSettingsLevel, settingsOf } from '../../crdt/file/project-settings.ts';
+import { levelOf } from '../../crdt/levels.ts';
+import { isSameValue } from '../../crdt/same-value.ts';
+import { randomToken, systemCrypto } from '../../daemon/sdk/codes.ts';
 import type { EnvView } from '../../crdt/model.ts';
+import type { Storage } from '../../crdt/objects.ts';
 import type { GitProject, GitRecord } from './schema.ts';
 
 export function isBuiltImage(project: string, image: string): boolean {
@@ -33,7 +37,7 @@ const drifts = memoized((view: EnvView) => {
   const all = [...(view.gitProjects?.values() ?? [])].map(({ project, fingerprint }) => {
     const now = fingerprintOf(view, project);
     const lines = [...new Set(now).symmetricDifference(new Set(fingerprint ?? now))];
-    return [project, [...new Set(lines.map((line) => line.replace(/ \w+$/, '')))]] as const;
+    return [project, [...new Set(lines.map(titleOf))]] as const;
   });
   return new Map(all);
 });
@@ -42,15 +46,58 @@ export function driftOf(view: EnvView, project: string): readonly string[] {
   return drifts(view).get(project) ?? [];
 }
 
+function titleOf(line: string): string {
+  return line.replace(/ \w+$/, '');
+}
+
+interface Views {
+  readonly before: EnvView;
+  readonly after: EnvView;
+}
+
 /** Returns what to record for an edit that the next deployment preserves, or null for any other edit. */
 export function recordOfSetting(
   call: string,
-  git: GitProject,
-  { before, after }: { readonly before: EnvView; readonly after: EnvView },
+  { project, fingerprint }: GitProject,
+  views: Views,
 ): Partial<GitRecord> | null {
-  const { project } = git;
-  // The unchanged Compose file deploys to the same result after an import.
-  if (call !== 'project/import-dir' || git.fingerprint === null) return null;
-  if (driftOf(before, project).length > 0) return null;
-  return driftOf(after, project).length === 0 ? {} : { fingerprint: fingerprintOf(after, project) };
+  const { before, after } = views;
+  if (!isSetting(call, project, views)) return null;
+  const isDue = call === 'project/set-variables' && needsFiles(project, views);
+  const request = isDue ? { request: randomToken(6) } : {};
+  if (
+    fingerprint === null ||
+    isSameValue(fingerprintOf(before, project), fingerprintOf(after, project))
+  )
+    return request;
+  // An object that had drifted before stays drifted.
+  const hasDrifted = (line: string): boolean => driftOf(before, project).includes(titleOf(line));
+  const lines = fingerprintOf(after, project).filter((line) => !hasDrifted(line));
+  return { ...request, fingerprint: [...lines, ...fingerprint.filter(hasDrifted)].toSorted() };
+}
+
+function isSetting(call: string, project: string, { before, after }: Views): boolean {
+  // The unchanged Compose file deploys to the same result after an import, and after a site has taken over a port.
+  if (call === 'project/import-dir') return true;
+  const own = ({ sites }: EnvView) =>
+    [...sites.values()].filter(({ source }) => source === project);
+  if (call === 'site/add') return isSameValue(own(before), own(after));
+  if (call === 'project/set-variables') return levelOf(after.needs) >= projectSettingsLevel;
+  const [was, is] = [before.storage.get(project), after.storage.get(project)];
+  if (call !== 'desired/apply' || was === undefined || is === undefined) return false;
+  if (!settingsOf(after, project).hasBackup || isSameValue(was.backup, is.backup)) return false;
+  const storage = new Map(before.storage).set(project, { ...was, backup: is.backup } as Storage);
+  return isSameValue(fingerprintOf({ ...before, storage }, project), fingerprintOf(after, project));
+}
+
+/** Whether a change of stored variables takes effect only when the project's files are read again. */
+function needsFiles(project: string, { before, after }: Views): boolean {
+  const [was, is] = [settingsOf(before, project), settingsOf(after, project)];
+  const names = [...was.variables.keys(), ...is.variables.keys()];
+  return (
+    names.some((name) => was.variables.get(name) !== is.variables.get(name)) ||
+    [...was.overrides].some(([service, own]) =>
+      own.keys().some((name) => is.overrides.get(service)?.has(name) !== true),
+    )
+  );
 }

@@ -12,6 +12,7 @@ import { beforeEdit } from './rules/direct-edits.ts';
 import { seedEnvironment } from './operations/seed.ts';
 import { nodeOf } from '../../daemon/operations/operation.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
+import { settingsOf } from '../../crdt/file/project-settings.ts';
 import { equalLeaves, type LeafPut, type LeafValue } from '../../crdt/document/leaves.ts';
 import { renamed, snapshotOf } from './model/fields.ts';
 import type { DesiredFile } from '../../crdt/file/desired-file.ts';
@@ -72,8 +73,12 @@ function localVariablePuts(
     // An edited export has only literal values, and does not show where those of an existing service came from.
     if ((env === undefined || given.was !== undefined) && view.services.has(name)) return [];
     // A removed variable stays listed, because a rollback can bring it back.
-    const removed = localVariables(view, name).filter((one) => !Object.hasOwn(env ?? {}, one));
-    const own = Object.hasOwn(found, name) ? found[name]! : [];
+    // One that is stored for the service keeps the origin that it was given.
+    const stored = settingsOf(view, view.services.get(name)?.source ?? '').overrides.get(name);
+    const removed = localVariables(view, name).filter(
+      (one) => !Object.hasOwn(env ?? {}, one) || stored?.has(one),
+    );
+    const own = (Object.hasOwn(found, name) ? found[name]! : []).filter((one) => !stored?.has(one));
     const [pointer, value] = [variablesPointer(name), [...own, ...removed].toSorted()];
     const isSame = equalLeaves(view.promotion?.get(pointer) ?? null, value);
     return isSame ? [] : { object: 'settings', pointer, value };

@@ -1,16 +1,33 @@
 /** Commands for the variables of a project. */
-import { changes, editFlags, reads } from '../../daemon/cli/flags.ts';
+import {
+  changes,
+  localFileFlag,
+  reads,
+  stringFlag,
+  stringsFlag,
+  booleanFlag,
+  expectedPlanParam,
+  waitFlags,
+} from '../../daemon/cli/flags.ts';
 import { listView } from '../../daemon/cli/layout.ts';
 import { command, section, typed } from '../../daemon/sdk/commands.ts';
 import type { ApplyAnswer } from '../../daemon/sdk/answers.ts';
 
 export interface VariableRow {
+  /** Empty for a stored variable of the whole project. */
   readonly service: string;
   readonly name: string;
   /** `file` is promoted, `local` stays in this environment, and `secret` is stored in the vault. */
   readonly origin: 'file' | 'local' | 'secret';
   /** For a secret, the name of the secret. Null if the caller may not read values. */
   readonly value: string | null;
+  /** Set if the variable is a setting, which overrides the project's files. */
+  readonly isStored?: true;
+}
+
+interface VariablesChanged extends ApplyAnswer {
+  /** What was stored, and when it takes effect. */
+  readonly notes: readonly string[];
 }
 
 const positionals = [
@@ -20,24 +37,51 @@ const positionals = [
 export default section('services', {
   'project variables': command({
     summary: 'List the variables of a project and their origins',
-    about:
-      'Change a variable with `trellis service update`, or a secret with `trellis secret put`.',
+    about: 'Change them with `trellis project set-variables`.',
     ...reads,
     positionals,
     examples: ['trellis project variables shop'],
     answer: typed<readonly VariableRow[]>(),
     view: listView<VariableRow>('no variables', (row) => ({
-      SERVICE: row.service,
+      SERVICE: row.service || '(project)',
       NAME: row.name,
       ORIGIN: row.origin,
       VALUE: row.value ?? '(hidden)',
+      STORED: row.isStored ? 'yes' : '',
     })),
   }),
   'project set-variables': command({
-    summary: 'Change variables and secrets of a project in one edit',
+    summary: 'Store or remove variables of a project',
+    about:
+      'Stored variables take the place of .env in every deployment, also in the first. Values that look secret go to the vault. ' +
+      'Pass passwords with --from-file, because other users can see a command line.',
     ...changes,
-    positionals,
-    flags: editFlags,
-    answer: typed<ApplyAnswer>(),
+    positionals: [
+      ...positionals,
+      { name: 'NAME=VALUE', param: 'assignments', isMany: true, isOptional: true, only: 'cli' },
+    ],
+    flags: [
+      localFileFlag('from-file', 'FILE', 'Import a .env file, or - for standard input'),
+      stringsFlag('unset', 'NAME', 'Remove a variable (repeatable)', { only: 'cli' }),
+      stringFlag('service', 'SERVICE', 'Change the environment of this service only', {
+        complete: 'service',
+        only: 'cli',
+      }),
+      stringsFlag('secret', 'NAME', 'Store this variable as a secret (repeatable)', {
+        only: 'cli',
+      }),
+      stringsFlag('plain', 'NAME', 'Keep this variable readable (repeatable)', { only: 'cli' }),
+      booleanFlag('dry-run', 'Show what would happen without changing anything'),
+      ...waitFlags,
+      expectedPlanParam,
+    ],
+    examples: [
+      'trellis project set-variables shop --from-file .env',
+      'trellis project set-variables shop MODE=fast --unset DEBUG',
+    ],
+    answer: typed<VariablesChanged>(),
+    view: ({ notes, dryRun }) =>
+      [...notes, ...(dryRun ? ['dry run: nothing was changed'] : [])].join('\n'),
+    handler: () => import('./cli.ts'),
   }),
 });

@@ -1,41 +1,63 @@
 /** Lists and changes the variables of a project. */
 import { z } from 'zod';
 import commands, { type VariableRow } from './commands.ts';
-import { apply } from '../../daemon/sdk/apply.ts';
+import { apply, isComposeProject, storesSettings } from '../../daemon/sdk/apply.ts';
 import { literal, parseTemplate } from '../../crdt/file/templates.ts';
 import { definePlugin } from '../../daemon/plugin.ts';
 import { handle } from '../../daemon/sdk/operations.ts';
-import { nodeOf } from '../../daemon/operations/operation.ts';
+import { nodeOf, type OperationContext } from '../../daemon/operations/operation.ts';
 import { servicesOfProject } from '../../daemon/sdk/services.ts';
-import { firstOf } from '../../crdt/listed.ts';
+import { firstOf, listed } from '../../crdt/listed.ts';
 import { compareText } from '../../crdt/codec.ts';
 import type { EnvView } from '../../crdt/model.ts';
 import type { Service } from '../../crdt/objects.ts';
 import type { Edit, LeafPut } from '../../crdt/document/leaves.ts';
-import { invalid } from '../../daemon/errors.ts';
+import { invalid, refuse } from '../../daemon/errors.ts';
+import { hasPassword, isHarmlessValue, isSecretName } from '../../crdt/compose/secrets/guess.ts';
+import {
+  projectSettingPut,
+  projectSettingsLevel,
+  settingsOf,
+} from '../../crdt/file/project-settings.ts';
+import { nameSchema } from '../../crdt/records.ts';
+import type { NodeApi } from '../../daemon/sdk/cluster.ts';
+import { objectIds } from '../../daemon/sdk/edits.ts';
 import { variablesPointer, localVariables } from '../../crdt/file/project-origin.ts';
 import { isSameValue } from '../../crdt/same-value.ts';
 import { shortSource } from '../../crdt/file/edit-message.ts';
-import { objectInFile } from '../../crdt/kinds/object.ts';
+import { commandSource, objectInFile } from '../../crdt/kinds/object.ts';
 
 const changeSchema = z.strictObject({
-  service: z.string().max(200),
+  service: z
+    .string()
+    .max(200)
+    .default('')
+    .describe('Omit it to store a variable of the whole project.'),
   name: z.string().min(1).max(200),
   value: z.string().max(65_536).nullable().describe('Null removes the variable.'),
   origin: z
     .enum(['file', 'local', 'secret'])
     .optional()
-    .describe('By default a variable keeps its origin, and a new one gets `file`.'),
+    .describe(
+      'By default a variable keeps its origin. A new one gets `secret` if it looks like one, and otherwise `file`.',
+    ),
 });
 
 type VariableChange = z.infer<typeof changeSchema>;
+
+/** These choose the project and its files, which happens before its variables are known. */
+const unstorable = new Set(['COMPOSE_PROJECT_NAME', 'COMPOSE_FILE', 'COMPOSE_PATH_SEPARATOR']);
 
 export default definePlugin({
   operations: () => [
     handle(commands['project variables'], (context, given) => {
       const node = nodeOf(context, given);
-      return servicesOfProject(node, given.source)
-        .flatMap((service) => rowsOf(node.envView(), service))
+      const view = node.envView();
+      const stored = storedRows(view, given.source);
+      const isKnown = stored.length > 0 || view.gitProjects?.has(given.source) === true;
+      return servicesOf(node, given.source, isKnown)
+        .flatMap((service) => rowsOf(view, service))
+        .concat(stored)
         .map((row) => (context.isViewer === true ? { ...row, value: null } : row))
         .toSorted((a, b) => compareText(a.service, b.service) || compareText(a.name, b.name));
     }),
@@ -43,43 +65,203 @@ export default definePlugin({
       params: { variables: z.array(changeSchema).min(1).max(1_000) },
       run: async (context, { variables, ...given }) => {
         const node = nodeOf(context, given);
-        const all = servicesOfProject(node, given.source);
+        const [view, project] = [node.envView(), given.source];
+        const all = servicesOf(
+          node,
+          project,
+          variables.every(({ service }) => service === ''),
+        );
         const secrets = new Map<string, string>();
-        const edits = [...Map.groupBy(variables, ({ service }) => service)].map(([name, own]) => {
-          const before = all.find((one) => one.name === name);
-          if (before === undefined) throw invalid(`${given.source} has no service named ${name}`);
-          return { before, ...changed(node.envView(), before, own, secrets) };
+        const shared = variables.filter(({ service }) => service === '');
+        const stored = storeShared(view, project, shared, secrets);
+        const own = variables.filter(({ service }) => service !== '');
+        const byService = Map.groupBy(own, ({ service }) => service);
+        for (const name of byService.keys())
+          if (!all.some((one) => one.name === name))
+            throw invalid(`${project} has no service named ${name}`);
+        const edits = all.flatMap((before) => {
+          const changes = byService.get(before.name) ?? [];
+          const copies = copiesOf(view, before, stored.plain);
+          if (changes.length + copies.length === 0) return [];
+          const { after, puts } = changed(view, before, [...copies, ...changes], secrets);
+          return { before, after, puts: [...puts, ...overridePuts(view, after, changes)] };
         });
-        const created = [...secrets.keys()].filter((name) => !node.envView().secrets.has(name));
+        const created = [...secrets.keys()].filter((name) => !view.secrets.has(name));
         const params = {
           ...given,
-          fileName: `the variables of ${given.source}`,
+          fileName: `the variables of ${project}`,
           was: fileText(edits.map(({ before }) => before)),
           text: fileText(
             edits.map(({ after }) => after),
             created,
           ),
           secrets: Object.fromEntries(secrets),
-          extraPuts: edits.flatMap(({ puts }) => puts),
+          extraPuts: [
+            ...stored.puts,
+            ...edits.flatMap(({ puts }) => puts),
+            ...ownerPuts(context, project, [...secrets.keys()]),
+          ],
         };
         const names = firstOf([...new Set(variables.map(({ name }) => name))]);
-        const message = `project ${shortSource(given.source)}: change ${names}`.slice(0, 400);
+        const message = `project ${shortSource(project)}: change ${names}`.slice(0, 400);
         const beforeWrite = (edit: Edit): Edit => ({ ...edit, message });
         // A newer image with the same tag on this host must not be deployed along with a variable.
-        return await apply(context, params, { hasImages: true, beforeWrite });
+        const answer = await apply(context, params, { hasImages: true, beforeWrite });
+        const direct = edits.map(({ before }) => `${before.name}: variables changed`);
+        const notes = [...stored.notes, ...direct, ...nextStep(view, project, stored.puts)];
+        return {
+          ...answer,
+          notes: answer.changed === 0 ? [...stored.notes, 'no changes needed'] : notes,
+        };
       },
     }),
   ],
 });
 
-function rowsOf(view: EnvView, { name: service, env }: Service): VariableRow[] {
+/** Throws NOT_FOUND for a project without services, unless it may be one that is not deployed yet. */
+function servicesOf(node: NodeApi, project: string, mayBeNew: boolean): readonly Service[] {
+  if (!mayBeNew) return servicesOfProject(node, project);
+  return [...node.envView().services.values()].filter(({ source }) => source === project);
+}
+
+function looksSecret(name: string, value: string): boolean {
+  if (value.includes('{{secret.')) return false;
+  return (isSecretName(name) && !isHarmlessValue(value)) || hasPassword(value);
+}
+
+function storedRows(view: EnvView, project: string): readonly VariableRow[] {
+  return [...settingsOf(view, project).variables].map(([name, value]) => ({
+    service: '',
+    name,
+    origin: value === true ? 'secret' : 'local',
+    value: value === true ? `${project}.${name}` : value,
+    isStored: true,
+  }));
+}
+
+/** Changes the variables of the whole project, and adds the new values of secrets to `secrets`, in base64. */
+function storeShared(
+  view: EnvView,
+  project: string,
+  changes: readonly VariableChange[],
+  secrets: Map<string, string>,
+): { puts: LeafPut[]; notes: string[]; plain: Map<string, string> } {
+  const [puts, notes, plain] = [[] as LeafPut[], [] as string[], new Map<string, string>()];
+  if (changes.length > 0) refuseUnstorable(view, project);
+  const { variables, overrides } = settingsOf(view, project);
+  for (const { name, value, origin } of changes) {
+    // The name is not repeated, because it may be a value that was typed in the wrong place.
+    if (!/^[\w.-]{1,150}$/.test(name) || name === '__proto__')
+      throw invalid(
+        "a variable's name must be at most 150 letters, digits, underscores, dots or dashes",
+      );
+    if (value?.includes('\0')) throw invalid(`the value of ${name} contains a NUL character`);
+    const [old, secret] = [variables.get(name), `${project}.${name}`];
+    const services = [...overrides].flatMap(([service, own]) => (own.has(name) ? service : []));
+    if (value === null && old === undefined && services.length === 0)
+      notes.push(`${name}: not stored, so nothing is removed`);
+    else if (value === null) {
+      puts.push(projectSettingPut(project, ['variables', name], null));
+      for (const one of services)
+        puts.push(projectSettingPut(project, ['overrides', one, name], null));
+      const rest = `; its secret stays until you run \`trellis secret rm ${secret}\``;
+      notes.push(`${name}: removed${old === true ? rest : ''}`);
+    } else if (unstorable.has(name)) notes.push(`${name}: skipped, because it cannot be stored`);
+    else {
+      const guess = old === undefined && (looksSecret(name, value) || view.secrets.has(secret));
+      const isSecret =
+        value !== '' &&
+        (origin ? origin === 'secret' : old === true || guess || hasPassword(value));
+      if (isSecret) secrets.set(secret, Buffer.from(value).toString('base64'));
+      else plain.set(name, value);
+      puts.push(projectSettingPut(project, ['variables', name], isSecret || value));
+      const rest = services.length === 0 ? '' : `; another value is stored for ${listed(services)}`;
+      notes.push(`${name}: stored${isSecret ? ` as secret ${secret}` : ''}${rest}`);
+    }
+  }
+  return { puts, notes, plain };
+}
+
+function refuseUnstorable(view: EnvView, project: string): void {
+  if (project.length > 40 || !nameSchema.safeParse(project).success)
+    throw invalid(
+      `${project} is not the name of a Compose project; choose a service with --service`,
+    );
+  if (!storesSettings(view))
+    refuse(
+      `stored variables require feature level ${projectSettingsLevel}`,
+      `upgrade all hosts and run \`trellis env set level ${projectSettingsLevel}\``,
+    );
+}
+
+/** Without a repository the cluster cannot read the files again, so it updates the plain copies of a stored variable itself. */
+function copiesOf(
+  view: EnvView,
+  service: Service,
+  plain: ReadonlyMap<string, string>,
+): readonly VariableChange[] {
+  if (view.gitProjects?.has(service.source) === true) return [];
+  const { variables } = settingsOf(view, service.source);
+  return rowsOf(view, service).flatMap(({ name, value, origin, isStored }) => {
+    const next = plain.get(name);
+    const isCopy = origin === 'local' && !isStored && value === variables.get(name);
+    return isCopy && next !== undefined ? { service: service.name, name, value: next } : [];
+  });
+}
+
+/** Stores the changed variables of a service, so that the next deployment keeps them. */
+function overridePuts(
+  view: EnvView,
+  { name: service, source, env }: Service,
+  changes: readonly VariableChange[],
+): readonly LeafPut[] {
+  if (!storesSettings(view) || !isComposeProject(view, source)) return [];
+  const stored = settingsOf(view, source).overrides.get(service);
+  return changes.map(({ name, value }) => {
+    // Removing a stored variable lets the files decide again. Any other removal must be remembered.
+    const removal = typeof stored?.get(name) === 'string' ? null : false;
+    return projectSettingPut(
+      source,
+      ['overrides', service, name],
+      value === null ? removal : env[name]!,
+    );
+  });
+}
+
+/** Takes the secrets of stored variables away from the project's files, whose next apply could remove them. */
+function ownerPuts(
+  context: OperationContext,
+  project: string,
+  names: readonly string[],
+): readonly LeafPut[] {
+  const node = nodeOf(context);
+  const [view, newId] = [node.envView(), objectIds(context, node)];
+  if (!storesSettings(view) || !isComposeProject(view, project)) return [];
+  return names.flatMap((name) => {
+    const { id = newId('secret', name), source = project } = view.secrets.get(name) ?? {};
+    return source === project ? { object: id, pointer: '/source', value: commandSource } : [];
+  });
+}
+
+function nextStep(view: EnvView, project: string, puts: readonly LeafPut[]): readonly string[] {
+  if (puts.length === 0) return [];
+  if (view.gitProjects?.has(project) === true)
+    return [`${project} is deployed again unless it is paused or drifted; see \`trellis git ls\``];
+  return isComposeProject(view, project)
+    ? [`run \`trellis apply\` to use the variables everywhere in the Compose file of ${project}`]
+    : [`${project} is not deployed yet; its first deployment will use the variables`];
+}
+
+function rowsOf(view: EnvView, { name: service, source, env }: Service): VariableRow[] {
   const local = localVariables(view, service);
+  const stored = settingsOf(view, source).overrides.get(service);
   return Object.entries(env).map(([name, text]) => {
+    const row = { service, name, ...(stored?.has(name) && { isStored: true as const }) };
     const [first, ...rest] = parseTemplate(text).parts;
     if (typeof first === 'object' && first.kind === 'secret' && rest.length === 0)
-      return { service, name, origin: 'secret', value: first.name };
+      return { ...row, origin: 'secret', value: first.name };
     const value = text.replaceAll('{{braces}}', '{{');
-    return { service, name, origin: local.includes(name) ? 'local' : 'file', value };
+    return { ...row, origin: local.includes(name) ? 'local' : 'file', value };
   });
 }
 
@@ -96,7 +278,8 @@ function changed(
   const local = new Set(before);
   for (const { name, value, ...change } of changes) {
     const old = rows.find((row) => row.name === name);
-    const origin = change.origin ?? old?.origin ?? 'file';
+    const origin =
+      change.origin ?? old?.origin ?? (looksSecret(name, value ?? '') ? 'secret' : 'file');
     if (value === null) env.delete(name);
     else if (origin === 'secret') {
       const secret = old?.origin === 'secret' ? old.value! : unusedSecretName(view, service, name);

@@ -262,4 +262,64 @@ describe('a project from Git', { timeout: 480_000 }, () => {
     expect([await json('token ls'), await json('secret ls trellis:')]).toEqual([[], []]);
     expect(await page()).toBe('after the edit');
   });
+
+  test('starts from stored variables, and keeps its settings through 20 commits, a rollback and a resume', async () => {
+    const host = cluster.bed.host(at);
+    const commit = (number: number) =>
+      forge.push('notes', {
+        '.gitignore': '.env\n',
+        'compose.yaml': `services:
+  web:
+    image: ${forge.registry}/base:1
+    expose: ['80']
+    init: true
+    environment: { GREETING: '\${GREETING:?}', ONLY_${number}: x }
+  db:
+    image: postgres:15
+    stop_signal: SIGINT
+    env_file: .env
+    volumes: ['data:/var/lib/postgresql/data']
+volumes: { data: }
+`,
+      });
+    const exported = () =>
+      cluster.ask<{
+        services: Record<string, { env: object }>;
+        storage: { notes: { backup?: object } };
+      }>(at, 'desired/export', { format: 'json', source: 'notes' });
+    host.writeFile('/root/notes.env', 'GREETING=hello\nPOSTGRES_PASSWORD=cedar-finch-8\n');
+    await json('project set-variables notes --from-file /root/notes.env');
+    await commit(0);
+    await json(`git add notes ${forge.httpUrl('notes')} --credentials-file /root/login`);
+    const [first] = await json<{ version: string }[]>('project versions notes');
+
+    await cluster.ask(at, 'secret/put', { name: 'nas-password', secretValue: 'amber-falcon-93' });
+    await json('repository add nas /srv/backups --password-secret nas-password');
+    const { notes } = (await exported()).storage;
+    const backup = { repository: 'nas', schedule: '0 3 * * *' };
+    const fileOf = (own: object) =>
+      JSON.stringify({ apiVersion: 'trellis/v1', storage: { notes: own } });
+    const form = { source: 'notes', was: fileOf(notes), text: fileOf({ ...notes, backup }) };
+    await cluster.ask(at, 'desired/apply', form);
+    await json('site add notes.test --service notes-web --tls off --no-wait --yes');
+
+    const expectSettings = async (number: number): Promise<void> => {
+      const { services, storage } = await exported();
+      expect(services['notes-web']?.env).toEqual({ GREETING: 'hello', [`ONLY_${number}`]: 'x' });
+      expect(storage.notes.backup).toEqual(backup);
+      expect(await json('site ls')).toMatchObject([{ name: 'notes.test' }]);
+    };
+    for (let number = 1; number <= 20; number++) {
+      const hash = await commit(number);
+      expect(await json('git sync notes')).toMatchObject({ state: 'deployed', commit: hash });
+      await expectSettings(number);
+    }
+    await json(`project rollback notes --to ${first!.version} --wait --yes`);
+    await expectSettings(0);
+    await json('git resume notes');
+    await expectSettings(20);
+    expect(await host.mustExec('trellis exec notes-db -- printenv POSTGRES_PASSWORD')).toBe(
+      'cedar-finch-8\n',
+    );
+  });
 });

@@ -110,7 +110,7 @@ test('deploy-from-git', async ({ task }) => {
     'deploy/compose.yaml': `services: { web: { image: '${image}', ports: ['8080:80'], environment: ['DB_PASSWORD=\${DB_PASSWORD}'] } }`,
   });
   guide.values['git@example.com:team/shop.git'] = forge.sshUrl('shop');
-  guide.answers['Value'] = 'copper-wren-17';
+  await guide.type('echo DB_PASSWORD=copper-wren-17 >.env');
   forge.allow(/^ssh-ed25519 \S+/m.exec(await guide.through('git add'))![0]);
   await guide.type('trellis git sync shop');
   await guide.type(`curl -s ${h1.ip}:8080`, { until: 'from Git' });

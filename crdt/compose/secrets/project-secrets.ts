@@ -1,6 +1,6 @@
 /** Decides what in a Compose project is secret, names the secrets, and collects their values. */
 import { secretBytesMax } from '../../files/secrets.ts';
-import type { Variables } from '../variables.ts';
+import type { StoredVariables, Variables } from '../variables.ts';
 import { hasPassword, isDistinctive, isHarmlessValue, isSecretName } from './guess.ts';
 import { Markers } from './markers.ts';
 
@@ -16,6 +16,7 @@ export interface SecretOptions {
   readonly keepFrom?: Readonly<Record<string, Fields>>;
   /** For a file that nobody watches being applied: stored secrets override its variables, and outlive its services. */
   readonly protectsStored?: boolean;
+  readonly settings?: StoredVariables | undefined;
   /** Reads `.env` again with some variables overridden, which reveals the variables that are built from them. */
   readonly variablesWith?: (overrides: Variables) => Variables;
 }
@@ -42,8 +43,10 @@ export class ProjectSecrets {
   readonly values = new Map<string, Uint8Array | null>();
   /** The names in `options` that apply to something in the project. */
   readonly matched = new Set<string>();
-  /** The services that keep their applied variables, because an `env_file` is missing. */
-  readonly withoutEnvFile = new Set<string>();
+  /** The applied variables that are kept because their `env_file` is missing, as 'SERVICE NAME'. */
+  readonly kept = new Set<string>();
+  /** The variables whose values are from an `env_file`, as 'SERVICE NAME PATH'. Undefined if no service has such a file. */
+  fromEnvFiles: Set<string> | undefined;
   /** The variables that `x-trellis.secrets` binds to existing secrets. */
   readonly #bound: ReadonlyMap<string, string>;
   readonly #plainValues = new Set<string>();
@@ -81,12 +84,15 @@ export class ProjectSecrets {
     return this.#plainValues.has(value);
   }
 
-  /** Adds markers for the variables that are unset or empty and stand for a stored secret. */
+  /** Adds markers for the stored variables that are secret, and for the unset or empty ones that stand for a stored secret. */
   withStored(variables: Variables): Variables {
-    const { stored, keepFrom, protectsStored = false } = this.options;
+    const { stored, keepFrom, protectsStored = false, settings } = this.options;
+    const own = settings?.variables ?? {};
     const kept = keepFrom === undefined ? [] : Object.keys(stored).map(withoutProject);
     const missing = [...this.#bound.keys(), ...kept]
       .filter((name) => !Object.hasOwn(variables, name) || variables[name] === '' || protectsStored)
+      .filter((name) => !Object.hasOwn(own, name))
+      .concat(Object.keys(own).filter((name) => own[name] === null))
       .map((name) => [name, this.markers.add(name, null, { isVariable: true })]);
     return { ...variables, ...this.#derived(Object.fromEntries(missing) as Variables) };
   }

@@ -133,12 +133,9 @@ function keepApplied(
   const applied = (vault.options.keepFrom?.[service]?.['env'] ?? {}) as Record<string, string>;
   for (const [name, text] of Object.entries(applied)) {
     const secrets = secretsIn(text);
-    const isKept =
-      secrets.length > 0
-        ? (env.get(name) ?? '') === ''
-        : vault.withoutEnvFile.has(key) && !env.has(name);
-    const isRemoved =
-      !env.has(name) && !vault.withoutEnvFile.has(key) && !project.unpassed.has(name);
+    const lacksFile = vault.kept.has(`${key} ${name}`);
+    const isKept = secrets.length > 0 ? (env.get(name) ?? '') === '' : lacksFile && !env.has(name);
+    const isRemoved = !env.has(name) && !lacksFile && !project.unpassed.has(name);
     if (!isKept || (isRemoved && vault.options.protectsStored === true)) continue;
     env.set(name, text);
     for (const secret of secrets) vault.keep(secret);

@@ -23,6 +23,7 @@ import { changeIsMade } from '../wire.ts';
 import { sourcesOf, parse, type FileParams } from './compare-file.ts';
 import { apply, planFile, prepare } from './run-apply.ts';
 import { valueParam } from './file-edits.ts';
+import { withSettings } from '../projects/project-settings.ts';
 import { handle, type ParamsOf } from '../handle.ts';
 import { desiredCommands } from '../../cli/commands/desired.ts';
 import { changesOf, foreignFields, namesOf, withOldTextHidden } from './apply-notes.ts';
@@ -62,6 +63,11 @@ const fileShape = {
     .record(nameSchema, z.array(z.string().max(256)).max(512))
     .optional()
     .describe('The variables of each service that are not promoted to other environments.'),
+  fromEnvFiles: z
+    .array(z.string().max(5_000))
+    .max(20_000)
+    .optional()
+    .describe("The variables that are from an `env_file`, as 'SERVICE NAME PATH'."),
   volumeNames: z
     .array(z.string().max(600))
     .max(1_000)
@@ -143,7 +149,9 @@ async function diff(context: OperationContext, given: FileParams): Promise<DiffA
   const file = await parse(context, node, given);
   const view = node.envView();
   const reader = overlay(node.reader(envDoc(node)), view, []);
-  const summary = diffFile({ file, ...sourcesOf(node, given), current: { view, reader } });
+  const sources = sourcesOf(node, given);
+  const wanted = withSettings(node, sources.source, file).file;
+  const summary = diffFile({ file: wanted, ...sources, current: { view, reader } });
   const { report } = await prepare(context, file, { ...given, dryRun: true });
   const deleted = namesOf(summary, 'delete');
   const shown = given.prune ? summary : summary.filter(({ kind }) => kind !== 'delete');

@@ -26,6 +26,7 @@ import { keepVersions } from '../images/fetch-images.ts';
 import { objectIds } from '../object-ids.ts';
 import { viewAfter, overlay, newProblems } from '../planning/plan-after.ts';
 import { originPuts, type ProjectOrigin } from '../projects/project-origin.ts';
+import { backupSettingPuts, isComposeProject, withSettings } from '../projects/project-settings.ts';
 import { fileError, staleError } from './file-errors.ts';
 import { readDesiredFile } from './file-reader.ts';
 import { sshPort } from './file-reading.ts';
@@ -56,6 +57,8 @@ export interface FileParams extends ProjectOrigin {
   readonly secrets?: Readonly<Record<string, string>> | undefined;
   /** Additional fields to write in the same configuration change, supplied by a command that generated the file's text. */
   readonly extraPuts?: readonly LeafPut[];
+  /** The variables of a Compose project that are from an `env_file`, as 'SERVICE NAME PATH'. */
+  readonly fromEnvFiles?: readonly string[] | undefined;
   readonly prune?: boolean;
   readonly overwrite?: boolean;
   /** A role to create and assign to every host if no host has a role yet. */
@@ -83,13 +86,18 @@ export function compare(
   const sources = was === undefined ? sourcesOf(node, given) : { source: sourceDefault };
   const { source, former } = sources;
   const last = (name: string): LeafReader | null => node.readerAtLastApply(envDoc(node), name);
+  const settled =
+    was === undefined
+      ? withSettings(node, source, file, given.fromEnvFiles)
+      : { file, puts: backupSettingPuts(node, was, file), replacesBackup: false };
   const compared = applyEdits({
-    file,
+    file: settled.file,
     ...sources,
     ...(was === undefined ? {} : { was, project: composeProject(view, given.source) }),
     current: { view, reader },
     lastApplied: last(source) ?? (former === undefined ? null : last(former.name)),
     options: { prune: given.prune === true, overwrite: given.overwrite === true },
+    replacesBackup: settled.replacesBackup,
     newId,
   });
   const stale = compared.stale.map((one) =>
@@ -97,7 +105,7 @@ export function compare(
   );
   if (stale.length > 0) throw staleError(given, stale, view.storage.has(source));
   const role = firstRole(node, given.firstRole, newId);
-  const own = setPuts(node, compared.edit.puts, given.set);
+  const own = [...setPuts(node, compared.edit.puts, given.set), ...settled.puts];
   const wanted = [...(role?.puts ?? []), ...compared.edit.puts, ...own, ...(given.extraPuts ?? [])];
   const { directory, profiles, secretChoices, volumeNames } = given;
   const changed = { puts: wanted, after: viewAfter(node, wanted) };
@@ -123,7 +131,7 @@ export function compare(
 }
 
 function composeProject(view: EnvView, source = ''): string | undefined {
-  return view.storage.get(source)?.source === source ? source : undefined;
+  return isComposeProject(view, source) ? source : undefined;
 }
 
 export function appliedTo(

@@ -1,4 +1,5 @@
 /** Response types for projects, shared by the daemon and its clients. */
+import type { StoredVariables } from '../../../crdt/compose/variables.ts';
 import type { UnmanagedVolume } from '../../../plugins/container-runtime.ts';
 import type { Obstacle, Protection } from '../../health/protection/verdict.ts';
 import type { FormerProject } from '../desired/apply-answers.ts';
@@ -40,6 +41,8 @@ export interface ProjectGround {
   readonly takesEmpty?: true;
   /** The source of each secret that has a value and whose name starts with the project's. Omitted if there are none. */
   readonly secrets?: Readonly<Record<string, string>>;
+  /** The project's stored variables. Omitted by older releases. */
+  readonly stored?: StoredVariables;
   readonly roles: readonly { readonly name: string; readonly hosts: readonly string[] }[];
   readonly hosts: readonly {
     readonly name: string;

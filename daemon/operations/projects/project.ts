@@ -32,6 +32,7 @@ import { worldOf } from '../leases/lease-view.ts';
 import { originRow, projectsFrom } from './project-origin.ts';
 import { importsOf } from './project-imports.ts';
 import { projectResources } from './project-resources.ts';
+import { variablesRow } from './project-settings.ts';
 import { roleRows } from '../hosts/role.ts';
 import { serviceCommands } from '../../cli/commands/services.ts';
 import { isHome } from '../environments/access.ts';
@@ -81,6 +82,7 @@ export const projectOperations: readonly Operation[] = [
         ...((node.envView().encryption ?? 'off') === 'off' && { isPlainNetwork: true as const }),
         resources: projectResources(node),
         ...secretsRow(node, given.project),
+        ...variablesRow(node.envView(), given.project, context.isViewer === true),
         roles: roleRows(node).map(({ name, hosts: carriers }) => ({ name, hosts: carriers })),
         hosts: hosts.map((host) => ({
           name: host.name,

@@ -82,11 +82,22 @@ export default function Variables({ project }: ProjectProps) {
   return (
     <form class="form-wide" onSubmit={submitting(review)}>
       <Problem text={problem.value} />
-      {servicesIn(project).map(({ name: service }) => {
+      {[...servicesIn(project).map(({ name }) => name), ''].map((service) => {
         const own = rows.filter((one) => one.service === service);
         const buttons = <AddButtons service={service} rows={own} onChange={change} />;
         return (
-          <Card key={service} title={service} class="about" beside={buttons}>
+          <Card
+            key={service}
+            title={service || 'Stored for the project'}
+            class="about"
+            beside={buttons}
+          >
+            {service === '' && (
+              <p class="muted">
+                These take the place of <code>.env</code> when Git or <code>trellis apply</code>{' '}
+                deploys the project.
+              </p>
+            )}
             {own.map((one) => (
               <VariableRow key={one.id} entry={one} old={saved.get(one.id)} onChange={change} />
             ))}
@@ -120,8 +131,12 @@ function AddButtons({ service, rows, onChange }: AddButtonsProps) {
   };
   return (
     <div class="buttons">
-      <OperatorButton opens={<PasteDialog onVariable={set} />}>Paste .env…</OperatorButton>
-      <OperatorButton onClick={() => set('', '', 'file')}>Add variable</OperatorButton>
+      <OperatorButton opens={<PasteDialog onVariable={set} />}>
+        {service === '' ? 'Import .env…' : 'Paste .env…'}
+      </OperatorButton>
+      <OperatorButton onClick={() => set('', '', 'file')}>
+        {service === '' ? 'Store variable' : 'Add variable'}
+      </OperatorButton>
     </div>
   );
 }
@@ -135,7 +150,7 @@ function whyInvalid(
   for (const { id, service, name, value, origin } of edited) {
     if (name === '') return 'Enter a name for the new variable';
     if (rows.some((one) => one.id !== id && one.service === service && one.name === name))
-      return `${service} already has ${name}`;
+      return `${service || 'The project'} already has ${name}`;
     if (value === '' && [origin, saved.get(id)?.origin].includes('secret'))
       return `Enter a value for ${name}`;
   }
@@ -146,18 +161,21 @@ function saveAction(project: string, edited: readonly Entry[]): Action {
   return {
     title: `Change the variables of ${projectName(project)}`,
     call: 'project/set-variables',
-    params: { source: project, variables: edited.map(({ id: _id, ...one }) => one) },
+    params: {
+      source: project,
+      variables: edited.map(({ id: _id, isStored: _isStored, ...one }) => one),
+    },
     about: [
       ...edited.map(
         ({ service, name, value }) =>
-          `${service}: ${value === null ? 'remove' : 'set'} \`${name}\``,
+          `${service || projectName(project)}: ${value === null ? 'remove' : 'set'} \`${name}\``,
       ),
       ...(edited.some(({ origin }) => origin === 'secret')
         ? [
             'A secret changes for all services that use it. A database keeps the password that it was created with.',
           ]
         : []),
-      'If you deploy this project from a file or from Git, make the same change there.',
+      'In a Compose project, these values override its files in every later deployment.',
     ],
     word: 'Save and deploy',
     done: `Saved the variables of ${projectName(project)}`,
@@ -209,8 +227,8 @@ function VariableRow({ entry, old, onChange }: VariableRowProps) {
       />
       <Select
         label={`Scope of ${name}`}
-        value={origin}
-        choices={origins}
+        value={entry.service === '' && origin === 'file' ? 'local' : origin}
+        choices={entry.service === '' ? origins.slice(1) : origins}
         onChange={(one) => type({ origin: one })}
       />
       <Button

@@ -162,7 +162,9 @@ function scheduleAction(
       backup
         ? `Backups go to ${backup.repository}. After each one, older backups that no rule keeps are deleted.`
         : 'No more backups are made. The existing ones stay.',
-      `If you deploy this project from a file or from Git, ${backup ? `add \`backup: ${JSON.stringify(backup)}\` to` : 'remove `backup` from'} its \`x-trellis\` section.`,
+      name === project
+        ? 'The schedule is a setting of the project, so deployments keep it.'
+        : `If you deploy this project from a file, ${backup ? `add \`backup: ${JSON.stringify(backup)}\` to` : 'remove `backup` from'} its storage.`,
     ],
     word: 'Save',
     done: `Saved the backup schedule of ${name}`,

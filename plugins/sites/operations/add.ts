@@ -9,7 +9,7 @@ import { resolveSites, balancersOf } from '../schema/resolve.ts';
 import { ClusterError, asClusterError, refuse } from '../../../daemon/errors.ts';
 import { handle, type ParamsOf, waitAtMost } from '../../../daemon/sdk/operations.ts';
 import commands from '../commands.ts';
-import { apply, compare, parse, parseOriginalText } from '../../../daemon/sdk/apply.ts';
+import { apply, compare, parse, parseOriginalText, wasApplied } from '../../../daemon/sdk/apply.ts';
 import { firstRoleName, inputsAfter } from '../../../daemon/sdk/edits.ts';
 import { nodeOf, type OperationContext } from '../../../daemon/operations/operation.ts';
 import { addSteps } from './add-steps.ts';
@@ -132,6 +132,12 @@ async function generateFile(context: OperationContext, name: string, given: Give
   const before = present === undefined ? {} : objectInFile('site', present);
   const other = present?.service === service ? {} : { port: undefined };
   const site = { ...before, service, ...other, ...siteFields(given, made === null) };
+  const isChanged = stringify(site) !== stringify(before);
+  if (present !== undefined && isChanged && wasApplied(nodeOf(context), present, '/name'))
+    refuse(
+      `the Compose file of ${present.source} defines site ${name}`,
+      'change the site in that file, or remove it there to manage it here',
+    );
   const top = { apiVersion: 'trellis/v1' };
   const services = made === null ? {} : { services: { [service]: made.fields } };
   const text = stringify({ ...top, ...services, sites: { [name]: site } });

@@ -7,6 +7,7 @@ import { domainsOf, timeoutMsOf } from '../schema/resolve.ts';
 import { refuse } from '../../../daemon/errors.ts';
 import { poolKey } from '../plan/render-balancer.ts';
 import { askHosts, callOf, handle, type HostTools } from '../../../daemon/sdk/operations.ts';
+import { wasApplied } from '../../../daemon/sdk/apply.ts';
 import commands from '../commands.ts';
 import type { EditAnswer } from '../../../daemon/sdk/answers.ts';
 import { memberOf, nodeOf } from '../../../daemon/operations/operation.ts';
@@ -124,6 +125,8 @@ async function remove(
       `${siteName(given.site)} is an alias of site ${name}`,
       `remove the aliases with \`trellis site add ${name} --alias none\`, or specify the site's main name`,
     );
+  if (node.envView().gitProjects?.has(source) === true && wasApplied(node, { id, source }, '/name'))
+    refuse(`the Git repository of ${source} defines site ${name}`, 'remove the site there');
   const puts: LeafPut[] = [
     { object: id, pointer: '/deleted', value: true },
     { object: 'names', pointer: pointerOf('site', name), value: null },

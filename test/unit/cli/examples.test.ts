@@ -76,6 +76,7 @@ const endings: readonly (readonly [RegExp, number | ErrorCode])[] = [
   [/^lease force-active db$/, 'CONFIRMATION_NEEDED'],
   // These examples name a code, a key or an object that this cluster does not have.
   [/^(join|operator recover|cert put|operator add .* staging|env set level)/, 'INVALID'],
+  [/^project set-variables .*--from-file/, 'INVALID'],
   [/^(hw (show|reboot|forget)|system rm|pool (rm|discard)|storage (grow|repair))/, 'NOT_FOUND'],
   [/^system (update|show|diff)/, 'CONFLICT'],
   // The cluster has one environment. ../promotion/ runs these commands in a chain.
