@@ -105,8 +105,14 @@ export interface ContainerRuntime {
   runningImages(): Promise<readonly { readonly service: string; readonly builtMs: number }[]>;
   /** Returns the ports that a local image exposes, such as '8123/tcp'. Empty if the engine does not have the image. */
   imagePorts(reference: string): Promise<readonly string[]>;
-  /** Returns a local image's ports, volumes and labels, or null if the engine does not have the image. */
-  imageHints(reference: string): Promise<ImageHints | null>;
+  /**
+   * Returns a local image's ports, volumes and labels, or null if the engine does not have the image. With `pull`, a
+   * missing image is pulled first.
+   */
+  imageHints(
+    reference: string,
+    pull?: { readonly platform: string | undefined },
+  ): Promise<ImageHints | null>;
   /** Whether a local image defines a health check, or null if the engine does not have the image. */
   imageHealth(reference: string): Promise<boolean | null>;
   /**

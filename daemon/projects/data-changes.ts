@@ -90,7 +90,9 @@ async function sidesOf(
     const [old, next] = [before.services.get(name), after.services.get(name)];
     const isSameImage = imageOf(before, old) === imageOf(after, next);
     const from = old && (await declaredVolumes(context, before, old));
-    const to = isSameImage ? from : next && (await declaredVolumes(context, after, next));
+    // A host that has the old image will need the new one too.
+    const mayPull = from !== undefined && from.length > 0;
+    const to = isSameImage ? from : next && (await declaredVolumes(context, after, next, mayPull));
     // If an image cannot be read, assume that it has not changed, and that it declares every mounted path.
     const known = from ?? to;
     was.set(name, known ?? Object.keys(next?.mounts ?? {}));

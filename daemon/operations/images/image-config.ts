@@ -129,18 +129,23 @@ export async function imageUsers(
   return Object.fromEntries(found);
 }
 
-/** Returns the VOLUME paths of a service's image, or undefined if neither the cluster nor this host has the image. */
+/**
+ * Returns the VOLUME paths of a service's image, or undefined if neither the cluster nor this host has the image.
+ * `mayPull` applies to an image that is pinned to a digest, which the cluster does not store.
+ */
 export async function declaredVolumes(
   context: OperationContext,
   { images }: Pick<EnvView, 'images'>,
-  { image, imageVersion = image }: Pick<Service, 'image' | 'imageVersion'>,
+  { image, imageVersion = image, platform }: Pick<Service, 'image' | 'imageVersion' | 'platform'>,
+  mayPull = false,
 ): Promise<readonly string[] | undefined> {
   const found = await readEach(context, [image], 'image.volumes-unknown', async () => {
     const entry = images.get(image);
     const isStored = entry !== undefined && entry.manifest !== notKnown;
     const stored = isStored ? await readConfig(context, entry, parseConfig) : null;
     if (stored !== null) return Object.keys(stored.config?.Volumes ?? {});
-    return (await context.runtime?.imageHints(imageVersion))?.volumes ?? null;
+    const pull = mayPull && imageVersion.includes('@') ? { platform } : undefined;
+    return (await context.runtime?.imageHints(imageVersion, pull))?.volumes ?? null;
   });
   return found.get(image);
 }

@@ -26,7 +26,7 @@ export function imagesOf(parts: Omit<ImageParts, 'names'> & { readonly registry:
 type Tagged = ImageInspectInfo & { readonly Metadata?: { readonly LastTagTime?: string } };
 
 export function imageFunctions(parts: EngineParts & { readonly images: Images }) {
-  const { names, local, pushes } = parts.images;
+  const { names, local, pulls, pushes } = parts.images;
   return {
     pushImage: (reference, options) => pushes.push(reference, options),
     localImageId: async (name) => ((await names.isGiven(name)) ? null : await local.idOf(name)),
@@ -35,7 +35,9 @@ export function imageFunctions(parts: EngineParts & { readonly images: Images })
     imagePlatform: (name) => local.inspect(name).then((image) => image && platformIn(image)),
     runningImages: () => local.running(),
     imagePorts: async (reference) => (await local.hints(reference))?.ports ?? [],
-    imageHints: (reference) => local.hints(reference),
+    imageHints: async (reference, pull) =>
+      (await local.hints(reference)) ??
+      (pull === undefined ? null : await local.hints(await pulls.byName(reference, pull))),
     imageHealth: (name) =>
       local.inspect(name).then((image) => image && isHealthCheck(image.Config.Healthcheck?.Test)),
     imageSinceMs: async ({ manifest }) => {
